@@ -1,4 +1,4 @@
-"""Finds the IP addresses that a test's input names, which decide the addresses of its real pods."""
+"""Finds the IP addresses in a test's input, to choose a pod network that suits them."""
 
 import base64
 import os
@@ -40,13 +40,13 @@ _DIRECTORY_BYTES_MAX: Final = 16 << 20
 def prefer_private(
     network: PodNetworkName, objects: Iterable[Object], *inputs: object
 ) -> PodNetworkName | PreferPrivate:
-    """Return the ``pod_network`` for a test's cluster, given the one that the user chose.
+    """Return the ``pod_network`` for a test's cluster, based on the user's choice.
 
     Args:
         network: The user's choice.
         objects: The API objects of the test.
-        inputs: Its other settings, in collections, attrs classes and functions. The files that
-            they name are read too, as are the directories of images and of ``Path`` values.
+        inputs: The test's other settings, in collections, attrs classes and functions. The files
+            that they name are read too, as are the directories of images and of ``Path`` values.
     """
     if network in ("loopback", "reserved"):
         return network
@@ -59,10 +59,10 @@ def prefer_private(
 
 
 def _reserved_mention(text: str) -> str:
-    """Return how a file or an object names the reserved block, or "".
+    """Return the first mention of the reserved block 240.0.0.0/8 in a text, or "".
 
-    A list of all special-purpose ranges has the whole of class E beside the private ranges. It was
-    not written for our pods, and treats both kinds of address alike.
+    240.0.0.0/4 is ignored if the text also has 10.0.0.0/8. Such a text lists all special-purpose
+    ranges: it was not written for our pods, and treats reserved and private addresses alike.
     """
     mentions = (match[0] for match in _RESERVED.finditer(text))
     ignored = "240.0.0.0/4" if "10.0.0.0/8" in text else ""
@@ -71,7 +71,7 @@ def _reserved_mention(text: str) -> str:
 
 def _object_texts(obj: Object) -> Iterator[str]:
     if obj.get("kind") == "CustomResourceDefinition":
-        return  # Its descriptions have addresses as examples.
+        return  # A CRD's descriptions contain example addresses.
     yield from map(str, _leaves(obj))
     for encoded in _leaves(obj.get("data" if obj.get("kind") == "Secret" else "binaryData")):
         with suppress(ValueError):
@@ -120,7 +120,7 @@ def _parts(value: object) -> list[object]:
     if isinstance(value, list | tuple):
         return list(value)
     if isinstance(value, FunctionType):
-        # A check from a Python file has its source there, and one from YAML has it in its closure.
+        # A Python check leads to its source file. A YAML check keeps its data in its closure.
         parts: list[object] = [value.__code__.co_filename]
         for cell in value.__closure__ or ():
             with suppress(ValueError):  # The variable may be unbound.

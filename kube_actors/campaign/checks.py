@@ -26,7 +26,10 @@ from kube_actors.serialization import (
 )
 
 Check = Callable[[Mapping[str, list[Object]]], object]
-"""Gets all objects by resource, as in ``objects["pods"]``; raises AssertionError or is false."""
+"""A user's check of all objects by resource, as in ``objects["pods"]``.
+
+It fails by raising AssertionError or by returning a false value other than None.
+"""
 
 _SUFFIXES = (*MANIFEST_SUFFIXES, ".py")
 
@@ -105,7 +108,7 @@ def check_failure(checks: Sequence[Check], found: Objects, *, skip_unknown: bool
 
 
 def find_unknown_name(checks: Sequence[Check], found: Objects) -> str:
-    """Describe the checks' first unknown kind, resource or field, given objects by resource."""
+    """Describe the first unknown kind, resource or field that a check names, or return ""."""
     objects = _Objects(found)
     for check in checks:
         try:
@@ -113,7 +116,7 @@ def find_unknown_name(checks: Sequence[Check], found: Objects) -> str:
         except UnknownName as error:
             return str(error)
         except Exception:
-            pass  # That is for ``check_failure`` to report.
+            pass  # ``check_failure`` reports other errors.
         if problem := objects.problem():
             return f"{getattr(check, '__name__', 'a check')}: {problem}"
     return ""
@@ -147,7 +150,7 @@ def _parse_checks(documents: list[Document], source: str | Path) -> tuple[Check,
     checks = tuple(_parse_check(document) for document in documents if document.value is not None)
     if checks:
         return checks
-    raise InputError(source, "there is no check in it, so it could never fail")
+    raise InputError(source, "the input contains no check, so it could never fail")
 
 
 def _parse_check(document: Document) -> Check:
@@ -157,7 +160,7 @@ def _parse_check(document: Document) -> Check:
         return _compile_cel_check(document)
     if not isinstance(spec, dict) or not isinstance(spec.get("kind"), str):
         raise document.error(
-            f"say cel, or a kind with some fields and perhaps a count, not {shown(spec)}"
+            f"expected a check with `cel`, or a partial manifest with `kind`; got {shown(spec)}"
         )
     pattern = dict(spec)
     count, wait = pattern.pop("count", None), pattern.pop("for", "create")
@@ -167,7 +170,7 @@ def _parse_check(document: Document) -> Check:
     if not isinstance(metadata, dict):
         raise document.error(f"metadata: expected an object, got {shown(metadata)}", "metadata")
     if wait == "delete":
-        raise document.error("for: no object that exists is deleted; say count: 0 instead", "for")
+        raise document.error("for: `delete` can never match; use `count: 0` instead", "for")
     try:
         condition = parse_condition(wait)
     except (ValueError, TypeError) as error:

@@ -1,4 +1,4 @@
-"""The corpus of a coverage-guided search: a way back to each abstract state that it reached."""
+"""The corpus of a coverage-guided search: for each abstract state, an input that reaches it."""
 
 from collections.abc import Hashable, Mapping
 from random import Random
@@ -15,7 +15,7 @@ T = TypeVar("T")
 
 @define
 class _Way(Generic[T]):
-    """A way to reach a state, its cost, and how often the state was reached or chosen."""
+    """An input that reaches a state, its cost, and how often the state was reached or chosen."""
 
     start: T
     cost: float
@@ -23,10 +23,10 @@ class _Way(Generic[T]):
 
 
 class Corpus(Generic[T]):
-    """Keeps a cheap way to each abstract state, and chooses the states that were visited least.
+    """Keeps a cheap input for each abstract state, and prefers the least visited states.
 
-    Each family gets its fixed share of the choices, so that one with many states does not crowd out
-    the others.
+    Each family of states gets a fixed share of the choices, so that a large family does not crowd
+    out the others.
     """
 
     def __init__(self, shares: Mapping[str, float], random: Random) -> None:
@@ -38,7 +38,7 @@ class Corpus(Generic[T]):
         return sum(map(len, self._families.values()))
 
     def record(self, state: State, start: T, cost: float) -> None:
-        """Note that a run reached a state, to which ``start`` leads again at a positive cost."""
+        """Record that the input ``start`` reaches a state. ``cost`` must be positive."""
         family, value = state
         ways = self._families.setdefault(family, {})
         if (way := ways.get(value)) is None:
@@ -46,12 +46,13 @@ class Corpus(Generic[T]):
                 return
             way = ways[value] = _Way(start, cost)
         way.visits += 1
-        # A state hides much, so a way that costs a little more also gets its turn.
+        # Many concrete states share one abstract state, so sometimes keep a slightly costlier
+        # input.
         if cost < way.cost * (1 + 0.5 * self._random.random()):
             way.start, way.cost = start, cost
 
     def choose(self) -> T:
-        """Return the way to a rare state. The corpus must not be empty."""
+        """Return an input that reaches a rarely visited state. The corpus must not be empty."""
         shares = [self._shares[family] for family in self._families]
         (family,) = self._random.choices([*self._families.values()], shares)
         ways = [*family.values()]

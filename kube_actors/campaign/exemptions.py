@@ -1,4 +1,4 @@
-"""Exemptions: the named reasons for which something that a run saw is not a finding."""
+"""Exemptions: the named reasons why a failure that a run observed is not reported as a bug."""
 
 from collections.abc import Iterable
 from typing import Any, Final, NamedTuple
@@ -7,7 +7,7 @@ _SUBJECTS_MAX: Final = 3
 
 
 class Exemption(NamedTuple):
-    """A row in a bug finder's table of exemptions. Each rests on an event that the run recorded."""
+    """A named reason not to report a failure. It applies only if the run recorded evidence."""
 
     name: str
     reason: str
@@ -28,7 +28,7 @@ def _subjects(used: Iterable[Exempted]) -> dict[Exemption, list[str]]:
 
 
 def describe_exemptions(used: Iterable[Exempted]) -> str:
-    """Return one line with each exemption that was used and its first subjects, or ""."""
+    """Return one line that names each exemption used, with its first few subjects, or ""."""
     parts = []
     for exemption, subjects in _subjects(used).items():
         listed = ", ".join(subjects[:_SUBJECTS_MAX])

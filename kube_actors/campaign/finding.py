@@ -1,4 +1,4 @@
-"""The finding that every campaign reports, and the description of an exception in it."""
+"""The ``Finding`` that all campaigns report, and a formatter for exceptions in findings."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -22,7 +22,7 @@ class Finding:
     text: str
     step: int
     time_s: float
-    # Outside the repr, which the digest of a Raft run covers.
+    # Not in the repr, because the digest of a Raft run includes the repr.
     object: str = field(default="", repr=False)
     faults: tuple[str, ...] = field(default=(), repr=False)
     replay: str = field(default="", repr=False)
@@ -37,7 +37,7 @@ class Finding:
         replay: str = "",
         details: Iterable[str] = (),
     ) -> "Finding":
-        """Attribute a violation to a run."""
+        """Create a finding from a violation and the run in which it occurred."""
         return cls(
             scenario,
             seed,

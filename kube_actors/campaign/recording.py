@@ -90,7 +90,7 @@ class RecordedWindow:
 
 @frozen
 class RecordedViolation:
-    """A violated invariant; ``lane`` is empty if no single lane caused it."""
+    """A violated invariant. ``lane`` is the member, client or actor at fault, or "" if unknown."""
 
     step: int
     time_s: float
@@ -188,9 +188,10 @@ class Recording:
 
     @property
     def end_s(self) -> float:
-        """The time of the last event, message sent or violation; of a window if there is none.
+        """The time of the last event, sent message or violation.
 
-        Windows do not count beside these: a fault may have been planned for later than the run got.
+        Fault windows count only if there is nothing else, because a fault may be scheduled for
+        after the run's end.
         """
         times = [event.time_s for event in self.events]
         times += [message.sent_s for message in self.messages]
@@ -254,7 +255,7 @@ class Recording:
 
 @frozen
 class _Header:
-    """The first line: which format, and the lanes in their order."""
+    """The first line of a recording: its format version, and the lanes in order."""
 
     recording: int
     scenario: str

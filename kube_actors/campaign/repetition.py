@@ -10,7 +10,7 @@ R = TypeVar("R")
 
 @frozen
 class Repetitions(Generic[R]):
-    """The ``runs`` that repeated a failed run, and those among them that failed again."""
+    """The reruns of a failed run, and which of them failed again."""
 
     runs: tuple[R, ...]
     failures: tuple[R, ...]
@@ -24,7 +24,7 @@ class Repetitions(Generic[R]):
 def repeat(
     reruns: Iterable[R], fails: Callable[[R], object], *, counts_all: bool = False
 ) -> Repetitions[R]:
-    """Consume ``reruns`` up to the first run that ``fails``, or all runs with ``counts_all``."""
+    """Take ``reruns`` until one ``fails``. With ``counts_all``, take all of them."""
     runs: list[R] = []
     failures: list[R] = []
     for run in reruns:

@@ -1,4 +1,4 @@
-"""The search loop: rounds of runs in workers, until they or the budget are used up."""
+"""The search loop: executes rounds of runs in worker processes, until done or out of budget."""
 
 import sys
 from collections.abc import Callable, Generator, Iterable
@@ -16,7 +16,7 @@ R = TypeVar("R")
 
 
 class Limit(Enum):
-    """A reason to end a search early. Its value is how a user asks for it."""
+    """A reason to end a search early. The value is the option or key that causes it."""
 
     INTERRUPT = "Ctrl-C"
     FINDINGS = "--findings"
@@ -33,8 +33,8 @@ class Budget:
         runs: Counts the runs so far, for ``runs_max``.
         expired: Returns True once the time is up.
         interrupted: Returns True after a Ctrl-C that was caught instead of raised.
-        keeps_started: Also check before each run, and keep the results of those that are under way
-            when the time is up. Otherwise they are dropped, as if there were one worker.
+        keeps_started: Also check before each run, and keep the results of the runs in progress when
+            the time is up. Otherwise they are dropped, as if there were one worker.
         reached: The limit that the last check found, if any.
     """
 
@@ -80,13 +80,15 @@ def run_rounds(
     on_lost: Callable[[T, str], R | Exception] = _lost_run,
     ends_round: Callable[[R], bool] = lambda result: False,
 ) -> Generator[tuple[T, R], None, None]:
-    """Yield each task with its result, up to a limit. Close the generator to stop its workers.
+    """Yield each task with its result, until a limit is reached.
+
+    Close the generator to stop the workers.
 
     Args:
-        run: Makes one run; the results come in the order of the tasks. A pool uses its own
-            workers instead, and its results come as they finish.
-        rounds: The next is taken only when the caller has handled all earlier results. So it may
-            depend on them, and still does not depend on the number of workers.
+        run: Makes one run; the results come in the order of the tasks. A pool uses its own workers
+            instead, and its results come as they finish.
+        rounds: The next round is taken only after the caller has handled all earlier results. So a
+            round can depend on those results, but not on the number of workers.
         budget: The limits; none by default.
         on_lost: Given a task whose worker died or hung, and the reason, returns a result in its
             place or an exception to raise.

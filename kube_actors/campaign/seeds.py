@@ -16,7 +16,7 @@ def parse_seeds(text: str) -> range:
     if begin < 0:
         raise ValueError(f"{text!r}: a seed must not be negative")
     if end < begin:
-        raise ValueError(f"{text!r} runs backwards")
+        raise ValueError(f"{text!r} runs backwards; write the smaller seed first")
     if end - begin >= SEEDS_MAX:
-        raise ValueError(f"{text!r} has {end - begin + 1:,} seeds, at most {SEEDS_MAX:,} at once")
+        raise ValueError(f"{text!r} has {end - begin + 1:,} seeds; the limit is {SEEDS_MAX:,}")
     return range(begin, end + 1)

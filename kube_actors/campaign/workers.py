@@ -1,4 +1,4 @@
-"""The runner: a pool of worker processes that survives a task that crashes or hangs.
+"""A pool of worker processes that survives a task that crashes or hangs.
 
 A worker runs one task at a time. A task that kills its process or exceeds its time limit yields
 ``Lost``, and the remaining tasks continue in a new worker. The pool knows nothing of what it runs.
@@ -191,7 +191,8 @@ class WorkerPool(Generic[T, R]):
 class StatefulPool(WorkerPool[T, R]):
     """Forked workers that keep state between tasks, such as a running cluster.
 
-    Each calls ``serve`` once, which must send one result for each task, and return at None.
+    Each worker calls ``serve`` once. It must send one result per task, and return when it receives
+    None.
     """
 
     def __init__(self, serve: "Callable[[Channel[T, R]], None]", jobs: int) -> None:
@@ -199,7 +200,7 @@ class StatefulPool(WorkerPool[T, R]):
         self._serve = serve
 
     def close(self, *, drain: bool = True) -> None:
-        """Send None to every worker, also during a task, and let it clean up."""
+        """Tell every worker to stop, even during a task, and let it clean up."""
         try:
             for worker in self._workers:
                 with suppress(OSError):
@@ -238,7 +239,7 @@ class Channel(Generic[T, R]):
         self._connection.send(result)
 
     def fail(self, error: Exception) -> None:
-        """Let the pool raise the exception that is being handled."""
+        """Send the exception that is being handled to the pool, which raises it."""
         self._connection.send(_Raised(error, traceback.format_exc()))
 
 

@@ -1,10 +1,11 @@
 """Chaos tests (``kube-actors chaos run``): a user's manifests under load and faults.
 
 ``run_once`` runs a ``Plan`` with one seed, on virtual time or with real pods, and ``run_seed`` also
-minimizes the faults of a failure. ``run_sweep`` tries each single fault. ``worst_rows`` says what
-the runs cost each Service, and ``try_remedies`` whether the proposed patches help.
-With ``read_requests``, a run also checks that each acknowledged write was applied exactly once.
-A test has four stages, ``plan``, ``run``, ``judge`` and ``report``, which ``search`` connects.
+minimizes the faults of a failure. ``run_sweep`` tries each single fault. ``worst_rows`` returns
+each Service's worst outages and errors, and ``try_remedies`` tests whether the proposed patches
+help. With ``read_requests``, a run also checks that each acknowledged write was applied exactly
+once. A test has four stages, ``plan``, ``run``, ``judge`` and ``report``, which ``search``
+connects.
 """
 
 from kube_actors.chaos.plan import (

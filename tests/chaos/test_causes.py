@@ -174,7 +174,9 @@ def test_a_hook_and_a_shutdown_must_fit_into_the_grace_period(hook_s, stop_s, is
     workload.object["spec"]["strategy"] = {}
     workload.pods[0]["metadata"]["annotations"] = {"simulate.kube-actors.dev/stop-s": str(stop_s)}
     causes = [hazard.cause for hazard in find_hazards(found, {}, lambda *_: True, ())]
-    assert ["terminationGracePeriodSeconds: 30" in cause for cause in causes] == [True] * is_cut
+    assert ["terminationGracePeriodSeconds: 30" in cause for cause in causes] == (
+        [True] if is_cut else []
+    )
 
 
 @pytest.mark.parametrize(("after", "targets"), [("bb", [("node/b",)]), ("cb", [])])

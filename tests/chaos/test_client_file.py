@@ -39,10 +39,10 @@ def test_settings_are_read_without_running_the_file(load):
 @pytest.mark.parametrize(
     ("source", "message"),
     [
-        ("def write(", r"(?s)is not Python.*line 1"),
+        ("def write(", r"(?s)is not valid Python.*line 1"),
         ("\nSETTLE = 2 * 60", r"client.py:2: SETTLE: expected a constant duration"),
         ('WATCH = "soon"', r"client.py:1: WATCH: expected"),
-        ("#!/no/python", "client.py:1: there is no program /no/python"),
+        ("#!/no/python", "client.py:1: there is no interpreter /no/python"),
     ],
 )
 def test_a_mistake_is_named_with_its_line(source, message, load):

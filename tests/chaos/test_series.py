@@ -78,7 +78,7 @@ def starts(tmp_path):
 def test_a_split_brain_is_found_printed_at_once_and_confirmed_alone(tmp_path):
     code, output = chaos_run(tmp_path, "unsafe", "--fault partition --sweep-only --report out")
     assert code == 1, output
-    assert "a group: db-1 (the primary), db-0, db-2" in output
+    assert "replica group: db-1 (the primary), db-0, db-2" in output
     name = "partition of the primary of db from its peers"
     order = f"(?s){name}: FAILED\nlost-writes.*as a bridge: .*{name}: recurred"
     assert re.search(order, output), output

@@ -93,7 +93,7 @@ def test_a_request_that_waits_out_an_outage_counts_towards_it_but_does_not_fail(
 )
 def test_an_annotation_that_is_not_understood_is_named(key, text, warning):
     found = list(ignored_annotations(app("web", annotations={key: text}), lambda _: False))
-    assert [warning in each for each in found] == [True] * bool(warning)
+    assert [warning in each for each in found] == ([True] if warning else [])
 
 
 def test_an_annotation_that_is_not_used_is_named():
@@ -102,7 +102,7 @@ def test_an_annotation_that_is_not_used_is_named():
     deployment["metadata"]["annotations"] = annotations
     misplaced, unread = ignored_annotations([deployment], lambda _: True)
     assert "ignored on a Deployment" in misplaced
-    assert "no effect on a pod that runs" in unread
+    assert "no effect on a real program" in unread
 
 
 @pytest.mark.system

@@ -190,7 +190,7 @@ class Late:
         self.values.append(value)
 
     def replicas(self):
-        return ["", *["copy-0"] * self.is_found]
+        return ["", "copy-0"] if self.is_found else [""]
 
     async def read(self, replica, values, *, anew):
         is_early = replica and anyio.current_time() < self.ready_s

@@ -108,8 +108,8 @@ def test_unknown_kind_resource_or_field_in_a_check_is_reported(check: Any, messa
 @pytest.mark.parametrize(
     ("name", "text", "message"),
     [
-        ("e.yaml", "# nothing\n---\n", "e.yaml: there is no check in it"),
-        ("e.yaml", "kind: Pod\n---\n{}", "e.yaml, line 3: say cel, or a kind"),
+        ("e.yaml", "# nothing\n---\n", "e.yaml: the input contains no check"),
+        ("e.yaml", "kind: Pod\n---\n{}", "e.yaml, line 3: expected a check with `cel`"),
         ("e.yaml", "kind: Pod\ncount: no", "e.yaml, line 2: count: expected 0 or more, got false"),
         ("e.yaml", "kind: Pod\ncount: 1\ncount: 0", 'e.yaml, line 3: duplicate field "count"'),
         ("e.yaml", "kind: Pod\nmetadata: web", "e.yaml, line 2: metadata: expected an object"),

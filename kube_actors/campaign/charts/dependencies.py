@@ -114,7 +114,7 @@ def _stop_ignoring_archives(chart: Path) -> None:
 
 
 def _add_placeholders(chart: Path, target: Path, names: list[str]) -> None:
-    """Stand in for remote dependencies with charts that fail if the values enable them.
+    """Replace each remote dependency by a stub chart that fails if the values enable it.
 
     Helm applies a condition only to a chart of the required version, so any version is allowed.
     """

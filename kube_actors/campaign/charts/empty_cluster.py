@@ -1,4 +1,4 @@
-"""An API server on the loopback interface with fixed answers, for Helm to ask."""
+"""A stub API server on the loopback interface, which Helm queries while it renders a chart."""
 
 import json
 import threading
@@ -15,7 +15,7 @@ Resource = tuple[str, str, str]
 
 
 def discovery(resources: Sequence[Resource], version: str) -> dict[str, Any]:
-    """Return the discovery documents by path. ``version`` is Kubernetes', such as 1.36.0."""
+    """Return the discovery documents by URL path, for a Kubernetes ``version`` such as 1.36.0."""
     major, minor, _ = version.split(".")
     groups: dict[str, list[dict[str, str]]] = {}
     documents: dict[str, Any] = {
@@ -42,9 +42,9 @@ def discovery(resources: Sequence[Resource], version: str) -> dict[str, Any]:
 def contents(
     resources: Sequence[Resource], objects: Sequence[Object], namespace: str
 ) -> dict[str, Any]:
-    """Return the objects and their lists by path, with the namespaces of a new cluster.
+    """Return the objects and their lists by URL path, including the namespaces of a new cluster.
 
-    ``namespace`` is that of objects which name none.
+    ``namespace`` is the default for objects that have no namespace.
     """
     plurals = {(version, kind): plural for version, kind, plural in resources}
     unscoped = {(kind.api_version, kind.kind) for kind in BUILTIN.all() if not kind.namespaced}
@@ -89,7 +89,7 @@ def serving(documents: dict[str, Any]) -> Iterator[str]:
             pass
 
     class Server(ThreadingHTTPServer):
-        daemon_threads = False  # A thread that is left would rule out forked runs.
+        daemon_threads = False  # Join the threads, or this process could not fork runs.
         request_queue_size = 128
 
     with Server(("127.0.0.1", 0), Handler) as server:

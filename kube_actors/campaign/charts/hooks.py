@@ -1,4 +1,4 @@
-"""What ``helm install`` leaves of a chart's hooks, for clusters that Helm cannot install into.
+"""Predicts which hooks of a chart remain after ``helm install``, without running Helm's install.
 
 ``helm template`` prints the hooks of all operations, and runs none. A test compares these rules
 with a real installation.

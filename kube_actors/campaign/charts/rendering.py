@@ -35,15 +35,15 @@ _FIRST = (
     "Service",
 )
 _LAST = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
-"""Webhooks would reject the other objects for as long as their server is not running."""
+"""Webhooks are installed last: until their server runs, they would reject the other objects."""
 
 
 @frozen
 class Rendered:
-    """The objects of one source.
+    """The rendered objects of one chart, kustomization or manifest file.
 
     Attributes:
-        chart: The chart, if the source is one, and ``release`` its name when installed.
+        chart: The chart, if the source is one, and ``release`` is its release name.
         options: Helm's options for the namespace and the values.
         hooks: The chart's install hooks that are Jobs or Pods, or that Helm deletes once they have
             succeeded. They are not among ``objects``.
@@ -69,8 +69,9 @@ def render(
 
     Rendered objects are sorted into the order of installation; plain manifests keep theirs.
     ``namespace``, ``values`` and ``settings`` are Helm's ``--namespace``, ``--values`` and
-    ``--set``. A chart sees the built-in kinds, and those of the CRDs that are ``installed``, that
-    precede it or that it brings. ``warn`` is called for each hook Job or Pod that is left out.
+    ``--set``. A chart sees the built-in kinds and the kinds of three sets of CRDs: those in
+    ``installed``, those of earlier sources, and its own. ``warn`` is called for each hook Job or
+    Pod that is left out.
 
     Raises:
         ValueError: The renderer is not installed, or has failed.
@@ -91,7 +92,7 @@ def render_each(
     settings: Sequence[str],
     installed: Sequence[Object] = (),
 ) -> Iterator[Rendered]:
-    """Yield what ``render`` returns source by source, with what Helm needs to install a chart."""
+    """Like ``render``, but yield one result per source, with what Helm needs to install it."""
     if isinstance(source, list | tuple) and any(map(is_rendered, source)):
         known = [*installed]
         for each in source:
@@ -129,7 +130,7 @@ class _Template:
     installed: Sequence[Object]
 
     def render(self, crds: Sequence[Object]) -> list[Object]:
-        """Render after the chart's ``crds``, but for those of disabled subcharts, as Helm does."""
+        """Render the chart with its ``crds`` first, except the CRDs of disabled subcharts."""
         assumed = list(crds)
         try:
             objects = self._after(assumed)
@@ -152,18 +153,20 @@ class _Template:
         try:
             objects = rendered_objects(self.chart, "helm", arguments)
         except ValueError:
-            with suppress(ValueError):  # It may depend on what `lookup` finds.
+            with suppress(ValueError):  # The chart may need the results of `lookup`.
                 return self._online([*arguments, "--dry-run=server"], known, self.installed)
             raise
-        if any(map(_is_removed, objects)):  # Offline, Helm believes in every old version.
-            with suppress(ValueError):  # The API's rejection of the object says more.
+        # Offline, Helm assumes that removed API versions are still served.
+        if any(map(_is_removed, objects)):
+            # Keep the output: the API's later rejection of the object is the clearer error.
+            with suppress(ValueError):
                 return self._online([*arguments, "--validate"], [*known, *objects], None)
         return objects
 
     def _online(
         self, arguments: Sequence[str], known: Sequence[Object], stored: Sequence[Object] | None
     ) -> list[Object]:
-        """Render against an API server with the kinds of the ``known`` CRDs, and any ``stored``."""
+        """Render against a stub API server that has the ``known`` CRDs and ``stored`` objects."""
         from kube_actors.campaign.charts.empty_cluster import contents, discovery, serving
 
         resources = [(kind.api_version, kind.kind, kind.plural) for kind in BUILTIN.all()]
@@ -177,7 +180,7 @@ class _Template:
 
 
 def in_install_order(objects: Sequence[Object]) -> list[Object]:
-    """Sort objects so that each comes after those that it may need."""
+    """Sort objects so that each comes after the objects that it may depend on."""
     ranks = {kind: rank for rank, kind in enumerate(_FIRST, -len(_FIRST))} | dict.fromkeys(_LAST, 1)
     return sorted(objects, key=lambda obj: ranks.get(obj["kind"], 0))
 
@@ -223,7 +226,7 @@ def defined_kinds(obj: Object) -> list[tuple[str, str]]:
 
 
 def _api_versions(objects: Sequence[Object]) -> list[str]:
-    """List what discovery would, as GROUP/VERSION and GROUP/VERSION/Kind."""
+    """List the served API versions, as GROUP/VERSION and GROUP/VERSION/Kind."""
     kinds = [(kind.api_version, kind.kind) for kind in BUILTIN.all()]
     kinds += [pair for obj in objects for pair in defined_kinds(obj)]
     return sorted({name for version, kind in kinds for name in (version, f"{version}/{kind}")})
@@ -249,11 +252,11 @@ def _chart_crds(chart: Path, complete: Path) -> list[Object]:
 
 
 def default_values(source: object) -> list[Any]:
-    """Return the values of a chart, and then those of its subcharts, as far as they can be read."""
+    """Return the default values of a chart and then of its subcharts, skipping unreadable files."""
     if (chart := find_chart(source)) is None:
         return []
     found = []
-    with suppress(ValueError, OSError):  # Rendering reports it.
+    with suppress(ValueError, OSError):  # The error is reported when the chart is rendered.
         if chart.is_dir():
             found.append(read_document(chart / "values.yaml", allow_duplicates=True).value)
         else:

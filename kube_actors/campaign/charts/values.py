@@ -11,10 +11,11 @@ _STEP = re.compile(r"\[(\d+)\]|((?:\\.|[^.\[])+)")
 
 
 def setting_value(key: str, typed: Any, parsed: Any, defaults: Sequence[Any]) -> Any:
-    """Choose between a scalar's text and its YAML value, by the type of the value that it replaces.
+    """Decide whether a Helm value is the scalar's literal text or its parsed YAML value.
 
-    ``key`` is a path as ``--set`` takes it, and the first of ``defaults`` that has it decides.
-    Without a default, ``no`` is false as in a values file, and ``1.10`` keeps its digits.
+    The type of the chart's default decides. ``key`` is a path as ``--set`` takes it, and is looked
+    up in each of ``defaults`` in turn. Without a default, ``no`` is false as in a values file, and
+    ``1.10`` keeps its digits.
     """
     default = _look_up(key, defaults)
     if isinstance(parsed, bool):

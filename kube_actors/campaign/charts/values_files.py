@@ -24,9 +24,9 @@ def values_option(path: Path) -> str:
 
 @cache
 def _lasting_copy(path: Path, identity: tuple[int, int] | None) -> Path:
-    """Read a stream once, into a private file that lasts as long as this process.
+    """Copy a stream into a private file that lasts as long as this process.
 
-    ``identity`` tells apart the pipes that get the same descriptor one after another.
+    Each stream is read only once. ``identity`` distinguishes pipes that reuse a file descriptor.
     """
     content = read_text(path).encode()
     directory = Path(mkdtemp(prefix="kube-actors-values-"))

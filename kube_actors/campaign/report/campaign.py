@@ -57,7 +57,7 @@ def report_of(
     command: str,
     events: Mapping[str, int] = MappingProxyType({}),
 ) -> Report:
-    """Describe a campaign of so many ``runs``; ``results`` may leave out some that passed.
+    """Build the report of a campaign with ``runs`` runs. ``results`` may omit passing runs.
 
     ``events`` has the count of each coverage point. Raises ValueError if a link is not relative.
     """

@@ -46,7 +46,7 @@ def render(
 
 
 def _payload(recording: Recording, *, title: str, command: str) -> dict[str, Any]:
-    """Everything the page draws; lanes, kinds and texts are named by their numbers."""
+    """Return the data that the page draws. Lanes, kinds and texts are referred to by index."""
     end_s = recording.end_s
     lanes = {lane: index for index, lane in enumerate(lanes_in_order(recording))}
     kinds: dict[str, int] = {}

@@ -1,4 +1,4 @@
-"""Chooses the part of a run that explains its violation, at which the timeline opens."""
+"""Chooses the time range that a run's timeline shows first: the lead-up to the violation."""
 
 from bisect import bisect_left, bisect_right
 from typing import Final, NamedTuple
@@ -6,13 +6,13 @@ from typing import Final, NamedTuple
 from kube_actors.campaign.recording import Recording
 
 _MESSAGES_MAX: Final = 200
-"""The most arrows that a reader can tell apart."""
+"""The largest number of message arrows that is still readable on one screen."""
 _MESSAGES_BEFORE: Final = 40
 _FAULTS_MAX: Final = 3
 
 
 class Opening(NamedTuple):
-    """An interval of a run, and a phrase that says what it holds."""
+    """A time range of a run, with a caption."""
 
     begin_s: float
     end_s: float
@@ -33,7 +33,7 @@ def choose_opening(recording: Recording) -> Opening | None:
     faults |= {event.time_s for event in recording.events if event.kind == "crash"}
     last_faults = sorted(time_s for time_s in faults if time_s <= end_s)[-_FAULTS_MAX:]
     losses = [event for event in recording.events if event.kind == "lost" and event.time_s <= end_s]
-    # An unsynced record of which nobody has heard is the least likely to matter.
+    # Prefer losses of records after which the node sent messages: other nodes may rely on them.
     if losses := [loss for loss in losses if loss.data.get("outputs") != 0] or losses:
         fault_s = max(loss.time_s for loss in losses)
         last = [loss for loss in losses if loss.time_s == fault_s]

@@ -1,4 +1,4 @@
-"""The report of a campaign: one HTML page, made of blocks. Only the filter of a log is a script.
+"""The report of a campaign: one HTML page made of blocks. Its only script filters the logs.
 
 Every string is escaped by the templates, so callers pass plain text. A ``tone`` is a CSS class:
 ``good``, ``failed``, ``fault``, ``faint`` or ``quote``.
@@ -60,7 +60,7 @@ class Code:
 
 
 class LogLine(NamedTuple):
-    """A line of a ``Log``. One of the tone ``fault`` passes every filter."""
+    """A line of a ``Log``. Lines with the tone ``fault`` are never filtered out."""
 
     at_s: float
     source: str
@@ -70,7 +70,7 @@ class LogLine(NamedTuple):
 
 @frozen
 class Log:
-    """Lines with a filter, scrolled to the ``anchor``. The file ``href`` has all ``total``."""
+    """A filterable log excerpt, scrolled to ``anchor``. ``href`` links to all ``total`` lines."""
 
     title: str
     lines: Sequence[LogLine]
@@ -105,7 +105,7 @@ class Series:
 
 @frozen
 class Lane:
-    """A row of ``spans`` as (begin, end, tone, description), and of ``marks``: times by tone."""
+    """A timeline row: ``spans`` as (begin, end, tone, description), and ``marks`` by tone."""
 
     title: str
     spans: Sequence[tuple[float, float, str, str]] = ()
@@ -123,7 +123,7 @@ class Timeline:
     begin_s: float = 0.0
 
     def share(self, at_s: float) -> float:
-        """Return where a time is on the axis, from 0 to 1."""
+        """Return the position of a time on the axis, from 0 to 1."""
         return min(max((at_s - self.begin_s) / (max(self.end_s, 1) - self.begin_s), 0), 1)
 
 
@@ -167,7 +167,11 @@ class Event:
 
 @frozen
 class Events:
-    """A log in two columns. Rows of the tone ``store`` go right; ``anchor`` names the mark."""
+    """An event log in two columns.
+
+    Rows with the tone ``store`` go in the right column. ``anchor`` is the HTML ID of the marked
+    row.
+    """
 
     head: tuple[str, str]
     rows: Sequence[Event]
@@ -175,7 +179,7 @@ class Events:
 
     @property
     def groups(self) -> list[tuple[bool, list[Event]]]:
-        """The runs of neighbouring rows that are all folded or all shown."""
+        """The rows, in groups of consecutive rows that are all folded or all shown."""
         return [(folded, list(rows)) for folded, rows in groupby(self.rows, lambda row: row.folded)]
 
 
@@ -233,7 +237,7 @@ class Report:
     ) -> Path:
         """Write ``report.html`` and ``junit.xml``, and return the page's path. Raises OSError.
 
-        A campaign that is not complete has not passed, in either file.
+        Both files report an incomplete campaign as not passed.
         """
         if not is_complete:
             stopped = evolve(self, verdict=f"stopped early; {self.verdict}", passed=False)

@@ -110,7 +110,7 @@ def _messages(recording: Recording) -> Iterator[TraceEvent]:
     """Yield a slice for each end of each message, and the arrows between them.
 
     An arrow attaches to the slice that encloses its time, and a simulation sends many messages at
-    one instant. So those of a thread are spread a microsecond apart; ``time_s`` is the true time.
+    one instant. So a thread's messages are spread a microsecond apart; ``time_s`` is the true time.
     """
     threads = _thread_ids(recording)
     messages = recording.messages

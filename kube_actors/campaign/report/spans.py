@@ -48,7 +48,7 @@ def in_time(recording: Recording) -> list[RecordedEvent]:
 
 
 def spans(recording: Recording) -> list[Span]:
-    """Every span, ordered by begin. A span that is never closed ends with the recording."""
+    """Return all spans, ordered by start time. An unclosed span ends with the recording."""
     open_spans: dict[tuple[str, str], RecordedEvent] = {}
     closed_spans: list[Span] = []
 
@@ -86,7 +86,7 @@ def _span(start_event: RecordedEvent, kind: str, end_s: float) -> Span:
 
 
 def commits(recording: Recording) -> Iterator[tuple[str, float, int]]:
-    """Every lane's commit index over time: lane, seconds, index."""
+    """Return each change of a commit index, as (lane, time, index)."""
     for event in in_time(recording):
         index = event.data.get("index")
         if event.kind == "commit" and isinstance(index, int):

@@ -1,4 +1,4 @@
-"""The templates in ``assets``, which escape every value unless they say otherwise."""
+"""Renders the HTML templates in ``assets``, which escape every value by default."""
 
 import math
 from functools import cache
@@ -18,7 +18,7 @@ def render_template(name: str, **values: object) -> str:
 
 
 def round_up(value: float) -> float:
-    """Return the least of 1, 2 or 5 times a power of ten that is at least a positive value."""
+    """Round a positive value up to 1, 2 or 5 times a power of ten."""
     power = 10.0 ** math.floor(math.log10(value))
     return next(factor * power for factor in (1, 2, 5, 10, 20) if factor * power >= value)
 

@@ -33,7 +33,9 @@ class Injection:
 
 
 class ClusterRun(ABC, Generic[R]):
-    """One run, whose outcome is an ``R``. A subclass defines the phases; call ``execute`` once.
+    """One run of a cluster under faults, which returns an outcome of type ``R``.
+
+    A subclass defines the phases. Call ``execute`` once.
 
     Attributes:
         cluster: The running cluster.
@@ -41,7 +43,8 @@ class ClusterRun(ABC, Generic[R]):
         injections: Every fault that the cluster has had, by the id of its handle.
         skipped: The entries that ``play`` could not inject, with the reasons.
         errors: The first distinct errors that the cluster's components logged.
-        input_errors: The errors that a run from boot would raise too, which a fork passes on.
+        input_errors: The exception types that mean invalid input. A forked run passes them on to
+            the caller, since a run from boot would raise them too.
     """
 
     cluster: Cluster
@@ -58,7 +61,7 @@ class ClusterRun(ABC, Generic[R]):
         self._began_s = 0.0
         self._server: ForkServer | None = None
 
-    # What a campaign defines.
+    # Methods that a subclass defines.
 
     @abstractmethod
     def make_cluster(self) -> Cluster:
@@ -90,11 +93,11 @@ class ClusterRun(ABC, Generic[R]):
         run(main, virtual_time=not self.real_time, seed=seed, backend=self.backend)
 
     def observing(self) -> AbstractContextManager[None]:
-        """Return the context in which ``disturb`` and ``recover`` run."""
+        """Return the context manager that is active during ``disturb`` and ``recover``."""
         return nullcontext()
 
     def logged(self, record: logging.LogRecord) -> None:
-        """Receive a log record of the library; by default, keep it in ``errors`` if it is one."""
+        """Handle a log record of the library. By default, errors are kept in ``errors``."""
         is_wanted = record.levelno >= logging.ERROR and len(self.errors) < _ERRORS_MAX
         if is_wanted:
             line = record.getMessage()
@@ -103,18 +106,18 @@ class ClusterRun(ABC, Generic[R]):
 
     @property
     def is_forkable(self) -> bool:
-        """True if the run's event loop can go on in a fork."""
+        """True if the run's event loop can continue in a forked process."""
         return not self.real_time and self.backend == "asyncio"
 
     def suspend(self) -> bool:
-        """End what a fork cannot copy, such as a child process. Return False if that fails."""
+        """Before a fork, stop what cannot be copied, such as child processes. False on failure."""
         return True
 
     def resume(self) -> bool:
-        """In a fork, rebuild what ``suspend`` ended. Return False if that fails."""
+        """In a forked process, restart what ``suspend`` stopped. Returns False on failure."""
         return True
 
-    # What it uses.
+    # Methods that a subclass calls.
 
     @property
     def now_s(self) -> float:
@@ -122,7 +125,7 @@ class ClusterRun(ABC, Generic[R]):
         return anyio.current_time() - self._began_s
 
     def execute(self) -> R:
-        """Make the run. An exception of a phase is raised as it is, outside any group."""
+        """Execute the run. An exception from a phase is raised without an ExceptionGroup."""
         outcomes: list[R] = []
 
         async def main() -> None:
@@ -157,7 +160,7 @@ class ClusterRun(ABC, Generic[R]):
         self.cluster.faults.heal()
 
     async def lead_up_to(self, entry: Entry) -> float:
-        """Do what must directly precede a fault, and return by how much that delays the rest."""
+        """Prepare for the next fault. Returns the seconds by which later faults are delayed."""
         return 0.0
 
     def inject(self, entry: Entry) -> FaultHandle:
@@ -165,7 +168,7 @@ class ClusterRun(ABC, Generic[R]):
         return self.cluster.faults.inject(entry.fault, entry.for_s)
 
     def evidence(self, *checked: str) -> Evidence:
-        """Return the totals of ``injections``, with the names of what was ``checked``."""
+        """Return the totals of the injected faults, with the names of the checks in ``checked``."""
         evidence = Evidence(withheld=len(self.skipped), checked=set(checked))
         for injection in self.injections.values():
             handle = injection.handle
@@ -189,7 +192,7 @@ class ClusterRun(ABC, Generic[R]):
         return request
 
     def serve(self, server: ForkServer) -> NoReturn:
-        """Make the run in a process of ``Forks``, and exit."""
+        """Execute the run in a server process of ``Forks``, and then exit."""
         self._server = server
         try:
             server.reply(self.execute())
@@ -203,7 +206,8 @@ class ClusterRun(ABC, Generic[R]):
 
         ``now_s`` restarts from 0 after the set-up, and after each ``go_on``.
         """
-        self.cluster.faults.logs_warnings = False  # The campaign reports those of the handles.
+        # The campaign itself reports the warnings of the fault handles.
+        self.cluster.faults.logs_warnings = False
         self.cluster.faults.listeners.append(self._track_injection)
         self._began_s = anyio.current_time()
         async with anyio.create_task_group() as self.tasks:
@@ -226,7 +230,7 @@ class ClusterRun(ABC, Generic[R]):
 async def settle(
     problem: Callable[[], Awaitable[P]], *, timeout_s: float, stable_s: float, period_s: float = 1.0
 ) -> P | None:
-    """Poll until ``problem`` has returned nothing for ``stable_s``, since a status lags.
+    """Poll until ``problem`` has returned nothing for ``stable_s``, since object statuses lag.
 
     Returns:
         None, or the first problem that is seen after ``timeout_s``.

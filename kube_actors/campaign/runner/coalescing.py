@@ -1,7 +1,8 @@
-"""Timer coalescing for a cluster on skipped time, where each wake-up costs a jump.
+"""Timer coalescing for a cluster on skipped time.
 
-The tracer sees only the gap to an event loop's next timer. The loop knows how long each timer is in
-all, so it can let the long ones end together.
+Each wake-up needs a jump of the clock, which is slow. The tracer that skips time sees only the time
+until an event loop's next timer. The loop knows each timer's whole duration, so it can delay long
+timers slightly to make them fire together.
 """
 
 import asyncio
@@ -17,18 +18,21 @@ _SLACK_MAX_S: Final = 0.5
 
 
 def coalesced(due_s: float, now_s: float) -> float:
-    """Return the roundest time, in binary, that is late by at most a quarter of the wait."""
+    """Round a deadline up to a multiple of a power of two, so that nearby timers coincide.
+
+    The added delay is at most a quarter of the wait, and at most half a second.
+    """
     if not now_s < due_s < math.inf:
         return due_s
     slack_s = min((due_s - now_s) * _SHARE, _SLACK_MAX_S)
-    # At most one multiple of the longer step is in reach, and at least one of the shorter.
+    # The slack contains at least one multiple of ``step_s``, and at most one of ``2 * step_s``.
     step_s = 2.0 ** math.floor(math.log2(slack_s))
     rounder_s = math.ceil(due_s / (2 * step_s)) * 2 * step_s
     return rounder_s if rounder_s <= due_s + slack_s else math.ceil(due_s / step_s) * step_s
 
 
 class CoalescingLoop(asyncio.SelectorEventLoop):
-    """An event loop whose timers are ``coalesced``."""
+    """An event loop that delays timers slightly, so that they fire together."""
 
     def call_at(
         self,

@@ -1,7 +1,7 @@
-"""A chain of processes, each paused at one point of a computation, that fork on request.
+"""Fork servers: processes that are each paused at a checkpoint of a run, and fork on request.
 
-A request brings its own socket, so any number of clients may share a server. A process ends when
-its client closes the control socket or dies, and first ends those that it has forked.
+A request brings its own socket, so any number of clients may share a server. A server exits when
+its client closes the control socket or dies, and first ends the processes that it has forked.
 """
 
 import os
@@ -49,7 +49,11 @@ class ForkServer:
         return point in self._controls
 
     def pause(self, point: int) -> Any:
-        """Serve ``point``. Returns only in children: a request, or None in the one that goes on."""
+        """Wait at the checkpoint ``point``, and fork for each request.
+
+        Returns only in child processes: the request, or None in the child that continues to the
+        next checkpoint.
+        """
         control = self._controls.pop(point)
         if self._controls and self._fork([control]):
             return None
@@ -59,9 +63,10 @@ class ForkServer:
         return _receive(client)
 
     async def idle(self, point: int, is_forkable: Callable[[], Awaitable[bool]]) -> Any:
-        """Serve the last ``point`` while the event loop runs, since real time cannot be paused.
+        """Serve the last checkpoint while the event loop runs, since real time cannot be paused.
 
-        Returns only in children, with their requests. It exits once it is no longer forkable.
+        Returns only in child processes, with their requests. The server exits once it can no longer
+        fork safely.
         """
         control = self._controls.pop(point)
         while True:
@@ -86,7 +91,7 @@ class ForkServer:
         return None
 
     def reply(self, result: object) -> NoReturn:
-        """Answer this process's request, if it has one, and exit."""
+        """Send the reply to the request for which this process was forked, if any, and exit."""
         try:
             if self._client:
                 _send(self._client, result)
@@ -94,7 +99,7 @@ class ForkServer:
             self.exit()
 
     def exit(self) -> NoReturn:
-        """End this process and those that it has forked, without unwinding the stack."""
+        """Exit this process and its forked children, without unwinding the stack."""
         try:
             signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
             self._release()
@@ -111,7 +116,7 @@ class ForkServer:
             os._exit(0)
 
     def _fork(self, unneeded: Iterable[socket.socket]) -> bool:
-        """Fork, and return True in the child. SIGTERM is blocked until ``_children`` is right."""
+        """Fork, and return True in the child. SIGTERM is blocked until ``_children`` is updated."""
         sys.stdout.flush()
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
         if pid := fork_with_loop():

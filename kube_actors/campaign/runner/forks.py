@@ -56,7 +56,8 @@ class Forks(Generic[R]):
         while self._controls:
             _point, control = self._controls.popitem()
             with control:
-                control.shutdown(socket.SHUT_RDWR)  # Other processes may have a copy.
+                # Other processes may hold a copy of this socket.
+                control.shutdown(socket.SHUT_RDWR)
         if self._pid:
             with suppress(ChildProcessError):
                 os.waitpid(self._pid, 0)
@@ -90,7 +91,8 @@ class Forks(Generic[R]):
             for point in self._points:
                 self._controls[point], server_ends[point] = blocking_socket_pair()
             sys.stdout.flush()
-            # Python 3.12 warns of any thread, also of the one that ``can_fork`` allows.
+            # Python 3.12 warns about forking with any thread, even the one that ``can_fork``
+            # allows.
             with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
                 self._pid = os.fork()
             if not self._pid:

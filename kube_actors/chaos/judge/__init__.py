@@ -1,6 +1,6 @@
-"""Judges a record: pure functions from a plan and its record to typed findings.
+"""Decides whether a run passed: pure functions from a plan and a record to typed findings.
 
-Each failure in a record becomes a finding, one of ``EXEMPTIONS``, or trouble with the machine.
+Each failure in a record becomes a finding, one of ``EXEMPTIONS``, or a problem of the host machine.
 """
 
 from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART, SMALL_CLUSTER

@@ -1,4 +1,4 @@
-"""Judges the requests to each Service, and the drains, against the limits."""
+"""Checks each Service's outages and errors, and the drain times, against the user's limits."""
 
 from collections.abc import Iterator
 
@@ -24,9 +24,10 @@ from kube_actors.chaos.record import Record, Unloaded
 
 
 def judge_availability(limits: Limits, record: Record) -> Observations:
-    """Return a finding for each exceeded limit, the worst subject first, and the exemptions.
+    """Return a finding for each exceeded limit, the worst first, and the exemptions.
 
-    A subject that was not measured, or not to the end of its outage, does not keep a limit.
+    A Service or workload also fails a limit if it was not measured, or was still down when the run
+    ended.
     """
     hurt = [name for name, traffic in record.traffic.items() if traffic.failed or traffic.outage_s]
     found: Observations = [*_left_out(record)]
@@ -74,7 +75,8 @@ def _unknown(limits: Limits, record: Record) -> Iterator[RunFinding]:
             yield RunFinding(limit, name, record.end_s, silence)
     for name, traffic in record.traffic.items():
         if traffic.is_cut_short and (limits.outage_s is not None or name.startswith("service/")):
-            if record.stop is None:  # Otherwise that finding says why.
+            # Otherwise the finding that ended the run already explains this.
+            if record.stop is None:
                 yield RunFinding(limit, name, record.end_s, CutShort())
         elif limits.outage_s is not None and traffic.doubt_s > max(limits.outage_s, 1):
             yield RunFinding(limit, name, record.end_s, FewRequests(traffic.doubt_s))

@@ -1,4 +1,4 @@
-"""Judges members that refuse to start, and finds the power cuts that could lose nothing."""
+"""Judges pods that fail to start on a damaged disk, and finds power cuts that tested nothing."""
 
 from collections.abc import Iterator
 
@@ -32,9 +32,10 @@ def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:
 
 
 def spared_by_power_cuts(plan: Plan, record: Record) -> list[SparedVolume]:
-    """Return the volumes for want of whose disks the power cuts were only restarts.
+    """Return the volumes that kept their unsynced writes, making the power cuts mere restarts.
 
-    Beside a disk volume elsewhere in the application, an ``emptyDir`` counts as scratch space.
+    If the application has a disk volume elsewhere, an ``emptyDir`` counts as scratch space and is
+    not returned.
     """
     app = record.application
     cuts = [hit for hit in record.hits if hit.fault.name in ("kill", "crash")]

@@ -1,4 +1,4 @@
-"""Every reason for which a failure that a run saw is not a finding."""
+"""The exemptions of ``chaos run``: all reasons why an observed failure does not fail the run."""
 
 from typing import Final
 
@@ -6,8 +6,8 @@ from kube_actors.campaign import Exemption
 
 NO_LIMIT: Final = Exemption(
     "no-limit",
-    "A Service lost requests or was not measured, or a drain was held up, and no limit forbids "
-    "that.",
+    "A Service lost requests or was not measured, or a drain was blocked, but no limit was set "
+    "for that.",
 )
 SMALL_CLUSTER: Final = Exemption(
     "small-cluster",
@@ -15,38 +15,42 @@ SMALL_CLUSTER: Final = Exemption(
 )
 RESTART: Final = Exemption(
     "restart",
-    "Requests failed while the sweep restarted all pods or left a group without a majority, which "
-    "no system can serve through.",
+    "Requests failed while the sweep restarted all pods or took down a group's majority. No "
+    "system stays available through that.",
 )
 LEFT_OUT: Final = Exemption(
     "left-out",
-    "A Service got no load: `--exclude` names it, it leads out of the cluster, or it is meant to "
-    "have no pod.",
+    "A Service got no load, because `--exclude` names it, it points outside the cluster, or it is "
+    "meant to have no pod.",
 )
 SILENT_ENDPOINT: Final = Exemption(
     "silent-endpoint",
-    "Some endpoints of a Service did not answer before any fault, so recovery needs only one that "
-    "does.",
+    "Some endpoints of a Service did not answer even before the faults, so one answering endpoint "
+    "counts as recovered.",
 )
 DECLINED_PROBE: Final = Exemption(
     "declined-probe",
-    "A stopping or unready pod failed only the page of its probe, and visitors were served.",
+    "A stopping or unready pod failed only its probe's path, and still served its other pages.",
 )
 CHANGED_RESPONSE: Final = Exemption(
     "changed-response",
-    "A page gave another status or redirect than before the faults, but no server error.",
+    "A page's status or redirect changed under the faults, but it gave no server error.",
 )
-BARE_POD: Final = Exemption("bare-pod", "The sweep deleted a pod that nothing replaces.")
+BARE_POD: Final = Exemption(
+    "bare-pod",
+    "The sweep deleted a pod that no controller replaces.",
+)
 RECOVERED_CRASH: Final = Exemption(
     "recovered-crash", "A container crashed by itself, and the application recovered."
 )
 DAMAGED_MEMBER: Final = Exemption(
     "damaged-member",
-    "A real pod refused to start after a fault had damaged its disk. If that left no majority of "
-    "a group, requests and reads could fail too.",
+    "A real pod refused to start after a fault had damaged its disk. If its group then had no "
+    "majority, failed requests and reads are excused too.",
 )
 FAILED_JOB: Final = Exemption(
-    "failed-job", "A Job that is no hook had failed at the end, or its pods were still failing."
+    "failed-job",
+    "A Job other than a Helm hook had failed by the end, or its pods were still failing.",
 )
 LAGGING_REPLICA: Final = Exemption(
     "lagging-replica",
@@ -54,34 +58,36 @@ LAGGING_REPLICA: Final = Exemption(
 )
 STANDBY_REPLICA: Final = Exemption(
     "standby-replica",
-    "A ready replica served no read, and as many did not before the faults.",
+    "A ready replica refused the final reads, but as many replicas had refused reads before the "
+    "faults.",
 )
 UNACKNOWLEDGED_WRITE: Final = Exemption(
     "unacknowledged-write", "A write that failed or timed out was applied more than once."
 )
 PASSING_DUPLICATE: Final = Exemption(
     "passing-duplicate",
-    "A read during the faults had a value more than once, and the final reads have it once.",
+    "A read during the faults had a value more than once, but the final reads have it once.",
 )
 STALE_READ: Final = Exemption(
     "stale-read",
-    "A read lacked a value that was known to be there, and `--max-stale` allows that or was not "
-    "given.",
+    "A read missed a value that had been acknowledged or read before, and `--max-stale` allows "
+    "that or was not given.",
 )
 FAILED_READ: Final = Exemption(
     "reads-failed", "A read during the faults failed, and the final reads succeeded."
 )
 VANISHED_READ: Final = Exemption(
     "vanished-read",
-    "A value that was never acknowledged was read, and then gone, and `--max-stale` was not given.",
+    "An unacknowledged value was read and later disappeared, and `--max-stale` was not given.",
 )
 UNDECIDED_HISTORY: Final = Exemption(
     "undecided-history",
-    "The pods' history is too hard to judge, or none of its operations or reads completed, and "
+    "The checker gave up on the pods' history, or no operation or no read in it completed, and "
     "`--model` was not given.",
 )
 DUPLICATE_DELIVERY: Final = Exemption(
-    "duplicate-delivery", "A queue delivered an element more than once, which most queues may."
+    "duplicate-delivery",
+    "A queue delivered an element more than once, which at-least-once delivery allows.",
 )
 UNANSWERED_DEQUEUE: Final = Exemption(
     "unanswered-dequeue",
@@ -90,12 +96,13 @@ UNANSWERED_DEQUEUE: Final = Exemption(
 )
 MISSED_FAULT: Final = Exemption(
     "missed-fault",
-    "A generated or repeated fault found its target down, or the API refused a fault, and others "
-    "were injected.",
+    "A generated or repeated fault found its target already down, or the API refused a fault, but "
+    "other faults were injected.",
 )
 UNREACHABLE_POD: Final = Exemption(
     "unreachable-pod",
-    "A network or clock fault cannot reach real pods in this set-up, and others were injected.",
+    "A network or clock fault cannot reach real pods in this set-up, but other faults were "
+    "injected.",
 )
 
 EXEMPTIONS: Final = (

@@ -1,4 +1,4 @@
-"""Judges the faults that missed their targets, and finds the exits that no fault explains."""
+"""Judges the faults that could not be injected, and finds container exits that no fault explains."""
 
 from collections.abc import Sequence
 from typing import Any, Final
@@ -21,16 +21,17 @@ _ENDING: Final = (
 )
 """The faults that end containers without deleting their pod."""
 _ROUNDING_S: Final = 1e-6
-"""On virtual time, a fault and its exit are at one instant."""
+"""Tolerance for rounding: on virtual time, a fault and the exit that it causes are simultaneous."""
 _NOTICE_S: Final = 10.0
-"""How long after a fault a node that came back may take to find that its containers have ended."""
+"""How long a restarted node may take, after the fault, to notice that its containers have ended."""
 
 
 def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[list[Exempted], str]:
-    """Return the exemptions of faults that were not injected, and the error of one that has none.
+    """Exempt the faults that could not be injected.
 
-    With ``may_miss`` the faults were generated, so one may find its target down. No fault is
-    exempted if none was injected.
+    Returns the exemptions, and an error message for the first such fault without a valid reason, or
+    "". ``may_miss`` means that the faults were generated, so a target may already be down. If the
+    run injected no fault at all, nothing is exempted.
     """
     refused = [each for each in record.injections if each.refusal]
     has_injected = len(refused) < len(record.injections)
@@ -46,12 +47,12 @@ def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[list[Ex
 
 
 def _excuse(withheld: Withheld, record: Record, real_time: bool) -> Exemption | None:
-    """Return the exemption of a fault that the user wrote, and that was not injected."""
+    """Return the exemption, if any, for a fault of the user's schedule that was not injected."""
     fault = withheld.entry.fault
     # A recurring fault may find that its targets have not recovered from the last time.
     if _without_draws(fault) in (_without_draws(hit.fault) for hit in record.hits):
         return MISSED_FAULT
-    # Schedules that a release accepted keep running, even if their real pods are out of reach.
+    # Earlier releases accepted these faults although they cannot reach real pods. Keep doing so.
     sides = (*getattr(fault, "targets", ()), *getattr(fault, "peers", ()))
     of_pods = [side for side in sides if parse_selectors(side)[0].pattern.startswith("pod/")]
     is_released = fault.spec.group in ("network", "clock") and len(of_pods) == 1
@@ -67,9 +68,9 @@ def _without_draws(fault: Fault) -> dict[str, Any]:
 
 
 def find_crashes(record: Record) -> list[Exit]:
-    """Return the containers that ended by themselves, and were not meant to.
+    """Return the container exits that were neither intended nor caused by a fault.
 
-    A fault explains one exit of each container that it hit. Further ones, such as failures to boot
+    A fault explains one exit of each container that it hit. Further exits, such as failures to boot
     after a power cut, are crashes. A pause or a partition explains an exit only if a probe failed
     meanwhile, and the kubelet then ended the container.
     """
@@ -106,7 +107,7 @@ def _ends(hit: Hit, ended: Exit) -> bool:
     is_meant = getattr(hit.fault, "container", "") in ("", ended.container)
     has_existed = ended.created_s <= hit.end_s and hit.begin_s <= ended.seen_s + _ROUNDING_S
     is_recent = min(ended.ended_s, ended.seen_s) <= hit.end_s + _NOTICE_S
-    # A node that came back may find much later that a container is gone, and then dates it anew.
+    # A restarted node may notice a lost container much later, and report that time as its exit.
     was_lost = ended.node in hit.targets and ended.reason == "ContainerStatusUnknown"
     return is_aimed and is_meant and has_existed and (is_recent or was_lost)
 

@@ -1,4 +1,4 @@
-"""The typed results of judging a run: findings, trouble with the machine, and the verdict."""
+"""The typed results of judging a run: findings, problems of the host machine, and the verdict."""
 
 from typing import Literal
 
@@ -16,7 +16,7 @@ from kube_actors.node.runtimes import Property
 
 @frozen
 class LongOutage:
-    """The longest outage of a subject exceeded the limit."""
+    """The longest outage of a Service or workload exceeded ``--max-outage``."""
 
     outage_s: float
     limit_s: float
@@ -33,12 +33,12 @@ class ManyErrors:
 
 @frozen
 class CutShort:
-    """A subject was still down when the run ended, so the length of its outage is unknown."""
+    """A Service or workload was still down when the run ended, so its outage has no length."""
 
 
 @frozen
 class FewRequests:
-    """All requests failed for a time, but they were too few to try each pod."""
+    """All requests failed for a while, but too few were sent to reach every pod."""
 
     duration_s: float
 
@@ -55,7 +55,7 @@ class WrongWrites:
     """Acknowledged writes were lost or applied twice, on the ``wrong`` replicas only.
 
     Attributes:
-        were_read: How many of the lost ones a read had during the faults.
+        were_read: How many of the lost values had been read during the faults.
         page_size: The number of values that were read, if they look like a full page.
     """
 
@@ -68,7 +68,7 @@ class WrongWrites:
 
 @frozen
 class StaleReads:
-    """Reads lacked values for longer than the limit, or had values that are gone."""
+    """Reads missed values for longer than ``--max-stale``, or returned values that vanished."""
 
     audit: ReadAudit
     limit_s: float
@@ -76,7 +76,7 @@ class StaleReads:
 
 @frozen
 class UnfinishedReads:
-    """The final reads gave no result in time: one ``failed``, or they kept changing."""
+    """The final reads gave no result in time: a read ``failed``, or the results kept changing."""
 
     waited_s: float
     failed: Read | None
@@ -84,13 +84,13 @@ class UnfinishedReads:
 
 @frozen
 class HistoryAudit:
-    """What the checker of a workload says of the operations of one run.
+    """The checker's result for the client operations of one run.
 
     Attributes:
         model: The name of the checker.
         ok: The number of operations that succeeded.
-        failed: The number of those that certainly had no effect.
-        unknown: The number of those whose outcome is unknown.
+        failed: The number of operations that certainly had no effect.
+        unknown: The number of operations whose outcome is unknown.
         overlapping: How many answered operations overlapped with another on the same key.
         anomaly: The smallest anomaly, if the history is invalid.
         doubt: Why the history is neither valid nor invalid, if that is so.
@@ -146,7 +146,7 @@ class RunFinding:
 
 @frozen
 class Stall:
-    """The machine did not let the load run."""
+    """The host machine was so busy that the load generator could not run."""
 
     begin_s: float
     end_s: float
@@ -154,7 +154,7 @@ class Stall:
 
 @frozen
 class Starvation:
-    """Pods waited for a processor for a part of a subject's outage, start or recovery."""
+    """Pods waited for a CPU during part of an outage, the start or the recovery."""
 
     subject: str
     duration_s: float
@@ -172,7 +172,7 @@ class Unstartable:
 
 @frozen
 class Limited:
-    """The application did not start, on a machine with a ``lack`` that may explain that."""
+    """The application did not start, perhaps because the machine lacks the feature ``lack``."""
 
     stop: Stop
     lack: str
@@ -194,8 +194,9 @@ class RunVerdict:
 
     Attributes:
         findings: What ended the run comes first, then wrong data, then exceeded limits.
-        trouble: What the machine did that may have hidden a finding, or caused all of them.
-        exempted: The failures that are no findings.
+        trouble: A problem of the host machine that may have hidden a finding, or caused all
+            findings.
+        exempted: The observed failures that an exemption covers.
         checked: The names of the checks that had something to apply to.
         crashes: The containers that ended although no fault and no deletion ended them.
         writes: What became of the writes, if that could be found out.
@@ -203,8 +204,8 @@ class RunVerdict:
         is_history_undecided: True if the pods logged a history that could not be judged.
         reads: What the reads during the faults showed, if one succeeded.
         diagnoses: The harms that the run did, whether or not they are findings, and their causes.
-        history: What the checker said of the operations of the client file's workload.
-        spared: The volumes for want of whose disks its power cuts were only restarts.
+        history: The checker's result for the operations of the client file's workload.
+        spared: The volumes that kept their unsynced writes, so that power cuts were only restarts.
         is_unread: True if the data could not be checked, because a damaged member stayed down.
     """
 
@@ -224,4 +225,4 @@ class RunVerdict:
 
 
 Observations = list[RunFinding | Exempted]
-"""The result of a check: each failure that it saw is one or the other."""
+"""The result of a check: a finding or an exemption for each failure that it saw."""

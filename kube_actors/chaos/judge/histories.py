@@ -34,15 +34,18 @@ _SUCCESSES_MIN: Final = 20
 _SUCCESS_SHARE_MIN: Final = 0.02
 _OVERLAPS_MIN: Final = 10
 _EXCUSED_MAX: Final = 2
-"""Faults meet one dequeue, and the drain may meet a dead connection. More is no bad luck."""
+"""How many lost queue elements may be blamed on dequeues with an unknown outcome.
+
+One dequeue may be hit by the faults, and one of the final dequeues may use a dead connection.
+"""
 _OTHER_MODELS: Final = {"generate": "unique-ids", "enqueue": "queue"}
-"""The model of a pods' history with a function that no sequential specification has."""
+"""The model to use if a history that pods logged has one of these functions."""
 _TOO_HARD: Final = "the checker could not decide: too many operations have an unknown outcome"
 _NOT_DRAINED: Final = "the final dequeues never found the queue empty"
 
 
 def calls_of(history: OperationHistory) -> list[Call]:
-    """Return the operations as a checker takes them, those of earlier runs first."""
+    """Convert the operations to the checker's ``Call`` type, those of earlier runs first."""
 
     def call(each: Operation, when: str) -> Call:
         member = f" at {each.member.rpartition('/')[2]}" if each.member else ""
@@ -68,7 +71,7 @@ def calls_of(history: OperationHistory) -> list[Call]:
 
 
 def _frozen(value: Any) -> Any:
-    """Make each list a tuple, as it was before its record was saved."""
+    """Convert lists to tuples, which a saved record's JSON has turned into lists."""
     return tuple(map(_frozen, value)) if isinstance(value, list | tuple) else value
 
 
@@ -100,7 +103,7 @@ def final_reads_left_s(settle_s: float, history: OperationHistory) -> float:
 
 
 def _may_settle(model: str, calls: Sequence[Call]) -> bool:
-    """Check whether a history is wrong only because its last reads are the final ones."""
+    """Check whether the only anomaly is in the final reads, so that later reads may resolve it."""
     if not _find_anomaly(model, calls):
         return False
     return not _find_anomaly(model, [evolve(call, final=False) for call in calls])
@@ -116,7 +119,7 @@ def _missing_final_reads(history: OperationHistory) -> int:
 
 
 def judge_operations(record: Record) -> tuple[HistoryAudit | None, Observations]:
-    """Return what the checker says of a workload's history. Unknown is a finding too."""
+    """Check the history of a client workload. An undecided result is a finding too."""
     history = record.operations
     if history is None or not history.operations:
         return None, []
@@ -196,7 +199,10 @@ def _count_overlapping(operations: Iterable[Operation]) -> int:
 
 
 def judge_pods_history(plan: Plan, record: Record) -> tuple[str, Observations]:
-    """Return the name of the check if the pods' history could be judged, and what was wrong.
+    """Check the history that pods logged.
+
+    Returns the name of the check ("" if the history could not be judged), and the findings and
+    exemptions.
 
     Raises:
         ValueError: The history does not fit the model, or there is none for ``--model``.
@@ -220,7 +226,8 @@ def judge_pods_history(plan: Plan, record: Record) -> tuple[str, Observations]:
             operations = linearizability.operations(events, model)
             break
     else:
-        raise ValueError(f"the pods' history fits none of {', '.join(MODELS)}; --model says why")
+        problem = f"the pods' history fits none of {', '.join(MODELS)}"
+        raise ValueError(f"{problem}; name a model with --model to see why")
     judgement = linearizability.check_operations(operations, model)
     is_judged = judgement.verdict is not Verdict.UNDECIDED and any(op.known for op in operations)
     reads = {event.type for event in events if model.is_read(event.function)}
@@ -236,7 +243,7 @@ def judge_pods_history(plan: Plan, record: Record) -> tuple[str, Observations]:
 
 
 def _judge_calls_of_pods(model: str, record: Record) -> tuple[str, Observations]:
-    """Judge the pods' history by a model that is no sequential specification."""
+    """Check the history that pods logged with a checker other than linearizability."""
     has_transactions = model.startswith("list-append") or is_class(model)
     events = linearizability.read_history(record.history, transactions=has_transactions)
     calls = consistency.pair_events(events)

@@ -1,6 +1,6 @@
-"""Tells trouble with the machine that runs a chaos test from a failure of the application.
+"""Distinguishes problems of the host machine from failures of the application under test.
 
-It can only turn a pass or a finding into a set-up error, never a finding into a pass.
+Such a problem can turn a pass or a finding into a set-up error, but never a finding into a pass.
 """
 
 import re
@@ -41,7 +41,7 @@ _NOT_FOUND_CODE: Final = 127
 """The exit code of a shell that finds no such command, and of the loader without a library."""
 _NO_START_CODE: Final = 128
 _NO_MODULE: Final = re.compile(r"(?:ModuleNotFoundError|\S*python[\d.]*): No module named \S+")
-"""The interpreter's own message. It exits with 1 then, as after any other error."""
+"""Python's message for a missing module. Its exit code, 1, does not identify that error."""
 _DIGEST: Final = re.compile(r"(?!process://)\S*sha256:[0-9a-f]+")
 _BAD_IMAGE: Final = re.compile(
     r"executable file .*not found|exec:? .*: (?:no such file or directory|permission denied)"
@@ -50,16 +50,16 @@ _BAD_IMAGE: Final = re.compile(
 )
 """How runc, crun and our runtime say that an image lacks what its container needs to start."""
 _BLIND_S: Final = 5.0
-"""A shorter stall alone does not spoil a run."""
+"""A stall of the load generator must last this long to invalidate a passing run."""
 _STARVED_S_MIN: Final = 1.0
 _STARVED_SHARE_MIN: Final = 0.1
-"""A smaller share of an outage is the usual noise of a machine."""
+"""CPU waits below this share of an outage are normal noise."""
 _STARVED_SHARE_FATAL: Final = 0.5
-"""Pods that waited for this share of a start or a recovery had no fair chance to finish it."""
+"""If CPU waits take this share of a failed start or recovery, the machine is blamed."""
 
 
 def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> Trouble | None:
-    """Return trouble that may have hidden a finding, or that explains every one."""
+    """Return a problem of the machine that may have hidden a finding, or explains all findings."""
     limits = plan.limits
     if plan.client and record.stop and isinstance(record.stop.problem, NoFirstResponse):
         return UnusableClient(record.stop)
@@ -77,7 +77,7 @@ def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> 
 
 
 def find_starvation(record: Record) -> list[Starvation]:
-    """Return the outages for a good part of which pods waited for a processor."""
+    """Return the outages during which pods spent a significant time waiting for a CPU."""
     found = (_starvation(name, *traffic.worst, record) for name, traffic in record.traffic.items())
     return [each for each in found if _is_starved(each)]
 
@@ -95,7 +95,7 @@ def _is_starved(found: Starvation) -> bool:
 
 
 def _starved_past(finding: RunFinding, record: Record) -> Starvation | None:
-    """Return the starvation without which an outage would have kept its limit."""
+    """Return the CPU starvation that pushed an outage over its limit, if any."""
     if not isinstance(outage := finding.detail, LongOutage):
         return None
     found = _starvation(finding.object, *record.traffic[finding.object].worst, record)
@@ -110,7 +110,7 @@ def _starved_until(stop: Stop, record: Record) -> Starvation | None:
 
 
 def _stall_at(finding: RunFinding, record: Record) -> Stall | None:
-    """Return a stall of the load during which all the requests of an exceeded limit failed."""
+    """Return a stall of the load generator that covers all failed requests of a finding."""
     if not isinstance(finding.detail, LongOutage | ManyErrors | CutShort | FewRequests):
         return None
     times = record.traffic[finding.object].failures
@@ -123,8 +123,8 @@ def _stall_at(finding: RunFinding, record: Record) -> Stall | None:
 def _unstartable(record: Record) -> Unstartable | None:
     """Find a container that this machine or the simulation cannot run.
 
-    After the start, when a fault can be the cause, only a lack of resources counts. What a real
-    image lacks, it lacks on any machine.
+    After the start, a fault may be the cause, so only exhausted resources count. A file that a real
+    image lacks is the application's failure, since it is missing on any machine.
     """
     at_start = record.stop is not None and record.stop.phase == "start"
     exits = {ended.name: ended for ended in record.exits}
@@ -147,7 +147,7 @@ def _unstartable(record: Record) -> Unstartable | None:
 
 
 def _lacking(record: Record) -> Limited | None:
-    """Find a missing feature that this application needs, and so may explain its failed start."""
+    """Find a feature that the machine lacks and that may explain the application's failed start."""
     pods, events = record.objects.get("pods", ()), record.objects.get("events", ())
     volumes = (each["name"] for pod in pods for each in pod["spec"].get("volumes", ()))
     privileged = {
@@ -175,9 +175,9 @@ def _lacking(record: Record) -> Limited | None:
 
 
 def _failures(pod: Object, record: Record) -> Iterator[tuple[str, str, str, bool]]:
-    """Yield the name, reason and message of each container of a program that does not run.
+    """Yield (name, reason, message, is_real) for each unready container that is not scripted.
 
-    The last item is True if it has a real image, and not programs of this machine.
+    ``is_real`` is True if the container runs a real image instead of this machine's programs.
     """
     spec, status = pod["spec"], pod["status"]
     images = {c["name"]: c["image"] for c in (*spec.get("initContainers", ()), *spec["containers"])}

@@ -1,4 +1,4 @@
-"""Tells the Events that our own cluster or our own fault caused from those of the application."""
+"""Filters out the Events that come from kube_actors or an injected fault, not the application."""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -9,7 +9,7 @@ from kube_actors.chaos.plan import Objects
 from kube_actors.chaos.record import Hit, Record
 
 CLUSTER_NOTICES: Final = ("NotEnforced", "ServicesUnreachable")
-"""The reasons of Events that tell of a limit of this cluster, which no real cluster reports."""
+"""The reasons of Events about limitations of kube_actors, which Kubernetes never reports."""
 _PROBE_LAG_S: Final = 10.0
 """A probe that began during a fault may end this much later."""
 _AGAINST_PROBES: Final = ("process", "network", "http")
@@ -32,7 +32,7 @@ def without_own_events(record: Record) -> Objects:
 
 
 def _fails_probes(hit: Hit, pod: str, node: str) -> bool:
-    """Check whether a fault keeps a correct program in this pod from answering its probes."""
+    """Check whether a fault would make even a correct program in this pod fail its probes."""
     fault = hit.fault
     is_aimed = pod in hit.targets or node in hit.targets
     is_able = fault.name in _PROBE_FAULTS or (
@@ -46,7 +46,7 @@ def _is_of_probe(event: Object) -> bool:
 
 
 def _is_within(event: Object, hits: Sequence[Hit], epoch_s: float) -> bool:
-    """Check whether an Event's first and last report in this run were each during some fault."""
+    """Check whether an Event's first and last occurrence in this run each fell within a fault."""
     created = event["metadata"]["creationTimestamp"]
     stamps = (event.get(key) or created for key in ("firstTimestamp", "lastTimestamp"))
     first_s, last_s = (datetime.fromisoformat(stamp).timestamp() - epoch_s for stamp in stamps)
@@ -59,7 +59,7 @@ def _is_within(event: Object, hits: Sequence[Hit], epoch_s: float) -> bool:
 
 
 def is_probe_under_fault(event: Object, hit: Hit, node: str, epoch_s: float) -> bool:
-    """Check whether an Event tells only of probes that this fault made fail, on a pod's node."""
+    """Check whether an Event reports only probe failures that this fault caused."""
     is_able = _fails_probes(hit, pod_of(event), node)
     return is_able and _is_of_probe(event) and _is_within(event, [hit], epoch_s)
 

@@ -14,7 +14,7 @@ _NEEDS_FURTHER_NODE: Final = re.compile(
     r"anti-affinity rules|free ports|topology spread constraints(?! \(missing)"
 )
 _TIED_TO_NODE: Final = re.compile(r"[Vv]olume|match pod affinity")
-"""These three match the reasons that Kubernetes' scheduler gives for refusing nodes."""
+"""These three patterns match the scheduler's reasons for rejecting nodes."""
 
 
 def judge_rollouts(record: Record) -> Observations:
@@ -22,7 +22,7 @@ def judge_rollouts(record: Record) -> Observations:
     found: Observations = []
     for name in record.unfinished:
         if record.stop and record.stop.object == name:
-            continue  # That finding is about the same pods.
+            continue  # The finding that ended the run already covers these pods.
         timeline = record.pods.get(name)
         waiting = [pod for pod in timeline[-1][1] if pod.state != READY] if timeline else []
         can_move = not (name.startswith("daemonset/") or _names_its_node(name, record))
@@ -36,7 +36,7 @@ def judge_rollouts(record: Record) -> Observations:
 
 
 def _names_its_node(name: str, record: Record) -> bool:
-    """Check whether a workload selects nodes by their names, so that no further node would fit."""
+    """Check whether a workload is pinned to nodes by name, so that adding nodes cannot help."""
     workload = record.application.workloads.get(name)
     spec = workload.template["spec"] if workload else {}
     affinity = spec.get("affinity", {}).get("nodeAffinity", {})

@@ -1,4 +1,4 @@
-"""Judges a record by all checks."""
+"""Applies all checks to the record of a run, and combines their results into a verdict."""
 
 from collections.abc import Iterator
 
@@ -96,10 +96,11 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
 
 
 def is_damaged(record: Record, verdict: RunVerdict) -> bool:
-    """Check whether a run left its application in a state that could spoil another run.
+    """Check whether the application must be reinstalled before it can take another fault.
 
-    Wrong writes alone do not, unless the replicas disagree about them. A damaged disk does even if
-    its member recovered: the next fault could take the only other copy of some data.
+    Lost or duplicated writes require that only if the replicas disagree. A damaged disk always
+    does, even if its member recovered: the next fault could destroy the only other copy of some
+    data.
     """
     passing = (LongOutage, ManyErrors, FewRequests, Silence, Holdup, StaleReads)
     details = [finding.detail for finding in verdict.findings]
@@ -133,7 +134,7 @@ def _violated_properties(record: Record) -> Iterator[RunFinding]:
 
 
 def _checks(plan: Plan, record: Record) -> dict[str, object]:
-    """Map the name of each check to whether it had something to apply to."""
+    """Map the name of each check to whether the run gave it anything to check."""
     has_started = record.stop is None or record.stop.phase != "start"
     limits = plan.limits if has_started and not record.is_preparation else Limits()
     return {

@@ -35,11 +35,12 @@ _FULL_S: Final = 5.0
 
 
 def reads_left_s(check: WriteCheck, history: WriteHistory | OperationHistory) -> float:
-    """Return for how much longer the reads must go on; 0 if they have a result.
+    """Return for how much longer the final reads must go on; 0 once their result is conclusive.
 
-    A loss is final once it is seen ``settle_s`` after the last change. A pass needs ``watch_s`` in
-    which every read was right. Replicas behind one front end may take turns, so only a result that
-    was not seen before is a change, and after a read that went back, a pass needs ``settle_s`` too.
+    A loss is conclusive if it persists for ``settle_s`` after the last change. A pass needs
+    ``watch_s`` of correct reads, and also ``settle_s`` if a replica returned fewer values than
+    before. A proxy may alternate between replicas, so only a result that was never seen before
+    counts as a change.
     """
     if isinstance(history, OperationHistory):
         return final_reads_left_s(check.settle_s, history)
@@ -68,7 +69,7 @@ def _audit(check: WriteCheck, history: WriteHistory, counts: _Counts | None) -> 
 
 
 def _failed_read(history: WriteHistory) -> Read | None:
-    """Return a failed read of the last round, unless standbys explain those that failed."""
+    """Return a failed read of the last round, unless as many reads failed before the faults."""
     failed = [read for read in history.rounds[-1] if read.counts is None]
     standbys = sum(read.counts is None for read in history.before)
     is_explained = len(failed) <= standbys and len(failed) < len(history.rounds[-1])
@@ -76,10 +77,10 @@ def _failed_read(history: WriteHistory) -> Read | None:
 
 
 def _last_answers(history: WriteHistory) -> list[Read]:
-    """Return the last read that succeeded, of each replica that no other has replaced."""
+    """Return the last successful read of each replica, except replicas that were replaced."""
     reads = (read for reads in history.rounds for read in reads if read.counts is not None)
     last = {read.replica: read for read in reads}
-    # One that is no longer ready has not caught up by leaving.
+    # Keep the last read of a replica that became unready, or its missing writes would be hidden.
     most = max(reversed(history.rounds), key=len)
     names = dict.fromkeys(read.replica for read in (*history.rounds[-1], *most))
     return [last[name] for name in list(names)[: len(most)] if name in last]
@@ -95,7 +96,10 @@ def _went_back(reads: Sequence[Read]) -> bool:
 
 
 def judge_writes(plan: Plan, record: Record) -> tuple[WriteAudit | None, Observations]:
-    """Return what became of the writes, on the worst replica for each, and what was wrong."""
+    """Find the acknowledged writes that any replica lost or duplicated.
+
+    Returns the combined audit, and the findings and exemptions.
+    """
     check, history = plan.write_check, record.writes
     if check is None or history is None:
         return None, []
@@ -158,7 +162,7 @@ def _judge_answers(
 
 
 def _total(history: WriteHistory, audits: Sequence[WriteAudit]) -> WriteAudit:
-    """Unite the replicas' audits. A write of an earlier run counts only if it went wrong."""
+    """Merge the replicas' audits. Writes of earlier runs count only if lost or duplicated."""
     lost = {write for audit in audits for write in audit.lost}
     duplicated = {write for audit in audits for write in audit.duplicated}
     counted = {*history.writes[history.earlier :], *lost, *duplicated}
@@ -172,10 +176,10 @@ def _total(history: WriteHistory, audits: Sequence[WriteAudit]) -> WriteAudit:
 
 
 def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
-    """Return the number of values in the last reads if they look like a full page, or else 0.
+    """Return the size of the last reads if they seem to be cut off by pagination, or else 0.
 
-    Such a page has the oldest or the newest values, and no read has more. Its size is round, or an
-    earlier read had as many although writes went on.
+    Such a read has only the oldest or only the newest values, and no read has more values. Its size
+    is a multiple of ten, or an earlier read had the same size although writes went on.
     """
     values = {value for value, _ in last[0].counts or ()}
     order = [write.value in values for write in history.writes if write.acknowledged]
@@ -194,7 +198,7 @@ def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
 
 
 def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observations]:
-    """Return what the reads during and after the faults lacked, and what they had that is gone."""
+    """Check the reads during and after the faults for stale values and for values that vanished."""
     check, history = plan.write_check, record.writes
     if check is None or history is None or reads_left_s(check, history):
         return None, []
@@ -205,7 +209,7 @@ def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observati
         if read.counts is not None
     ]
     answered = [read.counts is not None for read in history.during]
-    failed: Observations = [Exempted(FAILED_READ, history.subject)] * (not all(answered))
+    failed: Observations = [] if all(answered) else [Exempted(FAILED_READ, history.subject)]
     audit = audit_reads(reads, history.acknowledged_s, final)
     # The loss of an acknowledged value is another finding.
     gone = (value for value in audit.vanished if value not in history.acknowledged_s)

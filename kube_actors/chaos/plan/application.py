@@ -29,7 +29,7 @@ class PodState(NamedTuple):
 
 
 class Webhook(NamedTuple):
-    """An admission webhook: its configuration, the Service that it calls or "", and its policy."""
+    """An admission webhook: its configuration's name, its Service or "", and its failure policy."""
 
     owner: str
     service: str
@@ -38,7 +38,7 @@ class Webhook(NamedTuple):
 
 @frozen
 class Workload:
-    """A workload that has no owner, with its pods and the objects that govern it."""
+    """A top-level workload, such as a Deployment, with its pods, budgets and autoscaler."""
 
     object: Object
     pods: Sequence[Object] = ()
@@ -47,42 +47,42 @@ class Workload:
 
     @property
     def name(self) -> str:
-        """Its name as a fault target, such as ``deployment/shop/web``."""
+        """The workload's name as a fault target, such as ``deployment/shop/web``."""
         return name_of(self.object)
 
     @property
     def kind(self) -> str:
-        """Its kind, such as ``Deployment``."""
+        """The workload's kind, such as ``Deployment``."""
         return str(self.object["kind"])
 
     @property
     def template(self) -> Object:
-        """Its pod template; a bare pod is its own."""
+        """The workload's pod template. For a bare pod, that is the pod itself."""
         template: Object = self.object["spec"].get("template", self.object)
         return template
 
     @property
     def replicas(self) -> int:
-        """The number of pods that it should have."""
+        """The desired number of pods."""
         scheduled = self.object.get("status", {}).get("desiredNumberScheduled", 1)
         return int(self.object["spec"].get("replicas", scheduled))
 
     @property
     def ports(self) -> set[int]:
-        """The ports that its containers declare."""
+        """The ports that the workload's containers declare."""
         containers = self.template["spec"]["containers"]
         return {port["containerPort"] for found in containers for port in found.get("ports", ())}
 
     @property
     def strategy(self) -> Object:
-        """Its ``strategy`` or ``updateStrategy``; empty if it has neither."""
+        """The workload's ``strategy`` or ``updateStrategy``; empty if it has neither."""
         spec = self.object["spec"]
         strategy: Object = spec.get("strategy") or spec.get("updateStrategy", {})
         return strategy
 
     @property
     def unavailable(self) -> int:
-        """Its ``maxUnavailable`` as a number of pods; 0 if it has none."""
+        """The workload's ``maxUnavailable`` as a number of pods; 0 if it is not set."""
         allowed = self.strategy.get("rollingUpdate", {}).get("maxUnavailable", 0)
         if isinstance(allowed, int):
             return allowed
@@ -91,7 +91,7 @@ class Workload:
 
     @property
     def lost_node_s(self) -> float | None:
-        """The time for which its pods tolerate a lost node: infinite, or None if they do not."""
+        """The pods' ``tolerationSeconds`` for a lost node: infinite if unset, None if no match."""
         for found in self.pods[0]["spec"].get("tolerations", ()):
             has_key = found.get("key", "") in ("", "node.kubernetes.io/unreachable")
             if has_key and found.get("effect", "") in ("", "NoExecute"):
@@ -101,7 +101,7 @@ class Workload:
 
     @property
     def selector(self) -> str:
-        """The target selector of its pods."""
+        """The fault target selector that matches the workload's pods."""
         if self.kind == "Pod":
             return self.name
         labels = ",".join(f"{key}={value}" for key, value in _labels(self.template).items())
@@ -113,17 +113,17 @@ class Workload:
 
 @frozen
 class Application:
-    """The application when it was first ready.
+    """A snapshot of the application under test, taken when it was first ready.
 
     Attributes:
-        workloads: Those that have pods, by name.
-        services: The names of the workloads behind each Service that has a selector, or pods as
-            its endpoints.
+        workloads: The workloads that have pods, by name.
+        services: The names of the workloads behind each Service that has a selector, or pods as its
+            endpoints.
         zones: The zone of each node, or "", by ``node/NAME``.
         leaders: The pods that hold a Lease.
         specs: The spec of each Service, by name.
         webhooks: The admission webhooks, by name.
-        provisioners: Those of the claims of each workload that has one; "" for an unknown class.
+        provisioners: For each workload with claims, their provisioners; "" for an unknown class.
     """
 
     workloads: Mapping[str, Workload] = Factory(dict)
@@ -136,7 +136,7 @@ class Application:
 
     @classmethod
     def of(cls, objects: Objects, *, with_empty: bool = False) -> "Application":
-        """Describe these objects; ``with_empty``, also the workloads that have no pod."""
+        """Build the snapshot from API objects. ``with_empty`` includes workloads without pods."""
         pods = pods_by_workload(objects)
         workloads = {
             name_of(obj): _describe(obj, pods.get(name_of(obj), ()), objects)
@@ -164,12 +164,12 @@ class Application:
         return cls(workloads, services, zones, names, specs, webhooks, provisioners)
 
     def spec_of(self, subject: str) -> Object:
-        """Return the spec of a Service, or of a probe's Service; for a workload, an empty one."""
+        """Return the spec of a Service or of a probe's Service. For a workload, it is empty."""
         return self.specs.get(subject.partition(":")[0], {})
 
     @property
     def hosts(self) -> list[str]:
-        """The nodes that run its pods."""
+        """The nodes that run the application's pods."""
         pods = (pod for workload in self.workloads.values() for pod in workload.pods)
         return sorted({state_of(pod).node for pod in pods} - {""})
 
@@ -188,10 +188,11 @@ def name_of(obj: Object) -> str:
 
 
 def short_name(subject: str, subjects: Sequence[str]) -> str:
-    """Leave out the kind ``service``, and a namespace that all ``subjects`` share."""
+    """Shorten a name: drop the kind ``service``, and the namespace if all ``subjects`` share it."""
     kind, namespace, name = subject.split("/", 2)
     is_shared = all(other.split("/")[1] == namespace for other in subjects)
-    return "/".join(filter(None, (kind * (kind != "service"), namespace * (not is_shared), name)))
+    parts = ("" if kind == "service" else kind, "" if is_shared else namespace, name)
+    return "/".join(filter(None, parts))
 
 
 def is_node_local(spec: Object) -> bool:
@@ -209,10 +210,11 @@ def slices_by_service(objects: Objects) -> Objects:
 
 
 def standby_services(objects: Objects) -> dict[str, str]:
-    """Map each Service that selects only workloads which should have no pod to one of those.
+    """Map each Service that is meant to have no pod to a workload that it selects.
 
-    They have ``replicas: 0``, or are Jobs that are suspended, complete or not yet due. A DaemonSet
-    without pods is not among them: its node selector may be as wrong as a Service's.
+    Such a Service selects only workloads with ``replicas: 0``, or Jobs that are suspended, complete
+    or not yet due. A DaemonSet without pods does not count, because its node selector may be a
+    mistake.
     """
     workloads = {}
     for obj in _workloads(objects):
@@ -340,7 +342,7 @@ def pods_by_workload(objects: Objects) -> dict[str, list[Object]]:
 
 
 def state_of(pod: Object) -> PodState:
-    """Say whether a pod is ready, and if not, what it waits for."""
+    """Return whether a pod is ready or, if it is not, what it is waiting for."""
     status, node = pod["status"], pod["spec"].get("nodeName", "")
     conditions = {condition["type"]: condition for condition in status.get("conditions", ())}
     found = PodState(name_of(pod), node and f"node/{node}", STARTING)
@@ -389,7 +391,7 @@ def can_roll(obj: Object) -> bool:
 
 
 def rollout_steps_left(objects: Objects) -> dict[str, int]:
-    """Map each workload whose rollout is under way to the pods that it must still add or remove."""
+    """Map each workload with a rollout in progress to the number of pods still to add or remove."""
     found = {}
     for obj in filter(can_roll, _workloads(objects)):
         status = obj.get("status", {})
@@ -401,7 +403,7 @@ def rollout_steps_left(objects: Objects) -> dict[str, int]:
 
 
 def crashing_owned_pod(objects: Objects) -> PodState | None:
-    """Return a server's pod that has crashed and not yet restarted, and is of no ``Workload``.
+    """Return a crashed, not yet restarted server pod that belongs to no ``Workload``, if any.
 
     Such a pod belongs to a custom resource, so ``replica_counts`` does not cover it.
     """

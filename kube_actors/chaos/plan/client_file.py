@@ -1,4 +1,4 @@
-"""The file of ``--client``: the Python functions of a workload."""
+"""Reads the ``--client`` file, whose Python functions access the system under test."""
 
 import ast
 import os
@@ -23,7 +23,10 @@ from kube_actors.serialization import Malformed, in_unit
 _WAITS: Final = {"SETTLE": "settle_s", "WATCH": "watch_s"}
 _WAIT_S_MAX: Final = 86_400
 _FROM_LIBRARIES: Final[Functions] = {"write": ("value",), "read": (), "cas": ("key", "old", "new")}
-"""The functions that count if a library has them. Names such as ``get`` are too common for that."""
+"""The client functions that may be imported from a library.
+
+Other names, such as ``get``, are so common that an import does not show a client function.
+"""
 
 
 def read_client(path: Path) -> ClientFile:
@@ -33,7 +36,7 @@ def read_client(path: Path) -> ClientFile:
         module = ast.parse(source, str(path))
     except (SyntaxError, ValueError) as error:
         lines = "".join(traceback.format_exception_only(error)).rstrip()
-        raise ValueError(f"--client: {path} is not Python:\n{lines}") from None
+        raise ValueError(f"--client: {path} is not valid Python:\n{lines}") from None
     waits: dict[str, Any] = {}
     settings: dict[str, object] = dict.fromkeys(_WAITS)
     for node in module.body:
@@ -66,7 +69,7 @@ def check_model(model: str, client: ClientFile | None) -> None:
 
 
 def _functions(module: ast.Module, paths: tuple[Path, ...]) -> Functions:
-    """Return what a module defines, or imports from the user's modules beside it.
+    """Return the functions that a module defines, or imports from the user's own modules.
 
     ``paths`` has the files from the client file to this module, each importing the next.
     """
@@ -125,7 +128,7 @@ def _wait_s(value: ast.expr | None, where: str) -> float:
 
 
 def _interpreter(source: bytes, path: Path) -> str:
-    """Return the Python that the first line names by its path, or else this one."""
+    """Return the interpreter that the file's ``#!`` line names by path, or else our own."""
     first = os.fsdecode(source.partition(b"\n")[0])
     words = first[2:].split() if first.startswith("#!") else []
     if not words or Path(words[0]).name == "env":
@@ -133,6 +136,6 @@ def _interpreter(source: bytes, path: Path) -> str:
     program = path.absolute().parent / words[0]
     if not (program.is_file() and os.access(program, os.X_OK)):
         raise ValueError(
-            f"{path}:1: there is no program {words[0]}; correct the line, or remove it"
+            f"{path}:1: there is no interpreter {words[0]}; correct or remove the #! line"
         )
     return str(program)

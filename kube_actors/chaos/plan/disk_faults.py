@@ -1,4 +1,4 @@
-"""The faults of one member's disk, which real pods get only if the plan names them. Pure."""
+"""Plans disk faults for one member of a store. Real pods get them only on request. Pure."""
 
 from collections.abc import Collection, Iterator, Sequence
 from random import Random
@@ -24,12 +24,12 @@ _DISK_FAULTS: Final = frozenset(
 DAMAGING: Final = _DISK_FAULTS - {"disk-slow", "io-delay"}
 """The faults after which a member may refuse to start."""
 _FAILING_WRITES: Final = ("disk-full", "disk-failure", "disk-read-only", "io-mistake")
-"""After these faults the member is restarted, or its memory would hide what its disk lacks."""
+"""After these faults the member is restarted, so that it cannot serve lost writes from memory."""
 _RETRY_S: Final = 5.0
-"""For how long a member may repeat its failed writes before that restart."""
+"""How long a member may retry its failed writes before it is restarted."""
 _RESTART_S: Final = 1.0
 _FAULT_S: Final = 31.0
-"""Outlasts a timeout of 30 s."""
+"""The duration of a disk fault: longer than the common timeout of 30 s."""
 _UNSYNCED_S: Final = 10.0
 """For how long a member takes writes that it cannot sync, before its power is cut."""
 _POWER_CUT_S: Final = 5.0
@@ -37,7 +37,7 @@ _DELAY_S: Final = 0.5
 
 
 def named_disk_faults(plan: Plan) -> set[str]:
-    """Return the disk faults of pods that the plan asks for. The group ``disk`` adds io-error."""
+    """Return the pod disk faults that the plan names. ``--fault disk`` includes io-error."""
     if plan.schedule is not None:
         scheduled = (entry.fault for entry in plan.schedule.entries)
         return {each.name for each in scheduled if each.name in _DISK_FAULTS and _hits_pods(each)}
@@ -68,7 +68,7 @@ def disk_experiments(
 
 
 def _stores(app: Application, groups: Sequence[Group]) -> list[Group]:
-    """Return the smallest groups whose pods all have claims, and each other workload with one."""
+    """Return the stores: each smallest group with claims, and each other workload with a claim."""
     stores = [group for group in groups if app.provisioners.keys() >= set(group.workloads)]
     stores = [a for a in stores if not any(set(b.workloads) < set(a.workloads) for b in stores)]
     grouped = {name for store in stores for name in store.workloads}
@@ -82,7 +82,7 @@ def _stores(app: Application, groups: Sequence[Group]) -> list[Group]:
 def _damages(member: str, random: Random) -> Iterator[tuple[str, list[Entry]]]:
     begin_s, for_s = jitter(0.5, random, 1), jitter(_FAULT_S, random)
     failing_syncs = faults.IoError(member, methods=("fsync",))
-    # A later sync would save what the failed ones did not, so the fault ends while the node is off.
+    # End the fault while the node is off, or a later fsync would persist the unsynced writes.
     cut_s = round(begin_s + _UNSYNCED_S, 2)
     power_cut = Entry(cut_s, faults.Kill(f"node of {member}"), _POWER_CUT_S)
     unsynced = Entry(begin_s, failing_syncs, _UNSYNCED_S + _POWER_CUT_S / 2)
@@ -107,7 +107,7 @@ def _damages(member: str, random: Random) -> Iterator[tuple[str, list[Entry]]]:
 
 
 def disk_entries(experiments: Sequence[Experiment], seed: int, duration_s: float) -> list[Entry]:
-    """Return one of the experiments at a random time, so that a seed damages only one member."""
+    """Pick one disk experiment and a random start time, so that a seed damages only one member."""
     if not experiments:
         return []
     random = Random(f"{seed}/disks")

@@ -1,4 +1,4 @@
-"""One run of the sweep, and what all choices of faults share. Pure."""
+"""The ``Experiment`` type, and the functions that all fault generators share. Pure."""
 
 from collections.abc import Collection
 from random import Random
@@ -10,10 +10,11 @@ _JITTER_S: Final = 2.0
 
 
 class Experiment(NamedTuple):
-    """A run of the sweep. Those of one ``group`` differ only in which nodes they hit.
+    """The faults of one run of the sweep.
 
-    One that ``is_preparation`` leaves too few pods for any system to serve, or only moves them. It
-    is judged by its data and its recovery. ``title`` names it, if its faults do not read well.
+    Experiments of the same ``group`` differ only in which nodes they hit. ``is_preparation`` marks
+    faults that leave too few pods for any system to stay available, or that only move pods: such a
+    run is checked only for its data and its recovery. ``title`` is an optional readable name.
     """
 
     group: str
@@ -23,11 +24,11 @@ class Experiment(NamedTuple):
 
 
 def is_wanted(name: str, wanted: Collection[str]) -> bool:
-    """Check whether a fault is among the ``wanted`` names and groups; all are if there is none."""
+    """Check whether ``wanted`` names a fault or its group. An empty ``wanted`` allows all faults."""
     return not wanted or name in wanted or CATALOGUE[name].group in wanted
 
 
 def jitter(base_s: float, random: Random, range_s: float = _JITTER_S) -> float:
-    """Add a random time with a fraction, or a fault would meet timers in the same phase."""
+    """Add a random fraction to a time, so that faults do not synchronize with periodic timers."""
     time_s = round(base_s + random.uniform(0, range_s), 2)
     return time_s if time_s % 1 else time_s + 0.01

@@ -28,7 +28,7 @@ _KILL_S: Final = 420.0
 """Long enough for a node's pods to be evicted, after 50 + 300 s, and to start elsewhere."""
 _DRAIN_S: Final = 120.0
 _PROGRAM_S: Final = (40.0, 40.0, 61.0)
-"""The durations of faults in a pod, in turn. All outlast a timeout of 30 s, and some one of 60."""
+"""The durations of faults inside a pod, used in turn. They exceed timeouts of 30 s or 60 s."""
 _REAL_PROGRAM_S: Final = (31.0, 31.0, 31.0, 31.0, 61.0)
 _NODES_LOST_S: Final = 60.0
 """Long enough for the cluster to notice that the nodes are gone."""
@@ -36,7 +36,7 @@ _MASTERS_DOWN_S: Final = 5.0
 _MEMBERS_MAX: Final = 5
 _STORE_S: Final = 30.0
 _SCALED_S: Final = 60.0
-"""Outlasts the default grace period of the pod that goes."""
+"""The duration of a scale-down: longer than the removed pod's default grace period."""
 _PAST_LIMIT_S: Final = 10.0
 _SIMULATED: Final = ("partition", "pause")
 _DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdown")
@@ -53,7 +53,7 @@ def _runs_program(workload: Workload, scripted: Collection[str]) -> bool:
 
 
 def _scalable(app: Application, wanted: Collection[str]) -> list[str]:
-    """Return the workloads to scale down: none unless asked, since few systems promise to cope."""
+    """Return the workloads to scale down. That is opt-in, since few systems promise to cope."""
     return [
         name
         for name, workload in app.workloads.items()
@@ -68,7 +68,7 @@ def _has_volume(workload: Workload) -> bool:
 
 
 def _program_faults(workload: Workload, app: Application) -> Iterator[Fault]:
-    """Yield the faults that try a program's own logic: its retries, timeouts and leadership."""
+    """Yield the faults that test a program's own logic: its retries, timeouts and leadership."""
     leaders = [name for name in map(name_of, workload.pods) if name in app.leaders]
     followers = [name for name in map(name_of, workload.pods) if name not in leaders]
     pod = leaders[0] if leaders else f"1 of {workload.selector}"
@@ -84,10 +84,11 @@ def _program_faults(workload: Workload, app: Application) -> Iterator[Fault]:
 def _real_pod_faults(
     workload: Workload, possible: Collection[str], groups: Sequence[Group]
 ) -> Iterator[Fault]:
-    """Yield a crash, a pause and a partition from everything of a real pod.
+    """Yield a crash, a pause and a full network isolation for a workload with real pods.
 
-    Names and roles of pods differ between runs. Only the members of a StatefulSet keep their names.
-    Any of them may be the leader, unless their traffic shows which is.
+    Pod names differ between runs, so one pod is chosen by selector. A StatefulSet's pods keep their
+    names and any of them may be the leader, so each is hit, unless their traffic identifies the
+    leader.
     """
     own = next((group for group in groups if group.workloads == (workload.name,)), None)
     pods = [f"1 of {workload.selector}"]
@@ -113,7 +114,7 @@ def _is_tolerated(protocol: type[Node], name: str) -> bool:
 
 
 def _store_faults(protocol: type[Node]) -> Iterator[Fault]:
-    """Yield the faults that try the store's protocol: the loss of its leader, and a power cut."""
+    """Yield the faults that test the cluster store's protocol: leader loss and a power cut."""
     for kind in (faults.Kill, faults.Partition, faults.Pause):
         yield kind("master/leader")
     if protocol.recovers:
@@ -121,7 +122,7 @@ def _store_faults(protocol: type[Node]) -> Iterator[Fault]:
 
 
 def kill_duration_s(plan: Plan, random: Random) -> float:
-    """Return for how long to kill a node. A fault must outlast a limit, to be able to exceed it."""
+    """Return how long a killed node stays down: always longer than ``--max-outage``."""
     return jitter(max(_KILL_S, (plan.limits.outage_s or 0) + _PAST_LIMIT_S), random, 1)
 
 
@@ -135,8 +136,9 @@ def sweep(
 ) -> list[Experiment]:
     """Return one experiment for each node, zone, drain, rollout and workload, and the restarts.
 
-    The faults of the ``groups`` come first; with real pods, the short and dangerous ones do.
-    Faults of a real pod's disk come last, since the application starts anew after each damage.
+    The faults of the replica ``groups`` come first. With real pods, the experiments are instead
+    sorted by ``urgency``. Faults of a real pod's disk come last, since the application starts anew
+    after each damage.
     """
     random = Random(f"{seed}/sweep")
     drain_s = max(_DRAIN_S, (plan.limits.drain_s or 0) + _PAST_LIMIT_S)
@@ -207,7 +209,10 @@ def _restarts(plan: Plan, app: Application, begin_s: float) -> Iterator[Experime
 
 
 def _replaceable(app: Application) -> tuple[list[str], list[str]]:
-    """Return the selectors and hosts without a bare pod, whose end would hide other findings."""
+    """Return the pod selectors and nodes that are safe to hit, because they have no bare pod.
+
+    Nothing replaces a bare pod, so its loss would hide other findings.
+    """
     workloads = list(app.workloads.values())
     owned = [workload for workload in workloads if workload.kind != "Pod"] or workloads
     taken = {state_of(workload.object).node for workload in workloads if workload.kind == "Pod"}

@@ -1,7 +1,7 @@
-"""The faults that break replicated systems, aimed at the members of a group by their rank. Pure.
+"""Faults for replicated systems, aimed at the members of a replica group by rank. Pure.
 
-The targets and the shapes of partitions are Jepsen's. Whoever is neither in the group nor one of
-its dependencies, such as a client, still reaches both sides of a partition.
+The targets and the shapes of the partitions follow Jepsen. Clients, and other pods outside the
+group and its dependencies, still reach both sides of a partition.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -17,21 +17,22 @@ from kube_actors.faults import Entry, Fault, Schedule
 
 _POWER_CUT_S: Final = 5.0
 _FAILOVER_S: Final = 45.0
-"""Outlasts a timeout of 30 s and the election after it."""
+"""Long enough for a failure timeout of 30 s and the following election."""
 _BRIDGE_S: Final = 61.0
 _LONG_S: Final = 130.0
-"""Outlasts a timeout of two minutes."""
+"""Longer than a failure timeout of two minutes."""
 _AHEAD_S: Final = 10.0
 """For how long a primary takes writes that its replicas miss, before it crashes."""
 _DOWN_S: Final = 75.0
-"""Outlasts a lease of a minute and the election after it."""
+"""Long enough for a lease of one minute to expire, and for the following election."""
 _JUMP_S: Final = 120.0
 
 
 class GroupFault(NamedTuple):
-    """A fault of a group. It ``is_servable`` if it stops one member, or leaves a majority.
+    """A fault that is aimed at a replica group.
 
-    ``stopped`` is the number of members that it stops.
+    ``is_servable`` is True if the group should stay available: the fault stops only one member, or
+    leaves a majority. ``stopped`` is the number of members that it stops.
     """
 
     title: str
@@ -53,8 +54,8 @@ def _all_faults(group: Group, app: Application) -> list[GroupFault]:
     for role, first, last in _targets(size):
         target, count = group.selector(first, last), last - first + 1
         who, is_minority = f"{role} of {name}", count == 1 or 2 * count < size
-        nodes = f"node{'s' * (count > 1)} of {target}"
-        # Several nodes may well have further members.
+        nodes = f"nodes of {target}" if count > 1 else f"node of {target}"
+        # Killing several nodes may also stop members that were not targeted.
         kinds: list[tuple[str, Fault, float | None, bool]] = [
             ("crash", faults.ContainerExit(target, 137), None, is_minority),
             ("power cut", faults.Kill(nodes), _POWER_CUT_S, count == 1),
@@ -68,7 +69,10 @@ def _all_faults(group: Group, app: Application) -> list[GroupFault]:
 
 
 def _targets(size: int) -> Iterator[tuple[str, int, int]]:
-    """Yield each target's name, and its first and last rank. The larger ones have the primary."""
+    """Yield (name, first rank, last rank) of each subset of members to hit.
+
+    Subsets with several members include the primary.
+    """
     yield from (("the primary", 1, 1), ("one member", size, size))
     minority, majority = (size - 1) // 2, size // 2 + 1
     if minority > 1:
@@ -81,7 +85,8 @@ def _targets(size: int) -> Iterator[tuple[str, int, int]]:
 def _partitions(group: Group, name: str, app: Application) -> Iterator[GroupFault]:
     size, ranks = len(group.members), group.selector
     primary = [ranks(1), ranks(2, size)]
-    # A primary that still reaches whatever elected it may keep its role, and then loses nothing.
+    # Also cut the primary off from whatever elected it. Otherwise it may stay primary, and no
+    # failover is tested.
     electors = [_all_pods(dependency, app) for dependency in group.dependencies]
     deposed = [ranks(1), ",".join((ranks(2, size), *electors))]
     others = _name_of(("its peers", *group.dependencies))
@@ -104,7 +109,7 @@ def _partitions(group: Group, name: str, app: Application) -> Iterator[GroupFaul
 
 
 def _all_pods(dependency: str, app: Application) -> str:
-    """Return a dependency's selector. Labels would not do, since they may match a member too."""
+    """Return a rank selector for all pods of a dependency. Labels might also match a member."""
     if dependency == API:
         return API
     return Group((dependency,), ()).selector(1, len(app.workloads[dependency].pods))
@@ -133,7 +138,7 @@ def group_experiments(
         entry = Entry(jitter(0.5, random, 1), each.fault, each.for_s and jitter(each.for_s, random))
         yield Experiment(each.title, Schedule([entry]), not each.is_servable, each.title)
     for group in groups:
-        # A union of groups has no primary of its own.
+        # A group that consists of smaller groups has no primary of its own.
         if _parts(group, groups):
             continue
         if plan.write_check and "partition" in possible:
@@ -145,16 +150,17 @@ def group_experiments(
 
 
 def _crash_while_ahead(group: Group, random: Random, *, is_swapped: bool = False) -> Experiment:
-    """Let the primary take writes without its replicas, and then keep it down until one leads.
+    """Let the primary accept writes that no replica gets, then crash it until after a failover.
 
-    ``is_swapped`` takes the second member of a pair for the primary.
+    ``is_swapped`` treats the second member of a pair as the primary.
     """
     size = len(group.members)
     primary, replicas, role = group.selector(1), group.selector(2, size), "the primary"
     if is_swapped:
         primary, replicas, role = replicas, primary, "the other member"
     begin_s, down_s = jitter(0.5, random, 1), jitter(_DOWN_S, random)
-    # The partition stays, or the kernel would deliver what the dead process had left to send.
+    # Keep the partition after the crash, or the kernel would deliver the dead process's buffered
+    # data.
     partition = faults.Partition([primary, replicas])
     entries = [
         Entry(begin_s, partition, round(_AHEAD_S + down_s, 2)),
@@ -180,7 +186,10 @@ def _parts(group: Group, groups: Sequence[Group]) -> list[Group]:
 def _possible(
     group: Group, groups: Sequence[Group], app: Application, possible: Collection[str]
 ) -> Iterator[GroupFault]:
-    """Yield those that reach the pods. A union gets only partitions, unless it is one store."""
+    """Yield the group's faults that can be injected into these pods.
+
+    A group of several workloads gets only partitions, unless its StatefulSets form one store.
+    """
     parts = _parts(group, groups)
     is_stateful = all(name.startswith("statefulset/") for name in group.workloads)
     is_store = len(group.workloads) == 1 or (is_stateful and not parts)
@@ -194,7 +203,7 @@ def _possible(
 
 
 def _has_same_failover(union: Group, part: Group) -> bool:
-    """Check whether the first partitions of both groups cut the same pod off from the same rest."""
+    """Check whether both groups' failover partitions isolate the same pod from the same peers."""
     rest = {*part.workloads, *part.dependencies} == {*union.workloads, *union.dependencies}
     return rest and part.members[0] == union.members[0]
 
@@ -202,7 +211,10 @@ def _has_same_failover(union: Group, part: Group) -> bool:
 def group_entries(
     plan: Plan, seed: int, app: Application, groups: Sequence[Group], possible: Collection[str]
 ) -> Iterator[Entry]:
-    """Yield two faults of each group. Under a limit, only such as a system can serve through."""
+    """Yield two random faults for each group.
+
+    If the plan has a limit, only faults that leave the group available are chosen.
+    """
     random = Random(f"{seed}/groups")
     is_limited = bool(plan.limits.on_requests or plan.always)
     for group in groups:

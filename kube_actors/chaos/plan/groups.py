@@ -1,4 +1,4 @@
-"""The groups of pods that replicate among themselves, as their traffic shows them. Pure."""
+"""Infers replica groups and their primaries from the packets between pods. Pure."""
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -12,19 +12,20 @@ from kube_actors.chaos.plan.application import Application, Workload, name_of, s
 from kube_actors.faults import Fault, Selector, UnknownTarget, parse_selectors
 
 Packets = Mapping[tuple[str, str], int]
-"""The number of packets by the names of the pod that sent them, and of the one that got them."""
+"""Packet counts by (sending pod, receiving pod)."""
 CLIENTS: Final = ""
-"""In ``Packets``, the clients outside the cluster."""
+"""The name that stands for all clients outside the cluster in ``Packets``."""
 API: Final = "master/*"
 """The Kubernetes API, as a group's dependency and as the target of a fault."""
 _CLEAR_PACKETS, _CLEAR_LEAD = 15, 1.2
 
 
 class Group(NamedTuple):
-    """Workloads whose pods talk to each other, and those pods, the primary first.
+    """A replica group: workloads whose pods talk to each other. ``members`` has the primary first.
 
-    Its ``dependencies`` may take part in electing the primary: other workloads, and ``API``.
-    It ``is_tied`` if the second member may just as well be the primary.
+    ``dependencies`` are the other workloads, and possibly ``API``, that may take part in electing
+    the primary. ``is_tied`` is True if the second member is as likely to be the primary as the
+    first.
     """
 
     workloads: tuple[str, ...]
@@ -56,10 +57,10 @@ def _scores(pods: Collection[str], packets: Packets, leaders: Collection[str]) -
     for pair, count in packets.items():
         for pod in set(pair).intersection(pods):
             total[pod] += count
-            inside[pod] += count * all(each in pods for each in pair)
+            inside[pod] += count if all(each in pods for each in pair) else 0
     if _has_clear_lead(inside):
         return inside
-    if len(pods) == 2:  # What a pair exchanges counts for both, and would only blur a lead.
+    if len(pods) == 2:  # Packets within a pair count equally for both pods, so leave them out.
         total -= inside
     if not _has_clear_lead(total):
         total.update(dict.fromkeys(set(leaders).intersection(pods), total.total() + _CLEAR_PACKETS))
@@ -74,15 +75,17 @@ def _has_clear_lead(counts: Counter[str]) -> bool:
 def find_groups(
     app: Application, ever: Packets, lately: Packets, dialled: Collection[tuple[str, str]] = ()
 ) -> tuple[Group, ...]:
-    """Return the groups that the packets since the start show, ranked by those of ``lately``.
+    """Find the replica groups from the packets in ``ever``, and rank their members by ``lately``.
 
-    Each workload whose pods talk to each other is one. So are, together, workloads that talk and
-    run one image, as a primary and its replicas do, and groups in which every pod of one talks to
-    every pod of the other, as monitors do with a store. A mere client of a group is not in it.
+    A workload whose pods talk to each other is a group. Workloads that talk to each other and run
+    the same image, such as a primary and its replicas, also form a group. Two groups are joined if
+    every pod of one talks to every pod of the other, as monitors do with a store. A mere client of
+    a group is not a member.
 
-    A group depends on what its pods have ``dialled``, such as an etcd or the API, and on its
-    monitors: other groups whose every pod talks to every member, as sentinels do. A workload that
-    lately answered clients is no dependency, since their writes may pass through it.
+    A group depends on the servers to which its pods have connected (``dialled``), such as etcd or
+    the API. It also depends on its monitors: other groups whose pods all talk to every member, such
+    as Redis Sentinels. A workload that recently answered clients is never a dependency, since their
+    writes may pass through it.
     """
 
     def pods_of(unit: Iterable[str]) -> list[str]:
@@ -129,7 +132,7 @@ def find_groups(
 def find_links(
     app: Application, packets: Packets, known: Mapping[str, Sequence[str]]
 ) -> dict[str, tuple[str, ...]]:
-    """Map each workload to the others that its pods talk to, in the packets or as ``known``."""
+    """Map each workload to the workloads that it talks to, by ``packets`` and ``known`` links."""
     owners = {name_of(pod): name for name, each in app.workloads.items() for pod in each.pods}
     links = {name: set(others) for name, others in known.items()}
     for source, destination in packets:
@@ -143,7 +146,7 @@ def _image(workload: Workload) -> str:
 
 
 def _components(parts: Iterable[Sequence[str]]) -> list[tuple[str, ...]]:
-    """Unite the parts that overlap."""
+    """Merge overlapping lists of names into connected components."""
     found: list[set[str]] = []
     for part in map(set, parts):
         touched = [each for each in found if each & part]
@@ -158,7 +161,7 @@ def has_members(fault: Fault) -> bool:
 
 
 def with_members(fault: Fault, app: Application, packets: Packets) -> Fault:
-    """Replace each such selector by the names of its pods or nodes.
+    """Replace each selector such as ``member 1 of WORKLOAD`` by the names of its pods or nodes.
 
     Raises:
         UnknownTarget: There is no such workload, or it has too few pods.
@@ -179,10 +182,11 @@ def _members(selector: Selector, app: Application, packets: Packets) -> Iterable
     for name in selector.pattern.split("|"):
         full = name if name.count("/") > 1 else name.replace("/", "/default/", 1)
         if full not in app.workloads:
-            raise UnknownTarget(f"nothing here is {name!r}: choose from {', '.join(app.workloads)}")
+            known = ", ".join(app.workloads)
+            raise UnknownTarget(f"there is no workload {name!r}; choose from {known}")
         pods |= {name_of(pod): pod for pod in app.workloads[full].pods}
     first, last = selector.members
     if last > len(pods):
-        raise UnknownTarget(f"{selector.text!r} matches only {', '.join(pods)}")
+        raise UnknownTarget(f"{selector.text!r} needs {last} pods, but has only {', '.join(pods)}")
     chosen = ranked(pods, packets, app.leaders)[first - 1 : last]
     return sorted({state_of(pods[name]).node for name in chosen}) if selector.of_nodes else chosen

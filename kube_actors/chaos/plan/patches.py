@@ -8,7 +8,7 @@ from kube_actors.chaos.plan.application import name_of
 
 
 def patched(manifests: Iterable[Object], patches: Sequence[Object], namespace: str) -> list[Object]:
-    """Return the manifests with the patches applied; ``namespace`` is that of those without one."""
+    """Return the manifests with the patches applied. ``namespace`` is the default namespace."""
     found = []
     for obj in manifests:
         metadata = obj.get("metadata", {})

@@ -15,7 +15,7 @@ from kube_actors.cluster import PodNetworkName
 from kube_actors.faults import Schedule
 
 VALUE: Final = "$VALUE"
-"""Stands for the unique value in a ``Request``."""
+"""The placeholder in a ``Request`` that is replaced by each write's unique value."""
 REQUEST_S: Final = 2.0
 """How long the load waits for a response."""
 DEFAULT_CLASS: Final = "standard"
@@ -47,7 +47,7 @@ class Probe:
 
     @property
     def service_name(self) -> str:
-        """Its Service, as ``service/NAMESPACE/NAME``."""
+        """The probe's Service, as ``service/NAMESPACE/NAME``."""
         return f"service/{self.namespace}/{self.service}"
 
     def __str__(self) -> str:
@@ -65,19 +65,23 @@ class Request:
 
     @property
     def has_value(self) -> bool:
-        """Whether it contains ``VALUE``."""
+        """True if the request contains the placeholder ``VALUE``."""
         return any(VALUE in text for text in (self.target.path, self.body, *self.headers.values()))
 
 
 @frozen
 class Requests:
-    """A write of a unique value, and a read of all values or, if it has ``VALUE``, of one.
+    """The HTTP write and read of ``--requests``.
+
+    The write stores a unique value. The read returns all values or, if it contains ``VALUE``, only
+    that value.
 
     Attributes:
         acknowledgements: The statuses that acknowledge a write.
         occurrences: How often the read's response has a value that was applied once.
         settle_s: For how long the read must not change before a missing write counts as lost.
-        watch_s: For how long it must not change if none is missing, to catch late duplicates.
+        watch_s: For how long the read must not change if no write is missing, to catch late
+            duplicates.
     """
 
     write: Request
@@ -90,10 +94,11 @@ class Requests:
 
 @frozen
 class ClientFile:
-    """A Python file with the functions of a workload, and the Python that runs it.
+    """A ``--client`` file, and the Python interpreter that runs it.
 
-    ``settings`` has its constants as they are written, or None. Without ``functions``, it has
-    ``write`` and ``read``. The other fields mean what those of ``Requests`` do.
+    ``settings`` has the file's constants ``SETTLE`` and ``WATCH`` as written, or None. If
+    ``functions`` is not given, the file defines ``write`` and ``read``. The other fields are as in
+    ``Requests``.
     """
 
     path: Path
@@ -106,7 +111,7 @@ class ClientFile:
 
     @property
     def takes_address(self) -> bool:
-        """True if its ``connect`` takes the address of a member."""
+        """True if the file's ``connect`` takes the address of a member."""
         return bool(self.functions.get("connect"))
 
 
@@ -134,7 +139,7 @@ class Chart:
 
 @frozen
 class Limits:
-    """What one run may cost each Service. None sets no limit.
+    """The limits on the harm to each Service in one run. None means no limit.
 
     Attributes:
         outage_s: The longest time in which no request succeeds.
@@ -152,7 +157,7 @@ class Limits:
 
     @property
     def on_requests(self) -> str:
-        """The name of a limit that each Service must keep; empty if there is none."""
+        """The name of a limit on outages or errors that is set, or "" if there is none."""
         if self.outage_s is not None:
             return "max-outage"
         return "" if (self.errors, self.error_share) == (None, None) else "max-errors"
@@ -180,11 +185,13 @@ class Plan:
         repeats: How often a failing run is repeated; by default twice on skipped time, else never.
             ``confirm`` has another default.
         excluded: The Services that get no load and no verdict, as ``[NAMESPACE/]NAME``.
-        jumps: False keeps all that ``skip_idle`` sets up, but waits in real time.
+        jumps: If False, use the same set-up as ``skip_idle``, but wait in real time.
         client: A file of functions to use in place of ``requests``; it needs real pods.
         charts: The charts from which parts of ``manifests`` were rendered, in order.
-        adapt: Changes a pod, workload or volume that Helm creates as ``manifests`` were changed.
-        patches: The remedies that ``manifests`` have got, for the objects that Helm creates.
+        adapt: Applies the changes that were made to ``manifests`` to a pod, workload or volume that
+            Helm creates.
+        patches: The remedies already applied to ``manifests``. They are also applied to the objects
+            that Helm creates.
     """
 
     manifests: Sequence[Any]
@@ -237,7 +244,7 @@ class Plan:
 
     @property
     def load_rate(self) -> float:
-        """The requests a second. With a limit on outages it is at least 1, so that none hides."""
+        """The requests per second. At least 1 with an outage limit, so that no outage is missed."""
         rate = self.rate or (1 if self.real_time else _RATE)
         return rate if self.limits.outage_s is None else max(rate, 1)
 

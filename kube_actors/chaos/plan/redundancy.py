@@ -1,4 +1,4 @@
-"""How a workload's pods lie over nodes and zones, and what the loss of one would take. Pure."""
+"""How a workload's pods are spread over nodes and zones, and what one failure would cost. Pure."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -14,7 +14,7 @@ _QUORUM_PORTS: Final = frozenset({2181, 2379, 2380, 2888, 8201, 8300, 9300, 2625
 
 
 class Domain(NamedTuple):
-    """A node, or a zone, and the number of a workload's pods in it."""
+    """A failure domain (a node or a zone), and the number of a workload's pods in it."""
 
     name: str
     is_zone: bool
@@ -22,12 +22,12 @@ class Domain(NamedTuple):
 
     @property
     def target(self) -> str:
-        """Its nodes, as the target of a fault."""
+        """The domain's nodes, as the target of a fault."""
         return f"node[{ZONE}={self.name}]" if self.is_zone else self.name
 
 
 def fullest(pods: Sequence[PodState], zones: Mapping[str, str]) -> Iterator[Domain]:
-    """Yield the node that has the most pods and, if the cluster has several, such a zone."""
+    """Yield the node with the most pods and, if there are several zones, the zone with the most."""
     nodes = sorted(pod.node for pod in pods if pod.node and pod.state != TERMINATING)
     yield from (Domain(name, False, count) for name, count in Counter(nodes).most_common(1))
     if len(set(zones.values())) > 1:
@@ -42,7 +42,7 @@ def first_share(workload: Workload, zones: Mapping[str, str], *, is_zone: bool) 
 
 
 def majority(workload: Workload) -> int:
-    """Return the pods that make a quorum; 0 if nothing suggests that the workload needs one."""
+    """Return the size of the workload's quorum; 0 if nothing suggests that it needs a quorum."""
     has_port = not _QUORUM_PORTS.isdisjoint(workload.ports)
     is_group = workload.replicas > 1 if has_port else workload.replicas > 2
     is_stateful = workload.kind == "StatefulSet" or (has_port and workload.kind == "Deployment")
@@ -50,7 +50,7 @@ def majority(workload: Workload) -> int:
 
 
 def fatal_loss(workload: Workload) -> int:
-    """Return the fewest pods whose loss leaves no majority or, if it needs none, no pod."""
+    """Return the smallest number of lost pods that breaks the quorum or, without one, leaves none."""
     return workload.replicas - max(majority(workload), 1) + 1
 
 
@@ -80,7 +80,7 @@ def _anti_affinity(workload: Workload, strength: str) -> list[Object]:
 
 
 def may_drift(workload: Workload) -> bool:
-    """Check whether a Deployment asks to be spread by a rule that a rollout can undo."""
+    """Check whether a rollout can undo the spread that a Deployment's constraints ask for."""
     constraints = workload.template["spec"].get("topologySpreadConstraints", ())
     is_loose = any(counts_old_pods(workload, found) for found in constraints)
     is_movable = workload.kind == "Deployment" and workload.replicas > 1
@@ -88,7 +88,7 @@ def may_drift(workload: Workload) -> bool:
 
 
 def why_together(workload: Workload, *, is_zone: bool, has_moved: bool) -> str:
-    """Say why the workload's rules let its pods share a node or zone; "" if it has none."""
+    """Explain why the workload's placement rules let its pods share a node or zone, or return ""."""
     key, spec = ZONE if is_zone else HOSTNAME, workload.template["spec"]
     if constraint := spread_constraint(workload, is_zone=is_zone):
         if not counts_own_pods(workload, constraint):
@@ -108,4 +108,5 @@ def why_together(workload: Workload, *, is_zone: bool, has_moved: bool) -> str:
     pinned = spec.get("nodeSelector", {}).get(key)
     if "nodeName" in spec or pinned:
         return f"nodeSelector pins them to {pinned}" if pinned else "nodeName pins them"
-    return "its podAffinity draws them together" * ("podAffinity" in spec.get("affinity", {}))
+    has_affinity = "podAffinity" in spec.get("affinity", {})
+    return "its podAffinity draws them together" if has_affinity else ""

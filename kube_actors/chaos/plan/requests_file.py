@@ -1,4 +1,4 @@
-"""The file of ``--requests``: a write with a unique value, and the read that shows it."""
+"""Reads the ``--requests`` file: an HTTP write of a unique value, and a read that returns it."""
 
 import json
 import re
@@ -52,7 +52,7 @@ _FILES: Final = StrictConverter(spelled={"settle_s": "settle", "watch_s": "watch
 
 
 def read_requests(path: Path, namespace: str = "default") -> Requests:
-    """Read a requests file; ``namespace`` is that of a URL without one. Raises InputError."""
+    """Read a requests file. ``namespace`` is the default for its URLs. Raises InputError."""
     return read_document(path).convert(partial(_parse, namespace=namespace))
 
 

@@ -1,4 +1,4 @@
-"""The rules for one application that takes fault after fault: their order and their end. Pure."""
+"""The order of the faults that one running application takes in turn, and when each ends. Pure."""
 
 from collections import Counter
 from collections.abc import Collection
@@ -17,16 +17,17 @@ from kube_actors.faults import Fault, Schedule, parse_selectors
 _SHORT_S: Final = 15.0
 _MEDIUM_S: Final = 50.0
 _LONG_S: Final = 130.0
-"""By then, a dead node has been noticed, and the programs' own timeouts have passed."""
+"""After this long, a dead node has been noticed, and the programs' own timeouts have expired."""
 _ROUTINE: Final = ("rollout-restart", "pod-kill")
 _KEEPS_PODS: Final = ("container-exit", "partition", "pause", "kill", "clock-skew")
 
 
 def urgency(schedule: Schedule, *, checks_data: bool) -> tuple[int, int]:
-    """Return a key by which faults that are short, and likely to lose data, come first.
+    """Return a sort key that puts short faults, and faults that are likely to lose data, first.
 
-    Faults that move pods come last, since a fault of a node needs a new start after them. But if
-    no data is checked, the routine faults that every application meets come before all others.
+    Faults that move pods come last, because the application must be reinstalled before the next
+    node fault. If no data is checked, routine faults (rollouts and pod deletions) come first of
+    all.
     """
     entry, *later = schedule.entries
     name, for_s = entry.fault.name, entry.for_s or 0
@@ -55,14 +56,14 @@ def placement_of(app: Application) -> Counter[tuple[str, str]]:
 
 
 def needs_first_placement(schedule: Schedule) -> bool:
-    """Check whether a fault is aimed at nodes that were chosen for the pods they had at first."""
+    """Check whether a fault targets specific nodes, and so relies on the initial pod placement."""
     sides = (side for entry in schedule.entries for side in getattr(entry.fault, "targets", ()))
     selectors = (selector for side in sides for selector in parse_selectors(side))
     return any(each.pattern.startswith("node/") and each.text != "node/*" for each in selectors)
 
 
 def is_spent(fault: Fault, nodes: Collection[str], lasted_s: float, objects: Objects) -> bool:
-    """Check whether a drain or a kill of these nodes has nothing left to move or to wait for."""
+    """Check whether a drain or node kill can end early, because no pod is left to move or start."""
     if fault.name == "kill" and lasted_s < _LONG_S:
         return False
     counts = replica_counts(objects)
@@ -73,6 +74,6 @@ def is_spent(fault: Fault, nodes: Collection[str], lasted_s: float, objects: Obj
         if hit and name.startswith(("deployment/", "replicaset/")):
             return False
         ready, desired = counts.get(name, (0, 0))
-        if ready < desired - hit * (fault.name == "kill"):
+        if ready < (desired - hit if fault.name == "kill" else desired):
             return False
     return True

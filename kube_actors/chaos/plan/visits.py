@@ -1,4 +1,4 @@
-"""What the default load may ask of a pod's port: the pages that a visitor would get. Pure."""
+"""Chooses the HTTP pages that the default load requests from a pod, as a visitor would. Pure."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -18,7 +18,7 @@ _PROBES: Final = ("readinessProbe", "livenessProbe", "startupProbe")
 _MONITORING: Final = re.compile("metrics|prometheus|telemetry")
 _PUBLIC_PATHS_MAX: Final = 3
 _TOO_MANY_REQUESTS: Final = 429
-"""Our own load may cause this status."""
+"""Too Many Requests, which our own load may cause."""
 _SAFE: Final = "/?&=%:@+,;"
 
 
@@ -43,7 +43,7 @@ class Page(NamedTuple):
     usual_path: str = ""
 
     def change(self, status: int, path: str) -> str:
-        """Say how a response that is no failure differs from those before the faults, or ""."""
+        """Describe how a successful response differs from those before the faults, or return ""."""
         if status < 400 <= min(self.usual_statuses, default=0):
             return ""  # The site was still warming up.
         if status // 100 not in {usual // 100 for usual in self.usual_statuses}:
@@ -52,7 +52,7 @@ class Page(NamedTuple):
         return "" if final == self.usual_path else f"were led from {self.path} to {final}"
 
     def is_lost(self, status: int, path: str) -> bool:
-        """Check whether a page that had worked now gives a client error, or leads elsewhere."""
+        """Check whether a page that used to work now gives a client error or redirects elsewhere."""
         if max(self.usual_statuses, default=400) >= 300 or status == _TOO_MANY_REQUESTS:
             return False
         was_direct = self.usual_path == self.path.partition("?")[0]
@@ -67,9 +67,10 @@ class Page(NamedTuple):
 
 @frozen
 class Visit:
-    """What one request of the load gets from a Service. Without ``pages`` it only connects.
+    """The pages that one request of the load fetches from a Service.
 
-    ``unanswered`` has the paths that are left out, because they got no response before the faults.
+    Without ``pages``, the request only opens a connection. ``unanswered`` has the paths that are
+    skipped, because they got no response before the faults.
     """
 
     pages: tuple[Page, ...] = ()
@@ -78,10 +79,10 @@ class Visit:
 
     @property
     def is_broken(self) -> bool:
-        """True if, before the faults, ``/`` was out of order or every page had an error status."""
+        """True if ``/`` did not work even before the faults, or every page had an error status."""
         root = [status for page in self.pages if page.path == "/" for status in page.usual_statuses]
         statuses = [status for page in self.pages for status in page.usual_statuses]
-        # A server for which no page exists may say "not implemented".
+        # A server without any page may answer 501 Not Implemented.
         has_server_error = any(status >= 500 and status != 501 for status in root)
         leads_nowhere = any(
             page.path == "/" and page.is_shallow and {s // 100 for s in page.usual_statuses} == {3}
@@ -117,7 +118,7 @@ def public_paths(service: str, objects: Objects) -> list[str]:
 
 
 def main_port(service: str, spec: Object, objects: Objects) -> Object | None:
-    """Return the TCP port that visitors use: an Ingress's, or the first that is not for metrics."""
+    """Return the TCP port for the load: the Ingress's port, or the first non-metrics port."""
     backends = (path["backend"]["service"].get("port", {}) for _, path in _routes(service, objects))
     routed = {value for port in backends for value in port.values()}
 
@@ -150,9 +151,10 @@ def pages_of(pod: Object, port: int, host: str = "", paths: Sequence[str] = ()) 
 
 
 def probe_pages(path: str, pod: Object | None, port: int, host: str = "") -> list[Page]:
-    """Return the forms that a ``--probe`` may take, beginning with the one that shows most.
+    """Return the variants of a ``--probe`` request to try, the strictest first.
 
-    The first has the ``Host`` header of the default load, and the last the name of the Service.
+    The first has the same ``Host`` header as the default load. The last has the name of the
+    Service.
     """
     public = pages_of(pod, port, host)[0].headers if pod else ()
     public = tuple(pair for pair in public if pair[0].lower() == "host")

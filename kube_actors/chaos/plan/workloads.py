@@ -1,4 +1,4 @@
-"""Which workload the functions of a client file and ``--model`` choose."""
+"""Chooses the client workload (register, lock, queue, …) from a client file and ``--model``."""
 
 from collections.abc import Collection, Iterator
 from functools import cache
@@ -18,7 +18,7 @@ SIGNATURES: Final = {
 }
 """The functions that a client file must define for each workload."""
 _SYNONYMS: Final = {"cas-register": "register"}
-"""The name that ``sim check`` has for the same model."""
+"""Maps a model's name in ``sim check`` to its name here."""
 CLIENT_MODELS: Final = (*SIGNATURES, *_SYNONYMS, *(f"list-append/{level}" for level in LEVELS))
 
 
@@ -28,15 +28,16 @@ def is_class(model: str) -> bool:
 
 
 def defined_workloads(functions: Collection[str]) -> list[str]:
-    """Return the workloads of which a file defines every function."""
+    """Return the workloads for which a client file defines all required functions."""
     return [name for name in SIGNATURES if not _missing(SIGNATURES[name], functions)]
 
 
 def choose_workload(functions: Collection[str], model: str) -> str:
     """Return the workload to run, as ``--model`` names it; "" for ``write`` and ``read``.
 
-    A file with those two may have helpers with any other names, so only ``model`` chooses another
-    workload then. A ``model`` that such a file cannot serve is one for the pods' history.
+    A file that defines ``write`` and ``read`` may have helpers with any other names, so it gets
+    another workload only if ``model`` names one. If the file lacks the functions for ``model``, the
+    model applies to the history that the pods log.
 
     Raises:
         ValueError: The functions fit no workload or several, or not the model.
@@ -51,12 +52,12 @@ def choose_workload(functions: Collection[str], model: str) -> str:
         return ""
     if family in SIGNATURES:
         missing = " and ".join(_missing(SIGNATURES[family], functions))
-        raise ValueError(f"for --model {model}, it must define {missing}")
+        raise ValueError(f"for --model {model}, the file must define {missing}")
     if model and defined:
-        raise ValueError(f"its functions are for --model {' or '.join(defined)}, not {model}")
+        raise ValueError(f"the file is for --model {' or '.join(defined)}, not {model}")
     if len(defined) > 1:
-        raise ValueError(f"it has several workloads: choose with --model {' or '.join(defined)}")
-    # The functions of a set may come from a library, and are looked for when the file is loaded.
+        raise ValueError(f"the file has several workloads: choose --model {' or '.join(defined)}")
+    # ``write`` and ``read`` may come from a library, so they are checked when the file is loaded.
     if not defined and {"write", "read"}.isdisjoint(functions):
         for text in _incomplete(functions):
             raise ValueError(text)
@@ -75,7 +76,7 @@ def _incomplete(functions: Collection[str]) -> Iterator[str]:
     for signatures in SIGNATURES.values():
         missing = _missing(signatures, functions)
         if present := [each for each in signatures if each not in missing]:
-            yield f"it defines {present[0]}, so it must define {missing[0]} too"
+            yield f"the file defines {present[0]}, so it must define {missing[0]} too"
 
 
 @cache

@@ -24,16 +24,17 @@ class Hit(NamedTuple):
 
     @property
     def has_two_sides(self) -> bool:
-        """True for a fault between two parties, both of which the others can still reach."""
+        """True for a fault between two sets of pods or nodes, which all others can still reach."""
         is_split = isinstance(self.fault, Partition) and len(self.fault.targets) > 1
         return is_split or bool(getattr(self.fault, "peers", ()))
 
 
 @frozen
 class Injection:
-    """A hit, with the injector's description and warnings, and the API's ``refusal`` if any.
+    """An injected fault, with the injector's description and warnings.
 
-    ``losses`` are what it took away from the files of real pods.
+    ``refusal`` is the API's error if it rejected the fault. ``losses`` are the changes that the
+    fault made to the files of real pods.
     """
 
     hit: Hit
@@ -45,7 +46,7 @@ class Injection:
 
 @frozen
 class Withheld:
-    """A fault that the injector rejected: it had no target, or ``is_unsupported`` by them."""
+    """A fault that was not injected: it had no target, or its targets do not support it."""
 
     entry: Entry
     is_unsupported: bool
@@ -53,7 +54,7 @@ class Withheld:
 
 
 class Holdup(NamedTuple):
-    """The time for which a workload held up a drain, and the API's refusal if it never gave way."""
+    """How long a workload blocked a drain, and the API's last refusal if the drain never ended."""
 
     drain: str
     duration_s: float
@@ -65,14 +66,15 @@ class Holdup(NamedTuple):
 
 @frozen
 class Exit:
-    """A container that ended, as its pod's status had it.
+    """A container exit, as the pod's status reported it.
 
     Attributes:
         pod: Its pod, as ``pod/NAMESPACE/NAME``.
         workload: The pod's workload, or the pod if it has none.
-        created_s: When the pod was first seen, which tells it from an earlier one of that name.
+        created_s: When the pod was first seen, which distinguishes it from an earlier pod of that
+            name.
         ended_s: When it ended, by its node's clock and to the second.
-        seen_s: When the API had that.
+        seen_s: When the exit appeared in the API.
         reason: Kubernetes' reason, such as ``OOMKilled``.
         was_deleted: True if the pod was being deleted.
         is_server: False for a container that is meant to complete.
@@ -94,13 +96,13 @@ class Exit:
 
     @property
     def name(self) -> str:
-        """Its name in logs, ``POD/CONTAINER``."""
+        """The container's name in logs, ``POD/CONTAINER``."""
         return f"{self.pod.rpartition('/')[2]}/{self.container}"
 
 
 @frozen
 class RefusedStart:
-    """A pod that kept failing to start, or never became ready, on the claims of ``damaged_pod``."""
+    """A pod that kept crashing, or never became ready, on the damaged volume of ``damaged_pod``."""
 
     pod: str
     workload: str
@@ -108,7 +110,7 @@ class RefusedStart:
 
 
 class LogGap(NamedTuple):
-    """The lines that a container's log had beyond the size that is kept."""
+    """The lines that were dropped from a container's log because of the size limit."""
 
     container: str
     begin_s: float
@@ -136,10 +138,11 @@ class Rejection(NamedTuple):
 
 
 class Read(NamedTuple):
-    """A read from one replica: a pod, or "" if a real proxy chose it or there was none.
+    """One read of the written values.
 
-    ``counts`` says how often the response had each value. It is None after a ``rejection``.
-    ``asked`` has the values that it looked for, unless it read all.
+    ``replica`` is the pod that was read, or "" if the pod is unknown. ``counts`` says how often the
+    response had each value, and is None after a ``rejection``. ``asked`` has the values that were
+    requested, and is None for a read of all values.
     """
 
     replica: str
@@ -156,10 +159,10 @@ class WriteHistory:
 
     Attributes:
         before: The last round before the faults.
-        rounds: The rounds after the recovery, which began when no write was on its way.
+        rounds: The rounds after the recovery, which began when no write was in flight.
         during: The single reads between them.
         acknowledged_s: When each value was acknowledged.
-        earlier: How many of the ``writes`` are those of earlier runs on the same application.
+        earlier: How many of the ``writes`` come from earlier runs on the same application.
         subject: The Service or workload that got the writes.
         largest_earlier_read: The most values that a read of those earlier runs returned.
     """
@@ -198,14 +201,14 @@ class NotReady:
 
 @frozen
 class RequestsFail:
-    """The requests to a Service fail or, without a ``reason``, those to the API."""
+    """Requests to a Service fail. Without a ``reason``, it is requests to the API that fail."""
 
     reason: str = ""
 
 
 @frozen
 class CheckFails:
-    """A check of the user's is false, and ``text`` is its message."""
+    """An ``--always`` or ``--expect`` check failed with the message ``text``."""
 
     text: str
 
@@ -223,7 +226,7 @@ class NoFirstResponse:
 
 @frozen
 class HookFails:
-    """A chart's hook failed or did not end, in Helm's ``message``.
+    """A chart's hook failed or timed out. ``message`` is Helm's error.
 
     ``pods`` has the last state of the hook's pods, which Helm or their Job may have deleted.
     """
@@ -258,14 +261,14 @@ class Stop:
 
 @frozen
 class Notice:
-    """A warning of the cluster or the machine, in its own words."""
+    """A warning from the cluster or the machine, quoted verbatim."""
 
     text: str
 
 
 @frozen
 class Unloaded:
-    """A Service without load: it leads out of the cluster, or to a ``standby`` without pods."""
+    """A Service that gets no load: it is external, or selects the podless workload ``standby``."""
 
     service: str
     standby: str = ""
@@ -273,7 +276,7 @@ class Unloaded:
 
 @frozen
 class ScriptedProbe:
-    """A probe that can only connect, because its pods run no program."""
+    """A ``--probe`` that only opens connections, because its pods are scripted."""
 
     probe: Probe
 
@@ -300,7 +303,7 @@ class Misplaced:
 
 @frozen
 class NoDisks:
-    """Why the default StorageClass provides no disk volumes. ``lacking`` is the machine's need."""
+    """Why the default StorageClass provides no disk volumes. ``lacking`` is a missing feature."""
 
     cause: Literal["real time", "own class", "runtime", "machine", "no check"]
     lacking: str = ""
@@ -317,7 +320,7 @@ class SparedVolume:
 
 @frozen
 class UnreadWorkload:
-    """A workload from none of whose pods ``read_member``, or a bound client, got an answer."""
+    """A workload whose pods never answered ``read_member``, or a client that was bound to them."""
 
     workload: str
     rejection: Rejection

@@ -17,7 +17,7 @@ from kube_actors.serialization import Malformed, RecordCodec, output_kinds, writ
 
 _FORMAT: Final = 1
 _NAME: Final = "kube-actors-record.json"
-"""The name in the gzip header, by which a later run knows the file as a record."""
+"""The file name in the gzip header, by which a later run recognizes a saved record."""
 _CODEC: Final = RecordCodec(
     Record,
     (Problem, Note),
@@ -50,7 +50,7 @@ def read_record(path: Path) -> Record:
         data = json.loads(gzip.decompress(path.read_bytes()))
         version, fields = data["format"], data["record"]
     except (gzip.BadGzipFile, zlib.error, EOFError, ValueError, KeyError, TypeError):
-        raise ValueError(f"{path} is not a whole record of `chaos run --report`") from None
+        raise ValueError(f"{path} is not a complete record from `chaos run --report`") from None
     if version != _FORMAT:
         raise ValueError(f"{path} has the format {version!r}; upgrade kube-actors to read it")
     try:
@@ -60,6 +60,6 @@ def read_record(path: Path) -> Record:
 
 
 def _without_values(secret: Object) -> Object:
-    """Keep a Secret's keys, which pods refer to. Its annotations may repeat the values."""
+    """Remove a Secret's values and its annotations, which may repeat them. Keep its keys."""
     metadata = {key: value for key, value in secret["metadata"].items() if key != "annotations"}
     return {**secret, "metadata": metadata, "data": dict.fromkeys(secret.get("data") or (), "")}

@@ -5,7 +5,7 @@ from typing import Any, Literal, NamedTuple
 from attrs import frozen
 
 Outcome = Literal["ok", "fail", "info"]
-"""As in Jepsen: it took effect, it certainly did not, or that is unknown."""
+"""Jepsen's outcomes: ``ok`` took effect, ``fail`` certainly did not, ``info`` is unknown."""
 
 
 class Operation(NamedTuple):
@@ -46,7 +46,7 @@ class OperationHistory:
         subject: The Service or workload that got the operations.
         functions: The kinds of operation of which some must succeed.
         earlier: The operations of earlier runs on the same application that still matter.
-        final_reads: How many final reads must succeed that differ in their request or member.
+        final_reads: How many distinct (member, request) pairs need a successful final read.
     """
 
     model: str

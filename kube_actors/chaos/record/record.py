@@ -40,7 +40,7 @@ class Record:
         group: For a run of the sweep, the kind of its experiment; otherwise empty.
         is_preparation: True if no system could serve through the faults, or they only move pods.
         title: The experiment's name, if it has one.
-        series: If the application had faults in earlier runs: those and this run's, from its start.
+        series: All faults since the application started, if it also served earlier runs.
         groups: The pods that replicated among themselves before the faults.
         links: The other workloads with whose pods each workload's pods exchanged packets then.
         addresses: The name of the pod or Service that had each IP address.
@@ -60,13 +60,14 @@ class Record:
         visits: What the load sent to each Service that runs a program, and has no probe or writes.
         excluded: The Services that the user left out.
         writes: The writes of the plan's client, if the run came as far as reading them.
-        operations: Those of the client file's workload, if it is no set of writes.
+        operations: The history of the client file's workload, unless that is ``write`` and
+            ``read``.
         properties: What the pods reported.
         history: The operations that the pods logged, as JSON lines.
         has_monitor: True if the store's protocol was checked.
         refusals: The connections of programs that scripted containers refused.
         pod_logs: What each container and client wrote, as (time, container, line).
-        log_gaps: What of that was left out.
+        log_gaps: The parts of those logs that were dropped.
         errors: The first errors that the cluster's components logged.
         stalls: The begin and end of each period in which the machine did not let the load run.
         real_nodes: The nodes whose pods are processes or containers.
@@ -137,13 +138,13 @@ class Record:
 
     @property
     def sole_fault(self) -> Hit | None:
-        """The one fault that the run tries. In the sweep, the faults before it only move pods."""
+        """The fault that the run tests, if there is just one. Earlier faults may only move pods."""
         is_sole = len(self.injections) == 1 or (self.injections and self.group)
         return self.hits[-1] if is_sole and not self.is_preparation else None
 
     @property
     def lacks_majority(self) -> bool:
-        """True if a pod refused to start, and no majority of a group is left to stand in for it."""
+        """True if a pod refused to start on a damaged disk, and its group has no majority left."""
         down = [member.workload for member in self.refused_starts]
         return not all(
             any(
@@ -155,5 +156,5 @@ class Record:
         )
 
     def is_scripted(self, pod: Object, image: str) -> bool:
-        """Check whether an image of a pod runs no program."""
+        """Check whether a pod's container with this image is scripted, and so runs no program."""
         return pod["spec"].get("nodeName") not in self.real_nodes and image not in self.programs

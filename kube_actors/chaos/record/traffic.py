@@ -16,9 +16,9 @@ REFUSED: Final = "were refused"
 TIMED_OUT: Final = "timed out"
 RESET: Final = "were reset"
 WAITED: Final = "waited until a pod answered again"
-"""Such a request was sent during an outage, and so counts towards it, but did not fail."""
+"""The reason for a request that waited out an outage. It extends the outage, but did not fail."""
 UNANSWERED: Final = (NO_ENDPOINT, NO_LOCAL_POD, NODE_DOWN, STOPPED, REFUSED, TIMED_OUT, RESET)
-"""The reasons that do not show that the pod was running."""
+"""The failure reasons after which it is unknown whether the pod was running."""
 
 
 class Failure(NamedTuple):
@@ -26,7 +26,8 @@ class Failure(NamedTuple):
 
     Attributes:
         endpoints: The number of endpoints that had to be tried to show that all are down.
-        is_foreseen: False if its pod was running and reachable, as the others may be too.
+        is_foreseen: True if the pod was known to be down. If False, the pod was running and
+            reachable, so the other pods may be working.
     """
 
     reason: str
@@ -71,7 +72,7 @@ class Traffic:
     def of(
         cls, workloads: tuple[str, ...], sent: int, rate: float, failed: Mapping[int, Failure]
     ) -> "Traffic":
-        """Summarize requests that were sent round-robin; ``failed`` is keyed by their numbers."""
+        """Summarize requests that were sent round-robin. ``failed`` is keyed by request number."""
         streaks, numbers, doubt_s = [], sorted(failed), 0.0
         for _, pairs in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0]):
             streak = [number for _, number in pairs]

@@ -1,4 +1,4 @@
-"""Puts what a checker said of a history into words. Pure."""
+"""Formats a checker's result for a history of client operations. Pure."""
 
 import zlib
 from collections.abc import Iterator, Sequence
@@ -29,8 +29,9 @@ def _advice(anomaly: Anomaly) -> Iterator[str]:
     held_s = max(grants, default=0) - min(grants, default=0)
     if anomaly.name == "mutual-exclusion" and held_s >= _LONG_HOLD_S:
         yield (
-            f"The first holder had kept the lock for {held_s:.0f} s. It was not told if the lock "
-            "expired, ended with its session, or was lost in a crash or a failover."
+            f"The first holder had kept the lock for {held_s:.0f} s. The lock may have "
+            "expired, ended with its session, or been lost in a crash or a failover, "
+            "without the holder knowing."
         )
 
 

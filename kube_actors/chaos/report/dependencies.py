@@ -17,7 +17,7 @@ _SHARE_MIN: Final = 0.5
 
 
 class Dependency(NamedTuple):
-    """``subject`` was down during ``shared`` of the ``outages`` of ``needs``."""
+    """``subject`` was also down in ``shared`` of the ``outages`` of the Service ``needs``."""
 
     subject: str
     needs: str
@@ -39,9 +39,10 @@ def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
 
 
 def untested_stores(results: Sequence[Result]) -> list[Dependency]:
-    """Return each site that talks to a server without HTTP, and was never down with that server.
+    """Return each (web Service, backend) pair in which the Service survived the backend's outages.
 
-    The pages that the load gets may then be static, and so prove nothing about that server's loss.
+    The backend is a server without HTTP, such as a database. The pages that the load fetches may be
+    static, and then prove nothing about the loss of that backend.
     """
     visits = {name: visit for result in results for name, visit in result.visits.items()}
     sites = {name for name, visit in visits.items() if visit.pages}

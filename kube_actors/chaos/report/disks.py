@@ -1,4 +1,4 @@
-"""What faults did to files and to damaged members, and what that left unmeasured. Pure."""
+"""Describes what faults did to files, and why a run could not check for data loss. Pure."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -19,17 +19,17 @@ _KINDS: Final = {
     "truncation": "its unsynced change of size by {size}, from byte {offset:,}, was undone",
     "removal": "its unsynced removal was undone",
 }
-"""The kinds of loss, of which the first are the most likely to explain a finding."""
+"""The kinds of file loss, ordered by how likely they are to explain a finding."""
 
 
 def ranked_losses(record: Record) -> list[FileLoss]:
-    """Return what a run's faults took away: damage first, and then the largest lost writes."""
+    """Return the file changes that a run's faults made: corruption, then the largest lost writes."""
     losses = (loss for injection in record.injections for loss in injection.losses)
     return sorted(losses, key=lambda loss: (list(_KINDS).index(loss.kind), -loss.length))
 
 
 def describe_loss(loss: FileLoss) -> str:
-    """Name the file, its pod and the bytes."""
+    """Describe one loss, naming the file, its pod and the byte range."""
     what = _KINDS[loss.kind].format(offset=loss.offset, size=counted(loss.length, "byte"))
     return f"{printable(loss.path)} of {loss.pod.rpartition('/')[2]}: {what}"
 
@@ -43,7 +43,7 @@ def loss_lines(losses: list[FileLoss], count: int = _LINES_MAX) -> Iterator[str]
 
 
 def why_not_measured(verdict: RunVerdict) -> str:
-    """Say why a run shows nothing about the safety of the data; "" if it does."""
+    """Explain why a run could not check for data loss, or return "" if it could."""
     if verdict.is_unread:
         return "without the damaged member, the data could not be read"
     if not verdict.spared:

@@ -35,13 +35,13 @@ class FailedCheck(NamedTuple):
 
     @property
     def is_single_replica(self) -> bool:
-        """True if a limit was exceeded only for want of a second replica."""
+        """True if a limit was exceeded only because the workload has a single replica."""
         is_limit = self.violation.invariant in LIMIT_CHECKS
         return is_limit and {row.weakness.is_single_replica for row in self.rows} == {True}
 
 
 def failed_checks(results: Sequence[Result], rows: Sequence[Row]) -> list[FailedCheck]:
-    """Return wrong data first, then other failures, exceeded limits, and last single replicas."""
+    """Return the failed checks: wrong data, other failures, exceeded limits, single replicas."""
     grouped: dict[tuple[str, str], list[tuple[Violation, Result]]] = {}
     for result in results:
         for violation in result.violations:
@@ -86,12 +86,12 @@ def _explains(row: Row, violation: Violation, result: Result) -> bool:
 
 
 def workloads_of(name: str, result: Result) -> set[str]:
-    """Return the workloads behind a Service or a probe. Any other name stands for itself."""
+    """Return the workloads behind a Service or a probe. Any other name is returned as it is."""
     return set(result.application.services.get(name.partition(":")[0], (name,)))
 
 
 def crashes_behind(violation: Violation, result: Result) -> list[Exit]:
-    """Return the last crash of each container that a violation quotes, or that kept it unready."""
+    """Return the last crash of each container that a violation quotes or found unready."""
     is_readiness = violation.invariant in READINESS_CHECKS
     workloads = workloads_of(violation.object, result) if is_readiness else set()
     last = {

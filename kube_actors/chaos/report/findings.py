@@ -1,7 +1,7 @@
-"""What a chaos test found, the gravest first, as the terminal and the page both show it. Pure.
+"""Ranks and words the findings of a chaos test, for both the terminal and the HTML report. Pure.
 
-Failed checks come first, then what a reader could not know from the manifests, and last the single
-replicas, which share one finding.
+Failed checks come first, then the weaknesses that are not obvious from the manifests. Workloads
+with a single replica come last, and share one finding.
 """
 
 import textwrap
@@ -34,7 +34,7 @@ from kube_actors.chaos.report.summary import (
 _TEXT_CHARACTERS_MAX: Final = 190
 _OTHER_RUNS_MAX: Final = 2
 _ANOMALY_LINES_MAX: Final = 12
-"""A longer anomaly is printed only with its run."""
+"""An anomaly with more lines is printed only with its run, and not again in the verdict."""
 
 
 class FindingText(NamedTuple):
@@ -60,7 +60,7 @@ class FindingText(NamedTuple):
 
 
 class Findings(NamedTuple):
-    """The findings of a test, and a line for the subjects that nothing hurt."""
+    """The findings of a test, and a line that names the unharmed Services and workloads."""
 
     ranked: Sequence[FindingText]
     single_replicas: FindingText | None
@@ -100,7 +100,7 @@ def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
 
 
 def without_log_lines(text: str, result: Result) -> str:
-    """Take the quoted ends of crashed containers' logs out of a text, to show them as a block."""
+    """Remove the quoted log lines of crashed containers from a text; they are shown separately."""
     for crash in result.crashes:
         if crash.lines:
             text = text.replace(f"; {last_lines(crash)}", "")
@@ -125,7 +125,7 @@ def _of_check(check: FailedCheck) -> FindingText:
     title += f" under {faults_of(run)}" if run.injected else " before any fault"
     rows = [row for row in check.rows if not row.weakness.is_single_replica]
     lines, drawing = [], []
-    # Except beside a limit, a row's cause repeats the violation.
+    # A row's cause adds information only to an exceeded limit. Otherwise it repeats the violation.
     if violation.invariant in LIMIT_CHECKS or not rows:
         text, *more = without_log_lines(with_names(violation.text, run), run).split("\n")
         lines.append(textwrap.shorten(text, _TEXT_CHARACTERS_MAX, placeholder=" …"))

@@ -36,7 +36,7 @@ _Scripted = Callable[[Object, str], bool]
 def find_hazards(
     app: Application, objects: Objects, is_scripted: _Scripted, refusals: Sequence[Refusal]
 ) -> list[Hazard]:
-    """Return the hazards of an application. ``is_scripted`` takes a pod and an image."""
+    """Return the hazards of an application. ``is_scripted`` is called with a pod and an image."""
     found = [*_missing_objects(app, objects), *_refused(refusals, objects)]
     for workload in app.workloads.values():
         found += _early_probes(workload, is_scripted)
@@ -67,7 +67,9 @@ def _refused(refusals: Sequence[Refusal], objects: Objects) -> Iterator[Hazard]:
     for source, image, port in refusals:
         if source is not None:
             name = next(iter(pods_by_workload({**objects, "pods": [source]})), name_of(source))
-            cause = f"its connections to port {port} of {image} were refused: it is scripted"
+            cause = (
+                f"its connections to port {port} of {image} were refused: that image did not run"
+            )
             yield Hazard(name, cause, f"name a program for {image} in --images")
 
 
@@ -76,7 +78,7 @@ def _script_of(workload: Workload) -> Script:
 
 
 def _early_probes(workload: Workload, is_scripted: _Scripted) -> Iterator[Hazard]:
-    """Find probes that can restart a container before its scripted start is over."""
+    """Find probes that can restart a container before its simulated start-up time has passed."""
     pod, script = workload.pods[0], _script_of(workload)
     for container in (c for c in containers_of(pod["spec"]) if is_scripted(pod, c["image"])):
         startup = probe_of(container, ProbeKind.STARTUP)
@@ -121,7 +123,7 @@ def _exclusive_volumes(workload: Workload, objects: Objects) -> Iterator[Hazard]
 
 
 def _attachment(claim: str, namespace: str, objects: Objects) -> str:
-    """Return the verb that says how a claim's volume is attached to one node, or ""."""
+    """Return the verb for the warning if a claim's volume attaches to only one node, else ""."""
     drivers = objects.get("csidrivers", ())
     unattached = {d["metadata"]["name"] for d in drivers if not d["spec"]["attachRequired"]}
     for volume in objects.get("persistentvolumes", ()):
@@ -160,7 +162,7 @@ def _routing(service: Object, workloads: Sequence[Workload], nodes: int) -> Iter
 def _undeclared_ports(
     service: Object, workloads: Sequence[Workload], is_scripted: _Scripted
 ) -> Iterator[Hazard]:
-    """Find a Service that aims only at other ports than its scripted pods declare or probe."""
+    """Find a Service whose targetPorts match no port that its scripted pods declare or probe."""
     targets = {port.get("targetPort", port["port"]) for port in service["spec"].get("ports", ())}
     for workload in workloads:
         pod = workload.pods[0]

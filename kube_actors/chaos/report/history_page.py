@@ -1,4 +1,4 @@
-"""The history of a run on the page: its counts, its file, and the operations of its anomaly."""
+"""Shows a run's history in the HTML report: counts, a link to the file, and the anomaly."""
 
 import zlib
 from collections.abc import Hashable, Iterator, Sequence
@@ -43,7 +43,7 @@ def history_blocks(result: Result, file_name: str) -> Iterator[Block]:
 
 
 def _swimlanes(all_calls: Sequence[Call], faults: list[tuple[float, float, str]]) -> Swimlanes:
-    """Place calls and faults on an axis with one step for each of their begins and ends.
+    """Place calls and faults on an axis that has one step for each start or end of any of them.
 
     Calls last milliseconds and may be minutes apart, so a linear axis would hide their order.
     """
@@ -77,7 +77,7 @@ def _swimlanes(all_calls: Sequence[Call], faults: list[tuple[float, float, str]]
 def _faults_near(
     faults: list[tuple[float, float, str]], begin_s: float, end_s: float
 ) -> list[tuple[float, float, str]]:
-    """Return the faults during a period, after the last fault that ended before the period."""
+    """Return the faults that overlap a period, and the last fault that ended before it."""
     earlier = sorted((fault for fault in faults if fault[1] < begin_s), key=lambda fault: fault[1])
     during = sorted(fault for fault in faults if fault[1] >= begin_s and fault[0] <= end_s)
     return [*earlier[-1:], *during][-_FAULTS_MAX:]

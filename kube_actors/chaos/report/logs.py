@@ -1,4 +1,4 @@
-"""A run's logs as its report shows them: with the faults among them, and names for addresses."""
+"""Formats a run's logs for the report, with the faults inserted and IP addresses named."""
 
 import re
 from bisect import bisect_left
@@ -13,7 +13,7 @@ from kube_actors.serialization import printable
 
 HEADING: Final = "# The logs of a chaos run: "
 _LINES_MAX: Final = {True: 10_000, False: 500}
-"""How many lines the page has of a run that failed, and of one that passed."""
+"""How many log lines the HTML report shows for a failed run, and for a passed run."""
 _ADDRESS: Final = re.compile(
     r"(?<![0-9.])[0-9]{1,3}(?:\.[0-9]{1,3}){3}(?!\.?[0-9])|[0-9a-f]{4}(?::[0-9a-f]{0,4}){2,7}"
 )
@@ -32,7 +32,7 @@ def _lines(result: Result) -> list[LogLine]:
 
 
 def log_file(result: Result) -> str:
-    """Return all that was kept of a run's logs, with the programs' own addresses."""
+    """Return the content of a run's log file, in which IP addresses are not replaced."""
     names = (f"# {address} {name}\n" for address, name in sorted(result.addresses.items()))
     lines = (
         f"{line.at_s:8.2f} s  {line.source}  {printable(without_colours(line.text))}\n"
@@ -55,7 +55,7 @@ def log_block(result: Result, href: str) -> Log:
 
 
 def quoted_block(log_lines: Sequence[tuple[str, str]], result: Result) -> list[Code]:
-    """Return a block for each container among some (container, line) of a run."""
+    """Group (container, line) pairs into one quoted block per container."""
     by_container: dict[str, list[str]] = {}
     for container, line in log_lines:
         text = _named(without_colours(line), result.addresses)
@@ -70,6 +70,7 @@ def _named(text: str, addresses: Mapping[str, str]) -> str:
     def name(found: re.Match[str]) -> str:
         if (owner := addresses.get(found[0])) is None:
             return found[0]
-        return f"<{'service ' * owner.startswith('service/')}{owner.rpartition('/')[2]}>"
+        name = owner.rpartition("/")[2]
+        return f"<service {name}>" if owner.startswith("service/") else f"<{name}>"
 
     return _ADDRESS.sub(name, text)

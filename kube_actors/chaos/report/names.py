@@ -1,4 +1,4 @@
-"""Names a workload's pods after the workload, where a fault has their label selector. Pure.
+"""Replaces label selectors in the descriptions of faults by the names of their workloads. Pure.
 
 Only what a person reads is changed. Schedules, replay commands and the findings in JSON keep the
 selectors.
@@ -25,7 +25,7 @@ def with_names(text: str, result: Result) -> str:
 
 
 def run_title(result: Result) -> str:
-    """Return the seed, or the fault of a run of the sweep."""
+    """Return a run's title: its seed or, in the sweep, its fault."""
     return with_names(result.name, result)
 
 
@@ -45,7 +45,7 @@ def faults_of(result: Result) -> str:
 
 
 def finding_with_names(finding: Finding, result: Result) -> Finding:
-    """Replace the selectors in all of a finding but its replay command."""
+    """Replace the label selectors in a finding by workload names, except in its replay command."""
     return evolve(
         finding,
         scenario=with_names(finding.scenario, result),
@@ -56,7 +56,7 @@ def finding_with_names(finding: Finding, result: Result) -> Finding:
 
 
 def short_object(name: str, result: Result) -> str:
-    """Leave out the kind ``service``, and the namespace if the application has only that one."""
+    """Shorten a name: drop the kind ``service``, and the namespace if there is only one."""
     kind, *path = name.split("/", 2)
     if len(path) != 2:
         return name

@@ -87,8 +87,8 @@ def write_report(
 
     ``replays`` has the command that reproduces each failed run, by its seed or name. ``rows`` is
     the verdict, if remedies were tried, and ``name`` the application's. A test that is not complete
-    fails in JUnit, unless it ``is_out_of_time``; ``error`` is what ended it. Returns the path of
-    the HTML file. Raises OSError.
+    fails in JUnit, unless ``is_out_of_time`` is set. ``error`` is the error that ended the test, if
+    any. Returns the path of the HTML file. Raises OSError.
     """
     rows = worst_rows(results) if rows is None else rows
     commands = {
@@ -180,10 +180,10 @@ def _finding_sections(
 
 
 def _lines_near(finding: FindingText) -> list[tuple[str, str]]:
-    """Return log lines for a failed check that quotes none.
+    """Choose log lines for a failed check whose message quotes none.
 
-    Those are the last lines of pods that never became ready or readable, and for wrong data the
-    first lines of the faults' targets.
+    These are the last lines of pods that never became ready or readable. For wrong data, they are
+    the first lines of the pods that the faults hit.
     """
     if finding.check is None:
         return []
@@ -211,7 +211,7 @@ def _lines_near(finding: FindingText) -> list[tuple[str, str]]:
 
 
 def _remaining_runs(error: str, *, is_out_of_time: bool) -> junit.Case:
-    """Return a case that agrees with the command's exit code."""
+    """Return a JUnit case for the runs that were not made, consistent with the exit code."""
     name = "the remaining runs"
     if error:
         return junit.Case(name, error=error)
@@ -221,13 +221,13 @@ def _remaining_runs(error: str, *, is_out_of_time: bool) -> junit.Case:
 
 
 def _gravity(result: Result) -> tuple[bool, bool]:
-    """Sort lost data and anomalies first, and then other failures."""
+    """Return a sort key that puts lost data and anomalies first, and then other failures."""
     is_wrong = (result.writes and result.writes.lost) or (result.history and result.history.anomaly)
     return not is_wrong, result.violation is None
 
 
 def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[str, str]) -> Table:
-    """Return the wrong data and each subject's worst harm by kind of fault, as coloured cells."""
+    """Return a grid of the worst harm to the data and to each Service, by kind of fault."""
     runs = [run for run in results if run.hits and (run.writes or not run.is_preparation)]
 
     def label(result: Result, *, with_nodes: bool) -> str:
@@ -235,7 +235,7 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
             return "combinations"
         hit = result.hits[0]
         nodes = [name.removeprefix("node/") for name in hit.targets if name.startswith("node/")]
-        return f"{hit.fault.name} {', '.join(nodes) * with_nodes}".strip()
+        return f"{hit.fault.name} {', '.join(nodes) if with_nodes else ''}".strip()
 
     with_nodes = len({label(result, with_nodes=True) for result in runs}) <= _COLUMNS_MAX
     columns: dict[str, list[Result]] = {}
@@ -292,7 +292,7 @@ def _data(results: Sequence[Result], anchors: Mapping[str, str]) -> Text:
 
 
 def _observations(result: Result, directory: Path, anchor: str) -> Iterator[Block]:
-    """Yield what the page shows of a run, and write its logs."""
+    """Yield the report's blocks for one run, and write the run's log file."""
     if result.writes:
         yield summarize_writes([result.writes])
     hurt = {name: traffic for name, traffic in result.traffic.items() if traffic.failed}

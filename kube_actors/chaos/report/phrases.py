@@ -1,4 +1,4 @@
-"""Durations, crashes and the cluster's Events, as every part of a report writes them. Pure."""
+"""Formatting of durations, crashes and Events that all parts of a report share. Pure."""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -53,14 +53,14 @@ def event_lines(events: Iterable[Object], epoch_s: float) -> list[tuple[float, s
         time_s, about = datetime.fromisoformat(stamp).timestamp() - epoch_s, event["involvedObject"]
         if (is_warning := event.get("type") == "Warning") or time_s > -1:
             count = f" ({event['count']} times)" if event.get("count", 1) > 1 else ""
-            text = f"{'Warning ' * is_warning}{event.get('reason', '')}{count}"
+            text = f"{'Warning ' if is_warning else ''}{event.get('reason', '')}{count}"
             name = f"{about.get('kind', '').lower()}/{about.get('name', '')}"
             found.append((not is_warning, time_s, name, f"{text}: {event.get('message', '')}"))
     return sorted(line[1:] for line in sorted(found)[:_LINES_MAX])
 
 
 def describe_reads(audits: Sequence[ReadAudit]) -> str:
-    """Say how many values were stale, and how many were read and then gone; "" if none was."""
+    """Describe how many values were stale, and how many vanished after a read; "" if none."""
     delays_s = [delay_s for audit in audits for delay_s in audit.stale_s.values()]
     vanished, parts = [value for audit in audits for value in audit.vanished], []
     if delays_s:

@@ -40,7 +40,7 @@ _PERSISTENT: Final = frozenset({"persistentVolumeClaim", "hostPath"})
 
 
 class Remedy(NamedTuple):
-    """Advice, with the patch that carries it out if there is one.
+    """A suggested fix, with the manifest patch that applies it, if there is one.
 
     ``values`` has the arguments of Helm's ``--set`` that have the same effect as the patch.
     """
@@ -70,7 +70,7 @@ def _patch_pods(workload: Workload, spec: dict[str, Any]) -> Object:
 
 
 def add_replica(workload: Workload, service_ports: Iterable[int] = ()) -> Remedy:
-    """Run a second pod, unless its volumes, ports or image suggest that it keeps data."""
+    """Suggest a second replica, unless the pod's volumes, ports or image show that it has data."""
     if workload.kind == "Pod":
         return Remedy("run it in a Deployment")
     if workload.kind == "DaemonSet":
@@ -96,7 +96,7 @@ def _sign_of_store(workload: Workload, service_ports: Iterable[int] = ()) -> str
 
 
 def _data_path(workload: Workload, kinds: Set[str] = _PERSISTENT) -> str:
-    """Return where a pod mounts such a volume for writing, other than in /tmp, or ""."""
+    """Return the path of a writable data volume that a pod mounts outside /tmp, or ""."""
     spec = workload.pods[0]["spec"]
     volumes = {volume["name"] for volume in spec.get("volumes", ()) if volume.keys() & kinds}
     mounts = (mount for found in spec["containers"] for mount in found.get("volumeMounts", ()))
@@ -106,16 +106,17 @@ def _data_path(workload: Workload, kinds: Set[str] = _PERSISTENT) -> str:
 
 
 def spread(workload: Workload, *, zones: bool) -> Remedy:
-    """Spread the pods over nodes or zones, or mend the constraint that failed to."""
+    """Suggest a spread constraint over nodes or zones, or a fix for the existing constraint."""
     constraint: dict[str, Any] = {
         "maxSkew": 1,
         "topologyKey": ZONE if zones else HOSTNAME,
         "whenUnsatisfiable": "DoNotSchedule",
-        "nodeTaintsPolicy": "Honor",  # Or no replacement could start while a domain is down.
+        # Without this, no replacement could start while a node or zone is down.
+        "nodeTaintsPolicy": "Honor",
         "labelSelector": {"matchLabels": workload.template["metadata"].get("labels", {})},
     }
     text = f"spread over {'zones' if zones else 'nodes'}"
-    if workload.kind == "Deployment":  # Or a rollout could undo the spread.
+    if workload.kind == "Deployment":  # Without this, a rollout could undo the spread.
         constraint["matchLabelKeys"] = ["pod-template-hash"]
     if old := spread_constraint(workload, is_zone=zones):
         changes = {
@@ -139,7 +140,7 @@ def pre_stop_sleep_s(container: Object) -> float | None:
 
 
 def sleep_before_stop(workload: Workload) -> Remedy:
-    """Keep the pods serving until every proxy has dropped them."""
+    """Suggest a preStop sleep, so that pods keep serving until every proxy has dropped them."""
     spec = workload.template["spec"]
     hook = {"preStop": {"sleep": {"seconds": _PRE_STOP_S}}}
     sleeps = [pre_stop_sleep_s(found) for found in spec["containers"]]
@@ -160,7 +161,7 @@ def sleep_before_stop(workload: Workload) -> Remedy:
 
 
 def probe_readiness(workload: Workload) -> Remedy:
-    """Keep a pod out of its Service until it listens."""
+    """Suggest a readiness probe, to keep a pod out of its Service until it listens."""
     probes = [
         {
             "name": found["name"],
@@ -174,7 +175,10 @@ def probe_readiness(workload: Workload) -> Remedy:
 
 
 def roll(workload: Workload, *, unavailable: int) -> Remedy:
-    """Replace pods one at a time: with 0 the new one starts first, and with 1 the old one stops."""
+    """Suggest a rolling update with ``unavailable`` as its ``maxUnavailable``.
+
+    With 0 the new pod starts first. With 1 the old pod stops first.
+    """
     if workload.kind != "Deployment":
         can_change = workload.unavailable != 1 and workload.replicas > 1
         return Remedy("maxUnavailable: 1") if can_change else Remedy()
@@ -187,7 +191,7 @@ def roll(workload: Workload, *, unavailable: int) -> Remedy:
 
 
 def recreate(workload: Workload) -> Remedy:
-    """Stop the old pods before a new pod starts."""
+    """Suggest ``strategy: Recreate``, which stops the old pods before a new pod starts."""
     if workload.kind != "Deployment":
         return Remedy("maxSurge: 0")
     strategy = {"type": "Recreate", "rollingUpdate": None}
@@ -195,12 +199,12 @@ def recreate(workload: Workload) -> Remedy:
 
 
 def allow_disruption(budget: Object) -> Remedy:
-    """Let a PodDisruptionBudget give up one pod at a time."""
+    """Suggest that a PodDisruptionBudget allow one unavailable pod."""
     return Remedy("maxUnavailable: 1", _patch(budget, {"minAvailable": None, "maxUnavailable": 1}))
 
 
 def unless_followed(remedy: Remedy, app: Application) -> Remedy:
-    """Return no remedy if its patch would change nothing."""
+    """Return the remedy, or an empty remedy if its patch would change nothing."""
     if (patch := remedy.patch) is None:
         return remedy
     for workload in app.workloads.values():
@@ -211,7 +215,7 @@ def unless_followed(remedy: Remedy, app: Application) -> Remedy:
 
 
 def as_written(patch: Object, manifests: Iterable[Object]) -> Object:
-    """Leave the namespace out of a patch if its manifest has none, or kustomize finds no target."""
+    """Drop a patch's namespace if its manifest has none, so that kustomize finds the target."""
     names = {name_of(obj) for obj in manifests if "name" in obj.get("metadata", {})}
     return (
         patch

@@ -39,7 +39,7 @@ class Result:
         group: For a run of the sweep, the kind of its experiment; otherwise empty.
         traffic: The figures of each Service and probe, and of each workload without a Service.
         pods: Each workload's pods, as (time, states) at each change.
-        signals: What the cluster's Events and conditions said about the workloads.
+        signals: The Events and pod conditions of the workloads.
         is_preparation: True if no system could serve through the faults, or they only moved pods.
             Such a run is judged by its data and its recovery, and has no ``traffic``.
         holdups: The longest that each workload held up a drain.
@@ -57,11 +57,11 @@ class Result:
         unmeasured: Why each Service that has no ``traffic`` could not be measured.
         set_up_error: The trouble with the machine that spoilt the run. It then has a violation,
             which says nothing about the application.
-        further_violations: Those that the run had besides ``violation``.
-        exempted: The failures that it saw, and that are no violation.
+        further_violations: The run's violations besides ``violation``.
+        exempted: The observed failures that an exemption covers.
         crashes: The containers that ended by themselves.
         title: The name of its experiment, if its faults do not read well.
-        series: If its application had faults in earlier runs: those and its own, from the start.
+        series: All faults since the application started, if it also served earlier runs.
         groups: The pods that replicated among themselves before the faults, the primary first.
         addresses: The name of the pod or Service that had each IP address.
         log_gaps: The lines that are not in ``pod_logs``.
@@ -73,11 +73,11 @@ class Result:
         starvation: The longest wait of its pods for a processor, and the warning about it.
         links: The other workloads that each workload talked to before the faults.
         diagnoses: The harms that the run did, and their causes.
-        history: What the checker said of the operations of the client file's workload.
+        history: The checker's result for the operations of the client file's workload.
         history_file: Those operations as Jepsen's EDN, compressed with zlib.
         losses: What its faults took away from files, the most relevant first.
         refused_starts: The pods that refused to start on a damaged disk.
-        not_measured: Why it shows nothing about the safety of the data, although it was meant to.
+        not_measured: Why the run could not check for data loss, although it was meant to.
         record: All that the run observed, for saving with the report.
     """
 
@@ -137,24 +137,24 @@ class Result:
 
     @property
     def violations(self) -> list[Violation]:
-        """All its violations."""
+        """All violations of the run."""
         return [self.violation, *self.further_violations] if self.violation else []
 
     @property
     def recurrence(self) -> str:
-        """How often its violation recurred, as a phrase; empty if the run was not repeated."""
-        count = f"{self.recurrences} of {self.repeats} repeat{'s' * (self.repeats != 1)}"
+        """How often the violation recurred, as a phrase; empty if the run was not repeated."""
+        count = f"{self.recurrences} of {self.repeats} repeat{'' if self.repeats == 1 else 's'}"
         return f"recurred in {count}" if self.repeats else ""
 
     @property
     def name(self) -> str:
-        """The seed, or the fault of a run of the sweep."""
+        """The run's name: its seed or, in the sweep, its fault."""
         if not self.group:
             return f"seed {self.seed}"
         if self.title:
             return self.title
         counts = Counter(str(entry.fault) for entry in self.schedule.entries)
-        return ", ".join(f + f" ×{n}" * (n > 1) for f, n in counts.items()) or "no fault"
+        return ", ".join(f"{f} ×{n}" if n > 1 else f for f, n in counts.items()) or "no fault"
 
     def pods_at(self, workloads: tuple[str, ...], time_s: float) -> list[PodState]:
         """Return the pods that these workloads had just before a time."""

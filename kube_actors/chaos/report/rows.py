@@ -21,7 +21,7 @@ _KINDS: Final = get_args(Kind)
 
 @frozen
 class Row:
-    """A weakness, the run in which it was worst, and what a run with its remedy showed."""
+    """A row of the verdict: a weakness, its worst run, and the result of trying its remedy."""
 
     weakness: Weakness
     result: Result
@@ -52,7 +52,7 @@ class Row:
 
 
 def worst_rows(results: Sequence[Result]) -> list[Row]:
-    """Return each subject's worst case of each weakness. The most harmful come first."""
+    """Return the worst case of each weakness of each Service or workload, the most harmful first."""
     found: dict[str, list[Row]] = {}
     for result in results:
         hidden = twins(result)
@@ -78,7 +78,7 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
             if any(Exempted(RESTART, name) in run.exempted for run in results):
                 cause += ", except under faults that no system can serve through"
-            service = name.partition(":")[0]  # That of a probe, or of the writes.
+            service = name.partition(":")[0]  # Strip the suffix that names a probe or the writes.
             if failed := sorted({each.invariant for each in violations if each.object == service}):
                 cause += f", but see {', '.join(failed)}"
             runs = (r for r in results if any(each.object == service for each in r.violations))
@@ -93,7 +93,7 @@ def _harm(row: Row) -> tuple[int, int, int]:
 
 
 def twins(result: Result) -> dict[str, str]:
-    """Map each headless Service to an ordinary one with the same pods, which fared no better."""
+    """Map each headless Service to a normal Service with the same pods and no shorter outage."""
     app, found = result.application, dict[str, str]()
     services = {name: each for name, each in result.traffic.items() if app.spec_of(name)}
     headless = {name for name in services if app.spec_of(name).get("clusterIP") == "None"}
@@ -120,7 +120,7 @@ def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
 
 def _distinct(rows: list[Row]) -> Iterator[Row]:
     def severity(row: Row) -> tuple[object, ...]:
-        """Among equal outages, prefer a single fault, and then a routine one."""
+        """Rank by outage length. On a tie, prefer a single fault, and then a routine fault."""
         weakness, is_single = row.weakness, len(row.result.hits) <= 1
         is_routine = weakness.kind != "errors" and weakness.under == "rollout-restart"
         is_lasting = weakness.kind == "changed" and bool(weakness.signals)

@@ -1,4 +1,4 @@
-"""A chaos test in few words: its headline, the table without repeats, and the remarks. Pure."""
+"""Summarizes a chaos test: its headline, the table of weaknesses, and the notes. Pure."""
 
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
@@ -28,7 +28,7 @@ CrashKey = tuple[str, str, int]
 
 
 class Crashes(NamedTuple):
-    """The crashes of one container with one exit code: the first under a fault, and its run."""
+    """The crashes of one container with one exit code, represented by the first and its run."""
 
     first: Exit
     run: Result
@@ -68,9 +68,9 @@ def outages(result: Result) -> list[str]:
 
 
 def run_notes(result: Result, *, known_crashes: Collection[CrashKey] = ()) -> list[str]:
-    """Return the faults that a run did not inject, its crashes and, without faults, its groups.
+    """Return the notes on one run: faults that were not injected, and crashes.
 
-    The ``known_crashes`` are left out.
+    A run without faults also lists the replica groups. Crashes in ``known_crashes`` are left out.
     """
     first = {
         crash.name: crash
@@ -79,7 +79,7 @@ def run_notes(result: Result, *, known_crashes: Collection[CrashKey] = ()) -> li
     }
     groups = () if result.injected else result.groups
     return [
-        *(f"a group: {_members(group)}" for group in groups),
+        *(f"replica group: {_members(group)}" for group in groups),
         *(f"not injected: {with_names(text, result)}" for text in result.skipped),
         *(f"crashed: {describe_crash(crash)}" for crash in reversed(first.values())),
         *(f"{pod} refused to start on its damaged disk" for pod in result.refused_starts),
@@ -101,7 +101,7 @@ def _members(group: Group) -> str:
 def headline(
     results: Sequence[Result], rows: Sequence[Row], *, is_complete: bool = True
 ) -> tuple[str, bool]:
-    """Return all that needs attention, and whether nothing does.
+    """Return the verdict's headline, and True if nothing in it needs attention.
 
     Wrong data and failed checks come first, and the outages of single replicas after all others.
     """
@@ -178,7 +178,7 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
 
 
 def _visits(results: Sequence[Result]) -> dict[str, Visit]:
-    """Return the visits, but for those that a store with a client file need not answer."""
+    """Return what the load sent to each Service, except non-HTTP stores that a client file tests."""
     visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
     measured = {name for run in results for name in run.traffic}
     return {
@@ -205,7 +205,7 @@ def _wrong_data(results: Sequence[Result]) -> Iterator[str]:
 
 
 def folded(rows: Sequence[Row]) -> list[list[Row]]:
-    """Group three or more rows that have one cause and one remedy, at the place of the first."""
+    """Group three or more rows with the same cause and remedy, at the position of the first."""
 
     def key(row: Row) -> tuple[object, ...]:
         found = row.weakness
@@ -229,7 +229,7 @@ def folded(rows: Sequence[Row]) -> list[list[Row]]:
 
 
 def table(rows: Sequence[Row]) -> list[tuple[str, ...]]:
-    """Return the cells below ``HEAD``: a line for each group of ``folded``, with its worst case."""
+    """Return the table's rows below ``HEAD``: the worst case of each group from ``folded``."""
     subjects = [row.weakness.subject for row in rows]
     lines: list[tuple[str, ...]] = []
     for group in folded(rows):
@@ -255,7 +255,7 @@ def summarize_writes(audits: Sequence[WriteAudit]) -> str:
 
 
 def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
-    """Return what else the runs showed, their warnings, and the verdict's assumptions."""
+    """Return the lines on dependencies and crashes, followed by the ``notes``."""
     crashes = (
         "; ".join(filter(None, (each.text, last_lines(each.first)))) for each in crashes_of(results)
     )
@@ -263,7 +263,7 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
 
 
 def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
-    """Return the remarks that are no findings: those about the load and about the test itself."""
+    """Return the notes and warnings about the load and the test itself, which are not findings."""
     warnings = [with_names(text, result) for result in results for text in result.warnings]
     starvations = sorted(result.starvation for result in results if result.starvation)
     lesser = {text for _, text in starvations} - {text for _, text in starvations[-1:]}
@@ -327,7 +327,7 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
             bare.append(service)
         if visit.unanswered:
             paths = ", ".join(visit.unanswered)
-            yield f"load: {service} gave no response for {paths} before any fault, and got no more"
+            yield f"load: {service} gave no response for {paths} before any fault, so that is skipped"
         if visit.is_broken:
             yield (
                 f"warning: {service} gave only errors to visitors before any fault, so its row "
@@ -341,8 +341,8 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         )
     if bare:
         yield (
-            f"load: {', '.join(bare)} got only bare connections. Such a row proves little, since a "
-            "broken program still accepts them; --probe, --requests or --client ask more"
+            f"load: {', '.join(bare)} got only bare connections. That proves little, since a "
+            "broken program still accepts them; use --probe, --requests or --client to test more"
         )
 
 

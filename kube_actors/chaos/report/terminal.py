@@ -37,12 +37,12 @@ from kube_actors.chaos.report.summary import (
 from kube_actors.invariants import Violation
 
 _SCREEN_LINES: Final = 23
-"""A screen of 24 lines also shows the shell's prompt."""
+"""The height of the verdict: a screen of 24 lines, minus one for the shell's prompt."""
 _SCREEN_COLUMNS: Final = 100
 
 
 class RunLog:
-    """Describes each run when it ends. What an earlier run showed is only referred to."""
+    """Formats each run as it ends. A failure that was already printed gets only a reference."""
 
     def __init__(self) -> None:
         self._first_runs: dict[tuple[str, ...], str] = {}
@@ -81,7 +81,7 @@ class RunLog:
                 heading = f"also {violation.invariant}, by {violation.object}"
             key = _identity(violation, result)
             if key in self._first_runs and violation.invariant in LIMIT_CHECKS:
-                # The figures are this run's own, and its cause may be too.
+                # Print this run's own numbers, since even its cause may differ.
                 yield f"{heading}: {text.partition('. ')[0]}"
                 continue
             if key in self._first_runs:
@@ -98,7 +98,7 @@ class RunLog:
 
 
 def _identity(violation: Violation, result: Result) -> tuple[str, ...]:
-    """Return what two runs share if they show the same failure."""
+    """Return a key that is equal for two runs that show the same failure."""
     # Two faults can lose data through different bugs, although the texts are alike.
     if violation.invariant in DATA_CHECKS:
         return violation.invariant, violation.object, result.name
@@ -147,10 +147,10 @@ def verdict_screen(
     ending: Sequence[str],
     columns: int | None = None,
 ) -> list[str]:
-    """Return the headline, the findings and the ``ending``, of which no line is ever wrapped.
+    """Return the final screen: the headline, the findings and the ``ending``.
 
-    The lesser findings that do not fit on the screen come before the headline. Lines are wrapped
-    only if the terminal's ``columns`` are given, so that a log can be searched.
+    Findings that do not fit on the screen are printed before the headline. Lines are wrapped only
+    if ``columns`` is given, so that a log stays searchable. The ``ending`` is never wrapped.
     """
 
     def wrapped(lines: Sequence[str]) -> list[str]:
@@ -171,7 +171,7 @@ def verdict_screen(
     room = _SCREEN_LINES - height([*top, "", *bottom, *unhurt, "", *ending])
     shown = len(blocks)
     if sum(map(height, blocks)) > room:
-        room -= 1  # For the line that counts the rest.
+        room -= 1  # Leave room for the line that counts the remaining findings.
         while shown > 1 and sum(map(height, blocks[:shown])) > room:
             shown -= 1
     body = [line for block in blocks[:shown] for line in block]

@@ -71,7 +71,7 @@ def _pod_lanes(result: Result) -> Iterator[Lane]:
             states = [
                 (at_s, next((p for p in pods if p.name == name), None)) for at_s, pods in changes
             ]
-            role = ", the primary at first" * (name in primaries)
+            role = ", the primary at first" if name in primaries else ""
             yield Lane(f"{name.rpartition('/')[2]}{role}", list(_spans(result, states)))
 
 

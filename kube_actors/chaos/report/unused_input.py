@@ -11,11 +11,11 @@ from kube_actors.faults import CATALOGUE
 
 _NO_POD: Final = "the manifests have no running pod"
 _OF_SCRIPTS: Final = ("ready-s", "live-s", "stop-s", "run-s", "exit-code", "unhealthy-after-s")
-"""The annotations that describe a program, which one that runs does not read."""
+"""The annotations that script a container's behaviour. A real program ignores them."""
 
 
 def ignored_annotations(manifests: Iterable[Object], runs: Callable[[str], bool]) -> Iterator[str]:
-    """Yield a warning for each annotation of a script that will have no effect.
+    """Yield a warning for each ``simulate`` annotation that is invalid or will have no effect.
 
     ``runs`` tests whether a program runs for an image.
     """
@@ -30,7 +30,7 @@ def ignored_annotations(manifests: Iterable[Object], runs: Callable[[str], bool]
                 elif key in (SIMULATE_PREFIX + each for each in _OF_SCRIPTS):
                     containers = _field(part, "spec").get("containers") or ()
                     if containers and all(runs(found.get("image", "")) for found in containers):
-                        yield f"{name}: the annotation {key} has no effect on a pod that runs"
+                        yield f"{name}: the annotation {key} has no effect on a real program"
 
 
 def _field(obj: Object, key: str) -> Object:
@@ -53,7 +53,7 @@ def require_checked(limits: Limits, results: Sequence[Result]) -> None:
     if limits.stale_s is not None and not any(result.reads for result in results):
         raise ValueError("--max-stale checked nothing: no read succeeded during a fault")
     if limits.outage_s is not None and not subjects:
-        why = "all Services and pods are left out (see --exclude)" * is_excluding
-        raise ValueError(f"--max-outage checked nothing: {why or _NO_POD}")
+        why = "all Services and pods are left out (see --exclude)" if is_excluding else _NO_POD
+        raise ValueError(f"--max-outage checked nothing: {why}")
     if (limits.errors, limits.error_share) != (None, None) and "service" not in subjects:
         raise ValueError("--max-errors checked nothing: no Service answered before the faults")

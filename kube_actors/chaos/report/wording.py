@@ -77,7 +77,9 @@ from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
 from kube_actors.serialization import printable
 
-_UNDECIDED: Final = "a history was not judged: it is too hard, or nothing completed, or no read did"
+_UNDECIDED: Final = (
+    "a history was not judged: the checker gave up, or no operation or no read completed"
+)
 _LESS_BUSY: Final = "run it on a machine that is less busy"
 _HOOK_LINES: Final = 10
 _REAL_VOLUMES: Final = {
@@ -86,18 +88,18 @@ _REAL_VOLUMES: Final = {
     "shared directory": "directories that all nodes share",
 }
 _NO_DISKS: Final = {
-    "real time": "in real time, claims are directories",
+    "real time": "in real time, claims are plain directories",
     "own class": f"the manifests define the StorageClass {DEFAULT_CLASS}",
     "runtime": "disk volumes need the runtime process or oci, with isolation",
     "machine": "disk volumes need ",
-    "no check": "without root or a check of data, claims are directories",
-    "no claim": "it is not a claim",
-    "other class": "it is not a disk volume",
+    "no check": "without root, claims are plain directories unless the run checks data",
+    "no claim": "that volume is not a PersistentVolumeClaim",
+    "other class": "its StorageClass does not provide disk volumes",
 }
 
 
 def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
-    """Return what the terminal, the page, JUnit and JSON say of one run."""
+    """Build the ``Result`` of one run, from which the terminal, HTML, JUnit and JSON are made."""
     violations = [_violation(finding, record, verdict) for finding in verdict.findings]
     set_up_error = _set_up_error(record, verdict)
     if set_up_error and not violations:
@@ -105,7 +107,8 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
     evidence = deepcopy(record.totals)
     evidence.checked.update(verdict.checked)
     app, silences = record.application, record.silences.items()
-    started = app if app.workloads else Application.of(record.objects)  # Its start may have failed.
+    # If the start failed, the record has no application, so use the final objects.
+    started = app if app.workloads else Application.of(record.objects)
     return Result(
         record.seed,
         record.schedule,
@@ -201,18 +204,18 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
                 text = f"no final read{source} in {waited_s:g} s; reads {_why(failed.rejection)}"
             return _joined(text, _last_logged(finding.object, record, failed and failed.replica))
         case LongOutage(outage_s, limit_s):
-            return f"it was down for {seconds(outage_s)}; {limit_s:g} s are allowed"
+            return f"it was down for {seconds(outage_s)}; --max-outage allows {limit_s:g} s"
         case ManyErrors(failed_count, sent, allowed):
-            return f"{failed_count:,} of {sent:,} requests failed; {allowed:,} may"
+            return f"{failed_count:,} of {sent:,} requests failed; --max-errors allows {allowed:,}"
         case Silence():
             option = f"--exclude {finding.object.removeprefix('service/')}"
             advice = f"correct it, or leave it out with {option}"
             return f"it was not measured: {_silence(detail)}; {advice}"
         case CutShort():
-            return "it was not measured to the end: it had not come back when the run ended"
+            return "its outage was not measured to the end: it was still down when the run ended"
         case FewRequests(duration_s):
             every = f"every request failed for {seconds(duration_s)}"
-            return f"it was not measured: {every}, but not every pod got one; raise --rate"
+            return f"it was not measured: {every}, too few to reach each pod; raise --rate"
         case StuckRollout(pod):
             text = "its rollout did not finish"
             text += f": {pod.name} is {describe_state(pod)}" if pod else ""
@@ -286,18 +289,21 @@ def _wrong_writes(found: WrongWrites) -> str:
     fates = ((audit.lost, "lost"), (audit.duplicated, "applied twice or more"))
     text = "; ".join(describe(writes, fate) for writes, fate in fates if writes)
     if found.page_size:
-        page = f"the read has exactly {found.page_size:,} values, as a full page would"
-        return f"{text}. This may be no loss: {page}. Read all pages, in a --client file"
+        page = f"it has exactly {found.page_size:,} values, as a full page would"
+        return (
+            f"{text}. The read may be paginated: {page}. Use a --client file that reads all pages"
+        )
     if found.were_read:
-        text += f"; {found.were_read:,} of the lost had been read"
+        text += f"; {found.were_read:,} of the lost values had been read before"
     if found.right:
         wrong, right = (", ".join(map(_pod_name, side)) for side in (found.wrong, found.right))
         return f"{text}. The replicas differ: the last read was wrong on {wrong}, right on {right}"
     if len(audit.lost) == audit.acknowledged:
-        return f"{text}. If that is not so, check that a read has the values, and removes none"
+        advice = "check that the read returns the written values, and does not remove them"
+        return f"{text}. Since all are missing, {advice}"
     if len(audit.duplicated) == audit.acknowledged:
-        advice = "return it once from read(), or give a requests file `read.occurrences`"
-        return f"{text}. If a read has each value several times, {advice}"
+        advice = "return it once from read(), or set `read.occurrences` in the requests file"
+        return f"{text}. If the read always repeats each value, {advice}"
     return text
 
 
@@ -348,7 +354,7 @@ def _set_up_error(record: Record, verdict: RunVerdict) -> str:
 
 
 def describe_trouble(trouble: Stall | Starvation | Unstartable) -> str:
-    """Say what the machine did to a run, and what to do about it."""
+    """Describe a problem of the host machine that spoilt a run, and what to do about it."""
     match trouble:
         case Stall(begin_s, end_s):
             return f"{_stall(begin_s, end_s)}: {_LESS_BUSY}"
@@ -388,10 +394,10 @@ def _set_up_warnings(plan: Plan, record: Record) -> Iterator[str]:
     if plan.client and record.groups and is_one_read:
         yield "read() may reach only one member: add read_member(address) to check each of them"
     if plan.client and plan.workload and record.groups and not plan.client.takes_address:
-        yield "the clients may all reach one member: connect(address) binds each to a member"
+        yield "all clients may reach the same member: define connect(address) to spread them"
     if plan.client and not plan.workload:
         for name in defined_workloads(plan.client.functions):
-            yield f"only write and read are checked: --model {name} uses the file's other functions"
+            yield f"only write and read are checked; add --model {name} to use the other functions"
     for name, silence in record.silences.items():
         if silence.answering:
             yield f"{name}: {_silence(silence)}"
@@ -405,7 +411,7 @@ def _run_warnings(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[s
     if verdict.is_history_undecided:
         yield _UNDECIDED
     jobs = (each.subject for each in verdict.exempted if each.exemption == FAILED_JOB)
-    yield from (f"{job} has not succeeded; --expect can require that" for job in jobs)
+    yield from (f"{job} has not succeeded; use --expect to make that a failure" for job in jobs)
     for name in (each.subject for each in verdict.exempted if each.exemption == SMALL_CLUSTER):
         yield (
             f"the rollout of {name} was not tested to its end: the test cluster has no room for "

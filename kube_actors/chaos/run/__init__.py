@@ -1,7 +1,7 @@
 """Runs a plan on a cluster, under load and faults, and records what happens.
 
-It waits for as long as the plan allows, and ends at the first problem that it cannot go on from.
-It neither judges nor words a result.
+A run waits for as long as the plan allows, and stops at the first problem that it cannot continue
+from. Judging and reporting the result are left to ``judge`` and ``report``.
 """
 
 from kube_actors.chaos.run.clients import BrokenClient

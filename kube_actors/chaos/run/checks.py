@@ -1,4 +1,4 @@
-"""Finds the object that a failed check of the user's is about. Pure."""
+"""Finds the object that made an ``--always`` or ``--expect`` check fail. Pure."""
 
 from collections.abc import Sequence
 
@@ -7,7 +7,7 @@ from kube_actors.chaos.plan import Objects, name_of
 
 
 def changed_object(before: Objects, after: Objects) -> str:
-    """Name the objects that one revision changed. The others are the same Python objects."""
+    """Name the objects that changed between two snapshots, comparing them by identity."""
     old, new = (
         {id(obj): obj for some in side.values() for obj in some} for side in (before, after)
     )

@@ -46,7 +46,7 @@ class Containers:
         self._waits: list[CpuWait] = []
 
     def follow(self, objects: Objects) -> None:
-        """Begin to read the containers that have started, and note those that have ended."""
+        """Start collecting the logs of new containers, and record the exits of ended containers."""
         for pod in objects.get("pods", ()):
             uid = pod["metadata"]["uid"]
             self._created_s.setdefault(uid, anyio.current_time())

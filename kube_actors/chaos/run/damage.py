@@ -11,7 +11,7 @@ _FAILED_STARTS: Final = 2
 
 
 class Damage:
-    """Knows a member by its claims, since a pod that replaces it may have another name."""
+    """Tracks damaged members by their claims, since a replacement pod may have a new name."""
 
     def __init__(self) -> None:
         self._damaged_pods: dict[str, str] = {}
@@ -25,7 +25,7 @@ class Damage:
                 self._damaged_pods |= dict.fromkeys(claims_of(pod), name_of(pod))
 
     def end_faults(self, objects: Objects) -> None:
-        """Count failed starts from now on: no start can succeed while a disk still fails."""
+        """Count failed starts only from now on, since the disk was still failing before."""
         self._restarts = {
             (pod["metadata"]["uid"], status["name"]): status["restartCount"]
             for pod in objects.get("pods", ())
@@ -58,6 +58,6 @@ def _statuses(pod: Object) -> Iterator[Object]:
 
 
 def _has_run(pod: Object) -> bool:
-    """Check whether a pod that has not ended got as far as a container, and so met the damage."""
+    """Check whether a live pod has started a container, and so has used the damaged disk."""
     is_live = pod["status"].get("phase") not in ("Succeeded", "Failed")
     return is_live and any(s["restartCount"] or "running" in s["state"] for s in _statuses(pod))

@@ -34,11 +34,11 @@ _SYN_TIMES_S: Final = (0.0, 1.0)
 _CLIENT: Final = Address("load")
 REAL, PROGRAM, SCRIPTED = "real", "program", "scripted"
 Talk = Callable[[ByteStream], Awaitable[str]]
-"""Uses a connection, and returns why that failed, or an empty string."""
+"""A function that uses a connection, and returns the reason for a failure, or ""."""
 
 
 class Backend(NamedTuple):
-    """A port of a pod. With port 0, it only has to run and be reachable."""
+    """A pod and its port. Port 0 means that the pod only has to be running and reachable."""
 
     pod: str
     uid: str
@@ -109,7 +109,7 @@ class Dialer:
         return Backend(name, uid, f"node/{node}", ip, port, container["name"], address, kind)
 
     def sends_packets(self, backend: Backend, probe: Probe | None) -> bool:
-        """Check whether a request needs ``send``; otherwise ``decide`` gives its outcome."""
+        """Check whether a request needs real packets (``send``), or can be computed (``decide``)."""
         return backend.kind != SCRIPTED if probe else backend.kind == REAL and backend.port > 0
 
     def decide(self, backend: Backend) -> tuple[str, float]:
@@ -121,7 +121,7 @@ class Dialer:
         return (TIMED_OUT, REQUEST_S) if handshake_s is None else (reason, handshake_s)
 
     def is_down(self, backend: Backend) -> bool:
-        """Check whether a request is sure to fail now, whatever chance and the program do."""
+        """Check whether a request is certain to fail now, regardless of chance and the program."""
         is_cut = self.has_link_faults and self._links.is_cut(_CLIENT, backend.address)
         return is_cut or bool(self._obstacle(backend))
 
@@ -178,7 +178,8 @@ class Dialer:
         try:
             with anyio.fail_after(timeout_s):
                 if backend and backend.kind == REAL and self.has_link_faults:
-                    # Packets from this machine meet the faults of a pod, but not those of its node.
+                    # Packets from the host pass through a pod's network faults, but bypass its
+                    # node's.
                     handshake_s = self._handshake_s(Address(backend.node))
                     await anyio.sleep(timeout_s if handshake_s is None else handshake_s)
                     if handshake_s is None:

@@ -1,4 +1,4 @@
-"""Tells a pod that only asks for no more requests from a site that has lost a dependency."""
+"""Helps to decide whether a failing readiness page means "I am stopping" or "my backend is down"."""
 
 from collections.abc import Collection
 from typing import Final
@@ -7,11 +7,11 @@ from kube_actors.chaos.plan import READY, Objects, state_of
 from kube_actors.cluster.faults import FaultHandle
 
 _GRACEFUL: Final = ("rollout-restart", "pod-kill", "drain", "shutdown", "scale-down")
-"""The faults that do nothing but stop pods, which the pods' states then show."""
+"""The faults that only stop pods. Their whole effect is visible in the pods' states."""
 
 
 class Disturbances:
-    """What has happened in a run that may explain why a pod reports that it is not ready."""
+    """The faults and unready workloads of a run, which may explain a failing readiness page."""
 
     def __init__(self) -> None:
         self._has_other_fault = False
@@ -31,9 +31,9 @@ class Disturbances:
                 self._workloads.add(name)
 
     def is_shutting_down(self, node: str) -> bool:
-        """Check whether a node is stopping its pods, which are not deleted for that."""
+        """Check whether a node is shutting down, which stops its pods without deleting them."""
         return any(handle.active and node in handle.targets for handle in self._shutdowns)
 
     def may_lack_dependency(self, workloads: Collection[str]) -> bool:
-        """Check whether more has happened than that pods of these workloads were stopped."""
+        """Check whether anything but the stop of these workloads' own pods has happened."""
         return self._has_other_fault or not self._workloads.issubset(workloads)

@@ -43,7 +43,7 @@ class Route:
     balancer: NodeBalancer | None = None
 
     def catch_up(self, now_s: float) -> None:
-        """Bring ``backends`` up to date."""
+        """Apply the endpoint updates that are due to ``backends``."""
         if self.balancer:
             self.backends = self.balancer.backends(now_s)
         while self.updates and self.updates[0][0] <= now_s:
@@ -62,7 +62,7 @@ class Endpoints:
         self.pods: dict[str, Object] = {}
 
     def remember(self, objects: Objects) -> None:
-        """Add to ``pods``."""
+        """Add the current pods to ``pods``."""
         self.pods |= {pod["metadata"]["uid"]: pod for pod in objects.get("pods", ())}
 
     def route(self, name: str, probe: Probe | None, app: Application, objects: Objects) -> Route:
@@ -80,7 +80,7 @@ class Endpoints:
         return route
 
     def pods_changed(self, routes: Iterable[Route], by_workload: Objects) -> None:
-        """Give each route without a Service its workload's ready pods."""
+        """Set the backends of each route without a Service to its workload's ready pods."""
         for route in routes:
             if not route.service:
                 pods = by_workload.get(route.workloads[0], ())

@@ -1,4 +1,4 @@
-"""Lets Helm install a chart into a run's cluster, and keeps what became of its hooks."""
+"""Installs a chart into a run's cluster with Helm, and records the outcome of its hooks."""
 
 import json
 import re
@@ -16,16 +16,16 @@ from kube_actors.cluster import Cluster
 from kube_actors.serialization import write_private
 
 _FAILED_HOOK: Final = re.compile(r"failed (?:pre|post)-install: (?!warning: Hook|unable to build)")
-"""Helm 3 and 4 begin so. The exceptions are hooks that the API rejects, which are invalid input."""
+"""Matches a failed hook in Helm 3 and 4, except a hook that the API rejects as invalid."""
 _DEFINED_EARLIER: Final = b"exists and cannot be imported into the current release"
 _TAKE_OVER: Final = ("--take-ownership", "--force-conflicts")
-"""Of several sources with one object the last wins, as in any manifests. Older Helms lack these."""
+"""Options that let a chart take over an object of an earlier source. Older Helms lack them."""
 _LAG_S: Final = 1.0
-"""Lets the last state and the log of a hook's pod arrive."""
+"""The time to wait for the final state and the log of a hook's pod."""
 
 
 class FailedInstall(Exception):
-    """The hook ``subject``, or the release of that name, has a ``problem``."""
+    """``helm install`` failed with ``problem``. ``subject`` names the hook, or else the release."""
 
     def __init__(self, problem: HookFails, subject: str) -> None:
         super().__init__(problem.message)
@@ -33,7 +33,7 @@ class FailedInstall(Exception):
 
 
 class Helm:
-    """Runs on the cluster's clock, so that a hook has ``timeout_s`` of skipped time."""
+    """Runs Helm on the cluster's clock, so that a hook's ``timeout_s`` counts in skipped time."""
 
     def __init__(self, cluster: Cluster, timeout_s: float, namespace: str) -> None:
         self._cluster, self._timeout_s, self._namespace = cluster, timeout_s, namespace
@@ -64,7 +64,8 @@ class Helm:
         """
         self._hooks, self._pods = {}, {}
         if chart.release in self._releases:
-            # Its name is in its objects' names, so it stays, and Helm forgets the earlier release.
+            # Object names contain the release name, so reuse it, and make Helm forget the earlier
+            # release.
             record = f"owner=helm,name={chart.release}"
             await self._cluster.client.delete_collection(
                 "secrets", self._namespace, label_selector=record
@@ -79,13 +80,13 @@ class Helm:
         if not done.returncode:
             return
         error = done.stderr.decode(errors="replace").rpartition("INSTALLATION FAILED: ")[2]
-        message = " ".join(error.split()) or f"it ended with code {done.returncode}"
+        message = " ".join(error.split()) or f"helm exited with code {done.returncode}"
         if not _FAILED_HOOK.match(message):
             raise ValueError(f"`helm install {chart.release}` failed: {message}")
         await anyio.sleep(_LAG_S)
         if not self._hooks:
             raise FailedInstall(HookFails(message, ()), f"release/{chart.release}")
-        uid, hook = self._hooks.popitem()  # They run one at a time, until one fails.
+        uid, hook = self._hooks.popitem()  # Hooks run one at a time, until one fails.
         pods = tuple(self._pods.get(uid, {}).values())
         raise FailedInstall(HookFails(message, pods), name_of(hook))
 

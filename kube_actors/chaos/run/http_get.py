@@ -88,7 +88,7 @@ class Get:
         return self._take(end.end() if end else len(self._buffer)).decode("latin-1")
 
     async def _body(self, stream: ByteStream, head: str) -> bool:
-        """Read a body whose end the head announces. Returns False if its chunks are malformed."""
+        """Read a body with a Content-Length or chunked encoding. False if a chunk is malformed."""
         if _header(head, "transfer-encoding").lower().endswith("chunked"):
             return self._page.is_shallow or await self._chunks(stream)
         length = _header(head, "content-length")

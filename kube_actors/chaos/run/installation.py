@@ -22,9 +22,9 @@ def all_objects(plan: Plan) -> list[Object]:
 
 
 def chart_admission(plan: Plan) -> list[Mutating]:
-    """Return the admission that changes Helm's objects as the plan's manifests were changed.
+    """Return admission functions that apply the plan's manifest changes to Helm's objects.
 
-    A post-renderer could not: Helm 3 does not show it the hooks.
+    A post-renderer would not work, because Helm 3 does not pass hooks to it.
     """
 
     def adapt(obj: Object, request: AdmissionContext) -> None:
@@ -67,7 +67,7 @@ async def install(
 
 
 def _namespaces(plan: Plan, charts: Sequence[Chart]) -> list[Object]:
-    """Return the namespaces to create first. One that a chart defines is left for it to adopt."""
+    """Return the namespaces to create first, except those that a chart defines itself."""
     objects = all_objects(plan)
     used = {(obj.get("metadata") or {}).get("namespace") or plan.namespace for obj in objects}
     used |= {plan.namespace} if charts else set()

@@ -48,7 +48,7 @@ _UNAVAILABLE: Final = 503
 
 @define
 class _Target:
-    """A Service's port or, without ``service``, a workload that must have a working pod."""
+    """A target of the load: a Service's port, or a workload that has no Service."""
 
     route: Route
     probe: Probe | None = None
@@ -62,7 +62,8 @@ def require_port(probe: Probe, service: Object, origin: str = "probe") -> None:
     """Raise ValueError unless a probe can be sent to the Service."""
     ports = [port["port"] for port in service["spec"].get("ports", ())]
     if service["spec"].get("type") == "ExternalName":
-        raise ValueError(f"{origin} {probe}: an ExternalName Service leads out of the cluster")
+        problem = "an ExternalName Service leads out of the cluster; name a Service with pods"
+        raise ValueError(f"{origin} {probe}: {problem}")
     if probe.port not in ports:
         known = ", ".join(map(str, ports)) or "none"
         raise ValueError(f"{origin} {probe}: the Service does not have that port; it has {known}")
@@ -73,7 +74,7 @@ class Load:
 
     Attributes:
         stalls: The begin and end of each period in which the machine did not let it run.
-        standbys: The refusals of writes that are no sign of damage.
+        standbys: Tracks the writes that standby replicas refuse even without faults.
     """
 
     def __init__(self, dialer: Dialer, rate: float, lag_s: float, random: Random) -> None:
@@ -102,14 +103,17 @@ class Load:
             )
 
     def add_writes(self, probe: Probe, write: Callable[[], Awaitable[str]]) -> None:
-        """Before ``aim``, make ``write`` the load of a routed Service. It returns why it failed."""
+        """Use ``write`` as the load of a Service that has a ``route``. Call this before ``aim``.
+
+        ``write`` returns the reason for a failure, or "".
+        """
         self._routes[probe].write = write
         self._targets[f"service/{probe} (writes)"] = self._routes[probe]
 
     def add_client(
         self, name: str, app: Application, objects: Objects, write: Callable[[], Awaitable[str]]
     ) -> None:
-        """Before ``aim``, make ``write`` a further load of a Service or a workload."""
+        """Add ``write`` as an extra load on a Service or workload. Call this before ``aim``."""
         self.pods_changed(objects)
         target = (
             self._target(name, None, app, objects) if name in app.specs else _Target(Route((name,)))
@@ -127,7 +131,10 @@ class Load:
     async def send(
         self, probe: Probe, talk: Talk, timeout_s: float, backend: Backend | None = None
     ) -> str:
-        """Connect to ``backend`` or a routed Service's next one, and return why ``talk`` failed."""
+        """Run ``talk`` on a connection to ``backend``, or to the Service's next endpoint.
+
+        Returns the reason for a failure, or "".
+        """
         target = self._routes[probe]
         if not (backend or self._needs_proxy(target)):
             target.route.catch_up(anyio.current_time())
@@ -154,7 +161,8 @@ class Load:
     ) -> Silence | None:
         """Send a request to each endpoint of a Service. Returns None if all of them answer.
 
-        A probe keeps the form in which it succeeded. ``is_warm`` allows its simpler forms.
+        The variant of a probe that succeeded is kept for the load. With ``is_warm``, simpler
+        variants are tried too.
         """
         target, dialer = self._target(name, probe, app, objects), self._dialer
         pods: dict[Backend | None, Object | None] = {}
@@ -205,7 +213,7 @@ class Load:
         partial: Collection[str],
         visits: Mapping[str, Visit],
     ) -> None:
-        """Choose the targets. Some endpoints of the ``partial`` Services never answered."""
+        """Choose the load's targets. ``partial`` names Services with endpoints that never answered."""
         probed = [(probe.service_name, probe) for probe in probes]
         loaded = {
             *dict(probed),
@@ -231,11 +239,11 @@ class Load:
 
     @property
     def has_targets(self) -> bool:
-        """True once it has been given something to send to."""
+        """True once the load has at least one target."""
         return bool(self._targets)
 
     def pods_changed(self, objects: Objects) -> None:
-        """Follow the pods."""
+        """Update the targets after a change of the pods."""
         self.wake()
         self._endpoints.remember(objects)
         grouped = pods_by_workload(objects)
@@ -285,7 +293,7 @@ class Load:
         self._is_stopped = True
 
     def close_count(self) -> None:
-        """Count further requests only up to the last failure, so that they dilute no error rate."""
+        """Stop counting requests after the last failure, so that waiting dilutes no error rate."""
         # A steady load adds to ``_sent`` only when it wakes up, so the clock gives the number.
         self._counted = math.ceil((anyio.current_time() - self._began_s) * self._rate) + 1
 
@@ -313,7 +321,7 @@ class Load:
         )
 
     def _steady_outcomes(self) -> list[tuple[_Target, list[str]]] | None:
-        """Return the failure, or "", of each endpoint; None if chance or a program decides it."""
+        """Predict each endpoint's failure reason or "". None if chance or a program decides it."""
         targets, dialer = self._targets.values(), self._dialer
         kinds = {backend.kind for target in targets for backend in target.route.backends}
         if self._routes or dialer.has_real_proxy or dialer.has_link_faults or kinds - {SCRIPTED}:
@@ -334,7 +342,7 @@ class Load:
     async def _fast_forward(
         self, began_s: float, outcomes: list[tuple[_Target, list[str]]]
     ) -> None:
-        """Sleep until something changes, and count the requests of that time."""
+        """Sleep until something changes, and count the predicted requests instead of sending them."""
         try:
             with anyio.CancelScope() as self._idle:
                 await anyio.sleep(_RECHECK_S)
@@ -345,7 +353,7 @@ class Load:
                 endpoints = 1 if all(reasons) else len(reasons)
                 for number in numbers if target.probe or any(reasons) else ():
                     reason = reasons[number % len(reasons)]
-                    latency_s = REQUEST_S * (reason in (NODE_DOWN, TIMED_OUT))
+                    latency_s = REQUEST_S if reason in (NODE_DOWN, TIMED_OUT) else 0.0
                     self._record(target, number, Failure(reason, endpoints), latency_s)
 
     def _request(self, target: _Target, number: int, tasks: TaskGroup) -> None:
@@ -411,10 +419,11 @@ class Load:
     async def _is_declined(
         self, target: _Target, backend: Backend, page: Page, answer: Answer
     ) -> bool:
-        """Check whether the failed page of a probe only says "send the requests elsewhere".
+        """Check whether a failing probe path only means that the pod wants no more traffic.
 
-        If Kubernetes then finds no other pod, the load sees that. But a readiness page that fails
-        on every pod after a disturbance shows that the site is down, even if ``/`` is static.
+        That is harmless: if no other pod is left, the load fails anyway. But if the readiness path
+        fails on every pod after a fault elsewhere, the site is down, even if ``/`` is static and
+        still works.
         """
         disturbances = self._disturbances
         is_deleted = "deletionTimestamp" in self._endpoints.pods.get(backend.uid, {}).get(
@@ -435,7 +444,7 @@ class Load:
         return False
 
     def _record(self, target: _Target, number: int, outcome: Failure, latency_s: float) -> None:
-        """Note how a request ended. One that succeeded has no reason."""
+        """Record the outcome of a request. An empty ``reason`` means success."""
         if outcome.reason:
             usual_streak = self.standbys.usual_streak(outcome.reason) if target.write else 0
             target.responses.add_failure(number, outcome, usual_streak)
@@ -449,9 +458,9 @@ class Load:
         return target.responses.recent_failure(round_s, self._changed_s)
 
     def failing(self, lost: Collection[str]) -> tuple[str, str] | None:
-        """Return the latest failure and the name of a target that has not recovered, if any.
+        """Return (reason, name) for a target that has not recovered, if there is one.
 
-        Only a probe must recover if it needs one of the ``lost`` workloads.
+        A target that needs one of the ``lost`` workloads is skipped, unless it is a ``--probe``.
         """
         for name, target in self._targets.items():
             is_excused = not target.probe and any(each in lost for each in target.route.workloads)
@@ -462,7 +471,10 @@ class Load:
         return None
 
     async def refusing(self) -> tuple[str, str] | None:
-        """Like ``failing``, for a target that refuses more writes than before. This may write."""
+        """Return (reason, name) for a target that refuses more writes than before the faults.
+
+        This may send writes to find out.
+        """
         for name, target in self._targets.items():
             if target.write and not self._is_stopped and (text := await self.standbys.shortfall()):
                 return text, name.removeprefix("service/") if target.probe else name

@@ -1,4 +1,4 @@
-"""The logs of a run's containers and clients, whole up to a size."""
+"""Collects the logs of a run's containers and clients, up to a size limit for each."""
 
 from collections import deque
 from collections.abc import AsyncIterable, Iterator
@@ -34,7 +34,7 @@ class _Part:
 
 
 class Logs:
-    """Collects lines by the identifier of a container. Its instances may share a name."""
+    """Collects log lines by container ID, since a restarted container keeps its name."""
 
     def __init__(self) -> None:
         self._before: list[_Part] = []
@@ -56,11 +56,11 @@ class Logs:
                 last.append(line[:500])
 
     def last_lines(self, key: str) -> tuple[str, ...]:
-        """Return the beginnings of a container's last lines that are not empty."""
+        """Return a container's last non-empty log lines, each cut to a maximum length."""
         return tuple(self._last.get(key, ()))
 
     def mark(self) -> None:
-        """Give each log new room, so that a noisy start cannot crowd out the faults."""
+        """Restart each log's size limit, so that a noisy start leaves room for the faults."""
         self._before, self._parts = list(self._parts.values()), {}
 
     def clear(self) -> None:

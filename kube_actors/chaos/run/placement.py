@@ -20,7 +20,7 @@ from kube_actors.cluster import Cluster, NodeSpec, Timings
 from kube_actors.scheduler import NodeView, SchedulerPlugin
 
 Slots = Counter[tuple[str, str]]
-"""The number of pods by their identity across runs, and their node."""
+"""The number of pods by (identity across runs, node)."""
 _STEP_S: Final = 20
 _STEPS_MAX: Final = 30
 
@@ -47,7 +47,10 @@ def _holds_up_successor(pod: Object) -> bool:
 
 
 class Rehearsal(ClusterRun[Slots]):
-    """Places a plan's pods on simulated copies of ``nodes``. Its charts are taken as rendered."""
+    """A dry run on virtual time, which finds the seed's pod placement on copies of ``nodes``.
+
+    Charts are applied as rendered, without Helm.
+    """
 
     def __init__(self, seed: int, nodes: Sequence[NodeSpec], plan: Plan) -> None:
         super().__init__(seed)
@@ -70,7 +73,7 @@ class Rehearsal(ClusterRun[Slots]):
             await self._storage.prepare(self.cluster.client)
             await install(self._plan, self.cluster.client)
         except (StatusError, UnknownKind, ValueError):
-            return  # The real run reports it, unless only real pods can accept these manifests.
+            return  # The real run reports the error, if it also occurs with real pods.
         for _ in range(_STEPS_MAX):
             await anyio.sleep(_STEP_S)
             pods = await self.cluster.client.items("pods")
@@ -90,7 +93,10 @@ class Rehearsal(ClusterRun[Slots]):
 
 
 class Placement:
-    """Steers pods to the nodes of a rehearsal, until ``finish``. Filters still apply."""
+    """A scheduler plugin that prefers the nodes from a ``Rehearsal``, until ``finish``.
+
+    The scheduler's filters still apply.
+    """
 
     def __init__(self, slots: Slots) -> None:
         self._planned, self._free = slots, slots.copy()
@@ -113,7 +119,7 @@ class Placement:
             self._free[_identity(pod), node.name] += 1
 
     def finish(self, app: Application) -> list[Misplaced]:
-        """Leave later pods to the scheduler. Returns the workloads that went elsewhere."""
+        """Stop steering pods. Returns the workloads that did not get their rehearsed nodes."""
         planned, self._planned, self._free = self._planned, Counter(), Counter()
         return [
             Misplaced(name)

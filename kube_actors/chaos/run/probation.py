@@ -17,7 +17,7 @@ _MARGIN_S: Final = 10.0
 
 
 class _Server(NamedTuple):
-    """A container of a live pod that is restarted whenever it ends."""
+    """A long-running container of a live pod, which the kubelet restarts whenever it ends."""
 
     pod: Object
     image: str
@@ -32,15 +32,16 @@ class _Server(NamedTuple):
         return *self.key, state.get("startedAt") or ""
 
     def states(self) -> Iterator[Object]:
-        """Yield the states of its previous and its current run."""
+        """Yield the states of the container's previous and current instance."""
         for state in (self.status.get("lastState", {}), self.status["state"]):
             yield from (state[name] for name in ("running", "terminated") if name in state)
 
 
 class Probation:
-    """Follows the servers from ``objects``, the state before the faults at ``now_s``.
+    """Tracks how long each restarted server has stayed up.
 
-    ``may_crash`` says whether an image of a pod can end by itself.
+    ``objects`` is the cluster's state before the faults, at ``now_s``. ``may_crash`` says whether a
+    pod's container with a given image can end by itself.
     """
 
     def __init__(

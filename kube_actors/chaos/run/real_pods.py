@@ -1,4 +1,4 @@
-"""What faults can do to a cluster's real pods, and the volumes with which a kill is a power cut."""
+"""Finds the faults that can reach real pods, and sets up volumes that can lose unsynced writes."""
 
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, Literal
@@ -36,19 +36,19 @@ def real_nodes(cluster: Cluster) -> list[NodeSpec]:
 
 
 def pod_network_of(plan: Plan, network: PodNetworkName) -> PodNetworkName | PreferPrivate:
-    """Return the cluster's ``pod_network``, given the addresses that the plan names."""
+    """Return the cluster's ``pod_network``, chosen to suit the IP addresses in the plan."""
     inputs = (plan.always, plan.expect, plan.schedule, plan.probes, plan.write_check, plan.charts)
     return prefer_private(network, objects_of(plan.manifests), inputs, plan.cluster.get("images"))
 
 
 def lacks_of(cluster: Cluster) -> dict[str, str]:
-    """Return why each feature is missing that this cluster's real pods would have used."""
+    """Return the features for real pods that this machine lacks, each with the reason."""
     nodes = [node for node in real_nodes(cluster) if node.runtime != "cri"]
-    needed = [NAMESPACES] * any(node.isolation != "none" for node in nodes)
-    needed += [NFTABLES] * bool(nodes and cluster.wiring.fabric is None)
+    needed = [NAMESPACES] if any(node.isolation != "none" for node in nodes) else []
+    needed += [NFTABLES] if nodes and cluster.wiring.fabric is None else []
     lacks = {feature.name: feature.obstacle() for feature in needed if feature.lack()}
     if not has_other_ids() and any(node.runtime in IMAGE_RUNTIMES for node in nodes):
-        unmapped = f"run this below `{mapping_command()}`"
+        unmapped = f"prefix this command with `{mapping_command()}`"
         lacks[SUBORDINATE_IDS.name] = SUBORDINATE_IDS.obstacle() or unmapped
     if nodes and not is_real_root():
         lacks["root"] = "a privileged container has no more rights than you"
@@ -69,7 +69,8 @@ def pod_faults(cluster: Cluster) -> frozenset[str]:
 def choose_disks(plan: Plan, nodes: Sequence[NodeSpec]) -> str | NoDisks:
     """Return the provisioner of the disk volumes that claims get, or why they get directories.
 
-    FUSE costs more than ext4, so only a disk fault or, without ext4, a check of data gets it.
+    FUSE is slower than ext4. So it is used only for disk faults, or to check data where ext4 is not
+    available.
     """
     from kube_actors.node.runtimes import disks_unavailable
 
@@ -90,7 +91,7 @@ def choose_disks(plan: Plan, nodes: Sequence[NodeSpec]) -> str | NoDisks:
 
 
 def disks_of(plan: Plan) -> str | NoDisks | None:
-    """Return what ``choose_disks`` will in each run; None if pods may have simulated disks."""
+    """Predict the result of ``choose_disks``; None if the pods may get simulated disks."""
     arguments: dict[str, Any] = {"nodes": plan.nodes, "pod_network": plan.pod_network}
     cluster = Cluster(**arguments | dict(plan.cluster))
     nodes = real_nodes(cluster)
@@ -106,7 +107,8 @@ async def use_disks(
         return NoDisks("own class")
     found = await client.get("storageclasses", DEFAULT_CLASS)
     metadata = {key: found["metadata"][key] for key in ("name", "annotations")}
-    await client.delete("storageclasses", DEFAULT_CLASS)  # Its provisioner is immutable.
+    # A StorageClass's provisioner is immutable, so recreate the class.
+    await client.delete("storageclasses", DEFAULT_CLASS)
     await client.create({**found, "metadata": metadata, "provisioner": provisioner})
     return None
 

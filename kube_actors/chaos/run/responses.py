@@ -1,4 +1,4 @@
-"""The responses to the load of one target, and whether they are again as before the faults."""
+"""Tracks the responses of one target of the load, to decide whether it has recovered."""
 
 import math
 from collections import Counter, deque
@@ -18,7 +18,7 @@ _OVERDUE: Final = 1.5
 
 @define
 class Responses:
-    """What the requests to one target have got.
+    """The responses that one target of the load has given.
 
     Attributes:
         is_partial: True if some endpoints did not answer before the faults.
@@ -43,11 +43,11 @@ class Responses:
     """The times of the last server errors that followed a success."""
 
     def for_next_run(self) -> "Responses":
-        """Return what stays true when the requests so far are forgotten."""
+        """Return a copy for the next run, without this run's requests."""
         return Responses(self.is_partial, has_changed=self.has_changed, lost_pages=self.lost_pages)
 
     def add_failure(self, number: int, failure: Failure, usual_streak: int) -> None:
-        """Note a failed request. The healthy target fails up to ``usual_streak`` in a row so."""
+        """Record a failed request. Up to ``usual_streak`` failures in a row are normal."""
         self.failed[number] = failure
         now_s = anyio.current_time()
         is_server_error = failure.reason.startswith(_SERVER_ERROR) and not usual_streak
@@ -61,7 +61,7 @@ class Responses:
     def compare(self, page: Page, answer: Answer) -> str:
         """Note a page's response, and return how it differs from the usual response, or ""."""
         change = page.change(answer.status, answer.path)
-        # A page that never gives its first response again may put a token into its path.
+        # A page whose redirect never repeats may have a token in its path, so ignore the change.
         if change and page.path not in self.has_changed and answer.status < _BAD_REQUEST:
             return ""
         self.has_changed[page.path] = bool(change)

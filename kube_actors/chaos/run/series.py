@@ -22,14 +22,15 @@ HandOver = Callable[[Record], Awaitable[Experiment | None]]
 """Takes the record of a run that recovered, and returns the next experiment, if there is one."""
 
 _GAP_S: Final = 2.0
-"""Lets the tasks and the last requests of a run end."""
+"""The pause between two runs, in which the tasks and the last requests of the first end."""
 _CALM_S: Final = 10
 
 
 class SeriesRun(ChaosRun):
-    """Makes runs of the sweep until one cannot go on, or ``hand_over`` has no further one.
+    """Executes runs of the sweep on one application, for as long as ``hand_over`` supplies them.
 
-    ``execute`` returns the record of the last. ``cancelled`` returns if the series must end early.
+    The series also ends when a run does not recover, or when ``cancelled`` returns. ``execute``
+    returns the record of the last run.
     """
 
     def __init__(
@@ -47,7 +48,7 @@ class SeriesRun(ChaosRun):
         self._first_s, self._since_s = 0.0, -math.inf
 
     async def set_up(self) -> None:
-        """Also note when the first run begins."""
+        """Start the application, and note the time at which the first run begins."""
         self._start_for_run(self._end_on_order)
         await super().set_up()
         self._first_s = anyio.current_time()
@@ -57,7 +58,7 @@ class SeriesRun(ChaosRun):
         self.stop()
 
     async def play(self, schedule: Schedule, end_s: float) -> None:
-        """Play a schedule, but end its only fault as soon as nothing more can change."""
+        """Play a schedule, but end a single kill or drain early once nothing more can change."""
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(self._end_when_spent, schedule, tasks.cancel_scope)
             await super().play(schedule, end_s)
@@ -91,7 +92,7 @@ class SeriesRun(ChaosRun):
         self._experiment = experiment
         self._name_run()
         self._start_for_run(self._end_on_order)
-        # Earlier crashes must not lengthen the outage of the next one.
+        # Reset the restart back-off, so that earlier crashes do not lengthen the next outage.
         for machine in self.cluster.faults.machines.values():
             machine.pods.forget_restarts()
         self._add(application=Application.of(self._mirror.objects()))
@@ -101,13 +102,13 @@ class SeriesRun(ChaosRun):
         return True
 
     async def resume_writes(self, audit: WriteAudit | None) -> bool:
-        """Within ``hand_over``, check that an application whose writes went wrong works again."""
+        """After lost or duplicated writes, check that writes work again. Call in ``hand_over``."""
         wrong = (*audit.lost, *audit.duplicated) if audit else ()
         writer = self._writer
         return await writer.resume(wrong) if wrong and isinstance(writer, Writer) else True
 
     def _forget(self, record: Record) -> None:
-        """End a run's tasks, and keep only what is true of the next run too."""
+        """Cancel the finished run's tasks, and reset all state that belongs only to that run."""
         while self._run_scopes:
             self._run_scopes.pop().cancel()
         self._earlier += self._entries()
@@ -134,7 +135,7 @@ class SeriesRun(ChaosRun):
             self._writer.carry_over()
 
     def _entries(self) -> list[Entry]:
-        """Return this run's faults as they were injected, in the time of the first run."""
+        """Return this run's faults as injected, timed from the start of the first run."""
         entries = []
         for each in self.injections.values():
             fault, at_s = each.handle.fault, round(each.handle.began_s - self._first_s, 2)
@@ -145,7 +146,7 @@ class SeriesRun(ChaosRun):
         return entries
 
     def outcome(self) -> Record:
-        """Add the faults of the earlier runs."""
+        """Return the run's record, including the faults of the earlier runs."""
         series = Schedule([*self._earlier, *self._entries()]) if self._earlier else None
         return evolve(super().outcome(), series=series)
 

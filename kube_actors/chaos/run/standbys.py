@@ -17,17 +17,17 @@ Write = Callable[[], Awaitable[str]]
 
 _IN_TURN: Final = (1, 10)
 _AT_RANDOM: Final = (8, 60)
-"""The writes for each pod that show whether any pod refuses them, and how many pods do."""
+"""Sample sizes per pod: to detect any refusal, and to measure the share of refusals."""
 _PODS_MAX: Final = 5
-"""A sample grows no further, so among more pods, one more standby may go unnoticed."""
+"""The sample size stops growing at this many pods, so an extra standby may then go unnoticed."""
 _SAMPLE_S: Final = 60.0
 _RETRY_S: Final = 30.0
 _CHANCE: Final = 1e-4
-"""A streak of refusals that the healthy system has less often than this is a failure."""
+"""A streak of refusals counts as a failure if its probability without faults is below this."""
 
 
 class Standbys:
-    """The refusals of writes that a system gave before any fault. At first it knows of none."""
+    """The share of writes that standby replicas refuse without faults, as measured by ``learn``."""
 
     def __init__(self) -> None:
         self._reasons: Collection[str] = ()
@@ -38,7 +38,7 @@ class Standbys:
         self._shortfall = ""
 
     async def learn(self, write: Write, pods: int, *, is_round_robin: bool) -> None:
-        """Find out how many writes are refused, if they are spread over several pods."""
+        """Measure the share of refused writes, if the writes are spread over several pods."""
         pilot, per_pod = _IN_TURN if is_round_robin else _AT_RANDOM
         if pods < 2 or not any(map(_is_refusal, await _sample(write, pilot * pods))):
             return
@@ -48,7 +48,7 @@ class Standbys:
         if 0 < share < 1:
             self._write, self._size = write, per_pod * pods
             self._reasons = set(filter(_is_refusal, outcomes))
-            # Halfway to the share of a system in which one more pod refuses.
+            # The threshold is halfway to the share that one more refusing pod would give.
             self._share_min = max(share - 0.5 / pods, share / 2)
             self._streak = math.ceil(math.log(_CHANCE) / math.log(1 - share))
 
@@ -61,7 +61,7 @@ class Standbys:
         self._due_s = -math.inf
 
     async def shortfall(self) -> str:
-        """Return how the writes fare worse than before the faults, or "". This may write."""
+        """Describe how more writes fail than before the faults, or return "". May send writes."""
         if self._write and anyio.current_time() >= self._due_s:
             outcomes = await _sample(self._write, self._size)
             self._due_s, self._shortfall = math.inf, ""

@@ -78,7 +78,7 @@ _AUTOSCALER_S: Final = 20.0
 
 
 class ApplicationRun(ClusterRun[Record]):
-    """Brings a plan's application up, and waits until it is well. A subclass disturbs it."""
+    """Installs a plan's application, and waits until it is healthy. A subclass injects faults."""
 
     def __init__(self, plan: Plan, seed: int) -> None:
         super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
@@ -142,7 +142,7 @@ class ApplicationRun(ClusterRun[Record]):
                 super().drive(main)
 
     def logged(self, record: logging.LogRecord) -> None:
-        """Also keep each note on what virtual time does not simulate."""
+        """Handle a log record, and also keep notices about what virtual time cannot simulate."""
         super().logged(record)
         if text := getattr(record, "not_simulated", ""):
             self._notes.append(Notice(text))
@@ -226,7 +226,8 @@ class ApplicationRun(ClusterRun[Record]):
         if misspelt := find_unknown_name((*self._plan.always, *self._plan.expect), objects):
             raise ValueError(misspelt)
         self._mirror.on_change = self._follow_containers
-        if objects.get("horizontalpodautoscalers"):  # It may not have set its minimum yet.
+        # An autoscaler may not have scaled its workload to minReplicas yet.
+        if objects.get("horizontalpodautoscalers"):
             await anyio.sleep(_AUTOSCALER_S)
         await self._settle(self._plan.always)
 
@@ -245,7 +246,10 @@ class ApplicationRun(ClusterRun[Record]):
         )
 
     async def _await_services(self) -> tuple[set[str], set[str]]:
-        """Wait until the Services answer. Returns those to leave out, and the uneven ones."""
+        """Wait until the Services answer.
+
+        Returns the Services to leave out, and the Services of which only some endpoints answered.
+        """
         plan, objects = self._plan, self._mirror.objects
         subjects = choose_subjects(plan, objects(), self._dialer)
         self._notes += subjects.notes
@@ -304,7 +308,7 @@ class ApplicationRun(ClusterRun[Record]):
         return writer
 
     async def _prepare_faults(self) -> None:
-        """Find the groups of pods and their primaries. The run's clock starts again after this."""
+        """Find the replica groups and their primaries. The run's clock restarts after this."""
         writer, survey = self._writer, self._survey
         app = self._record.application
 
@@ -357,9 +361,9 @@ class ApplicationRun(ClusterRun[Record]):
         return [n for n in self._timelines.ready if n not in counts and n.startswith("pod/")]
 
     def _problem(self, checks: Sequence[Check]) -> tuple[Problem, str] | None:
-        """Return what is not well, and with which object."""
+        """Return the first reason why the application is not healthy, and the object concerned."""
         if self._record.lacks_majority:
-            return None  # Whatever needs that store may be down too.
+            return None  # A store without a majority may keep any other workload down.
         objects, damaged = self._mirror.objects(), [m.pod for m in self._record.refused_starts]
         counts, lost = replica_counts(objects), self._lost_pods(objects)
         for name in {**self._timelines.ready, **counts}:

@@ -1,4 +1,4 @@
-"""Stands in for the StorageClasses of a cloud, whose provisioners do not run."""
+"""Provides substitutes for cloud StorageClasses, whose provisioners do not run here."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -31,12 +31,12 @@ _KINDS: Final = {
 """The kinds of volume, by words in the names of well-known provisioners."""
 _REGIONAL: Final = re.compile(r"regional-pd|_zrs|high-availability", re.IGNORECASE)
 _PROVISIONING_S: Final = 30.0
-"""How long a provisioner among the pods' programs has to create its first volume."""
+"""How long a provisioner that runs in one of the user's pods has to create its first volume."""
 _POLL_S: Final = 2.0
 _ZONAL_NAMES: Final = re.compile(r"^(gp|io)[0-9]|ebs|-rwo$|^managed|^pd-")
 """The names of the classes for disks that AWS, Google and Azure define."""
 _NEVER_RUNS: Final = re.compile(r"csi|^kubernetes\.io/")
-"""No node calls a CSI plugin, and the in-tree plugins do not exist."""
+"""Matches the provisioners that cannot work here: CSI drivers and in-tree plugins."""
 _IS_DEFAULT: Final = "storageclass.kubernetes.io/is-default-class"
 _UNDEFINED: Final = "undefined.invalid"
 _SHARED_PROVISIONER: Final = "kube-actors.io/shared"
@@ -72,7 +72,7 @@ def _claim_specs(value: Any) -> Iterator[Object]:
 
 
 def undefined_classes(objects: Sequence[Object]) -> list[Object]:
-    """Return a class for each that claims name, and that neither a class nor a volume has."""
+    """Create a StorageClass for each name that claims use, but no class or volume defines."""
     taken = {"", DEFAULT_CLASS}
     for obj in objects:
         if obj.get("kind") == "StorageClass":
@@ -102,8 +102,9 @@ def undefined_classes(objects: Sequence[Object]) -> list[Object]:
 class Storage:
     """Makes the claims of ``objects`` bind. Call ``prepare`` before they are applied.
 
-    Simulated pods get simulated volumes. For real ones, admission gives a class a built-in
-    provisioner. A rehearsal has simulated pods, but volumes that are placed as those of real ones.
+    Simulated pods get simulated volumes. For real pods, an admission function replaces a class's
+    provisioner by a built-in one. A rehearsal has simulated pods, but places their volumes as it
+    would for real pods.
 
     Attributes:
         notes: What has been substituted.
@@ -120,7 +121,7 @@ class Storage:
             if obj.get("kind") == "StorageClass" and "name" in (obj.get("metadata") or ())
         ]
         self._foreign = list(filter(_is_foreign, (*self._defined, *self._undefined)))
-        # A pod may be the provisioner of these.
+        # One of the user's pods may be the provisioner of these classes.
         self._awaited = {
             found["metadata"]["name"]
             for found in self._foreign
@@ -159,7 +160,7 @@ class Storage:
         self.notes.append(SimulatedClass(found["metadata"]["name"], provisioner, kind))
 
     async def prepare(self, client: Client, of_charts: Sequence[Object] = ()) -> None:
-        """Create the undefined classes, and let the built-in one give way to the manifests'.
+        """Create the undefined classes, and let the manifests override the built-in default class.
 
         ``of_charts`` are the objects that Helm will create.
         """
@@ -197,7 +198,7 @@ class Storage:
             self._note(found, volume_kind(found))
 
     def provision(self, client: Client, tasks: TaskGroup) -> None:
-        """For real pods, start the tasks that do what admission cannot."""
+        """For real pods, start the tasks that replace idle provisioners and create shared volumes."""
         for name in sorted(self._awaited):
             tasks.start_soon(self._replace_if_idle, client, name)
         kinds = (_annotations(c).get(SIMULATED_VOLUMES) or volume_kind(c) for c in self._foreign)
@@ -212,7 +213,8 @@ class Storage:
             found = [each for each in classes if each["metadata"]["name"] == name]
         if found[0]["provisioner"] not in await _active_provisioners(client):
             self._awaited.remove(name)
-            await client.delete("storageclasses", name)  # Its provisioner is immutable.
+            # A StorageClass's provisioner is immutable.
+            await client.delete("storageclasses", name)
             metadata = {"name": name, "annotations": _annotations(found[0])}
             await client.create({**found[0], "metadata": metadata})
 

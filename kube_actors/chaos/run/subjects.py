@@ -20,7 +20,7 @@ from kube_actors.chaos.run.load import Load
 from kube_actors.chaos.run.visits import WARM_UP_S
 
 Subject = tuple[str, Probe | None]
-"""The name of a Service, and the probe that it gets in place of bare connections."""
+"""The name of a Service, and its ``--probe`` if it has one."""
 _ENDPOINTS_S: Final = 30.0
 """The time for a program to elect a leader and make it the endpoint, once all pods are ready."""
 _LISTEN_S: Final = 60.0
@@ -28,7 +28,7 @@ _PERIOD_S_MAX: Final = 5.0
 
 
 class Subjects(NamedTuple):
-    """The Services to measure, those left out with their workloads, and notes on them."""
+    """The Services to measure, the excluded Services and workloads, and notes for the report."""
 
     services: list[Subject]
     left_out: set[str]
@@ -36,7 +36,7 @@ class Subjects(NamedTuple):
 
 
 def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
-    """Choose each Service but those that lead out of the cluster, or are meant to have no pod.
+    """Choose the Services to measure: all but external, excluded and intentionally empty ones.
 
     Raises:
         ValueError: An excluded Service does not exist, or has a probe or the writes.
@@ -76,7 +76,11 @@ def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
 
 
 def patience_s(plan: Plan, probe: Probe | None, silence: Silence) -> float:
-    """Return how long to wait for a Service. A program's time is spent only if a check needs it."""
+    """Return how long to wait for a Service's first answer.
+
+    Waiting for a running program is slow, so it gets all of ``--recover`` only if a check needs the
+    answer.
+    """
     if probe or silence.is_scripted:
         return plan.recover_s
     if not silence.endpoints:
@@ -88,7 +92,7 @@ def patience_s(plan: Plan, probe: Probe | None, silence: Silence) -> float:
 async def await_answers(
     plan: Plan, subjects: Sequence[Subject], load: Load, objects: Callable[[], Objects]
 ) -> tuple[dict[Subject, Silence], float]:
-    """Wait until each endpoint has answered. Returns the subjects that did not, and the time."""
+    """Wait until each endpoint has answered. Returns the silent Services and the time waited."""
     began_s, waited_s = anyio.current_time(), 0.0
     while True:
         current = objects()
@@ -123,5 +127,7 @@ async def explore_services(
             if plan.real_time:
                 tasks.start_soon(explore, name)
             else:
-                await explore(name)  # It sends nothing, and further tasks would change the run.
+                # On virtual time this sends nothing, and extra tasks would change the run's
+                # scheduling.
+                await explore(name)
     return dict(sorted(found.items()))

@@ -1,4 +1,4 @@
-"""Counts the packets between pods, which show who replicates to whom, and who needs whom."""
+"""Counts the packets between pods, to find replica groups and dependencies between workloads."""
 
 from collections import Counter
 from collections.abc import Awaitable, Callable
@@ -16,11 +16,11 @@ _ECHO_S: Final = 0.2
 
 
 class Survey:
-    """Measures while no fault is active. It sees no packets on the loopback network.
+    """Counts packets between pods while no fault is active. The loopback network is not counted.
 
     Attributes:
         ever: The packets of the start and of every ``measure``.
-        lately: Those of the last ``measure``.
+        lately: The packets of the last ``measure``.
         dialled: The pairs of a pod and the pod, or the API, to which it has opened a connection.
     """
 
@@ -38,7 +38,7 @@ class Survey:
         await start_counting(self._nodes)
 
     async def finish_start(self) -> None:
-        """Note who has talked to whom since ``start``."""
+        """Collect the packet counts of the application's start."""
         self.lately = await self._collect()
 
     async def measure(self, burst: Callable[[], Awaitable[None]] | None) -> None:
@@ -55,7 +55,7 @@ class Survey:
         pods = self._objects().get("pods", ())
         live = (pod for pod in pods if pod["status"].get("phase") == "Running")
         names = {pod["status"].get("podIP"): name_of(pod) for pod in live}
-        # Real pods reach the API at the address from which the clients come.
+        # Real pods reach the API at the node's router address, which is also the clients' source.
         routers = [node.fabric.address for node in self._nodes]
         servers = names | dict.fromkeys((self._api_address, *routers), API)
         self.dialled.update(
@@ -73,7 +73,7 @@ class Survey:
         return packets
 
     def written_to(self, app: Application) -> str:
-        """Return the workload that answered the last burst most, or the first of its Services."""
+        """Return the Service or workload whose pods sent most replies during the last burst."""
 
         def answers(name: str) -> int:
             pods = map(name_of, app.workloads[name].pods)

@@ -28,7 +28,7 @@ _CANARY: Final = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": 
 
 
 class Timelines:
-    """Collects the fields of a ``Record`` that have the same names."""
+    """Collects the timelines of a run, in attributes that are named like those of ``Record``."""
 
     def __init__(self) -> None:
         self.ready: dict[str, list[tuple[float, int]]] = {}
@@ -48,7 +48,7 @@ class Timelines:
                 _append(self.pods.setdefault(name, []), now_s, states)
 
     async def time_api(self, run: ClusterRun[Record], *, skip_idle: bool) -> None:
-        """Time a write each second; each tenth second while no fault has hit the control plane."""
+        """Measure the latency of an API write every 10 s, and every second after a master fault."""
         series = self.requests["API"] = []
         first_s = anyio.current_time()
         while True:

@@ -1,4 +1,4 @@
-"""Finds out, before the faults, how each Service answers, and sends it the load's visits."""
+"""Learns before the faults how each Service answers HTTP, and then fetches the load's pages."""
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, NamedTuple
@@ -23,7 +23,7 @@ from kube_actors.chaos.run.http_get import Get
 WARM_UP_S: Final = 60.0
 """A ready pod may still wait for its database. An error counts as usual only after this long."""
 _FIRST_RESPONSE_S: Final = 10.0
-"""A program may load much of its code for its first request."""
+"""The timeout of the first request, for which a program may have to load much of its code."""
 _PERIOD_S: Final = 2.0
 _REDIRECTS: Final = (301, 302, 303, 307, 308)
 _REDIRECTS_MAX: Final = 5
@@ -32,7 +32,7 @@ _BAD_REQUEST, _NOT_IMPLEMENTED = 400, 501
 
 
 class Answer(NamedTuple):
-    """Why a page failed, or "", and the status and path at which its redirects ended.
+    """The result of fetching a page: the failure reason or "", and the final status and path.
 
     ``status`` is 0 if no response came.
     """
@@ -60,8 +60,8 @@ class Visitor:
     ) -> str:
         """Get each page in turn, and return why the first of them failed, or "".
 
-        ``is_harmless`` judges the failures of all pages but the first. ``succeeded`` gets the
-        other answers.
+        ``is_harmless`` may excuse the failure of any page but the first. ``succeeded`` is called
+        with each successful response.
         """
         for page in visit.pages:
             answer = await self.get(backend, page, visit.uses_tls)
@@ -76,7 +76,7 @@ class Visitor:
     async def explore(
         self, pods: Mapping[Backend, Object], host: str, paths: Sequence[str], patience_s: float
     ) -> Visit:
-        """Return the visit that the healthy pods answer. Only real pods get HTTP requests.
+        """Find the pages that the healthy pods answer. Only real pods get HTTP requests.
 
         ``host`` is the Service's public name, or "", and ``paths`` are its public paths.
         """
@@ -111,9 +111,9 @@ class Visitor:
         *,
         is_warm: bool,
     ) -> tuple[Visit, list[str]]:
-        """Send a probe to each backend. Returns the form that it took, and why each one failed.
+        """Send a probe to each backend. Returns the variant used, and each backend's failure.
 
-        Once the application ``is_warm``, a probe that fails is also tried in its simpler forms.
+        With ``is_warm``, a failing probe is also tried in its simpler variants.
         """
         backend, pod = next(iter(pods.items()))
         port = backend.port if backend else probe.port
@@ -145,7 +145,7 @@ class Visitor:
     async def _calibrate(
         self, page: Page, backends: Sequence[Backend], uses_tls: bool, deadline: float
     ) -> Page | None:
-        """Return the page with the statuses that persist; None if some pod never answers."""
+        """Return the page with the statuses that it usually gets; None if some pod never answers."""
         while True:
             tolerant = page._replace(usual_statuses=frozenset(range(1000)))
             answers = [await self.get(backend, tolerant, uses_tls) for backend in backends]
@@ -175,7 +175,8 @@ class Visitor:
             path = None
             if request.status in _REDIRECTS and not (reason or page.is_shallow):
                 path = redirected_path(page, request.location, self._name, port)
-            # A site behind a proxy that ends TLS sends each plain request to its own HTTPS address.
+            # A site behind a TLS-terminating proxy redirects each plain request to its HTTPS
+            # address.
             wants_tls = not uses_tls and request.location.lower().startswith("https:")
             if path in paths and not wants_tls:
                 return Answer(_LOOP, request.status, paths[0])

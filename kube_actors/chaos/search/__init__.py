@@ -1,6 +1,6 @@
-"""Chooses the runs of a chaos test, and takes each through the stages.
+"""Chooses the runs of a chaos test, and has each planned, executed, judged and reported.
 
-It makes the sweep and the seeds, repeats and minimizes failures, and tries the remedies.
+It runs the sweep and the seeds, repeats and minimizes failures, and tries the remedies.
 """
 
 from kube_actors.chaos.search.chart_values import with_chart_values

@@ -35,9 +35,9 @@ _NAMES: Final = {
     "lifecycle": r"lifecycle(hooks)?$",
     "topologySpreadConstraints": r"topologyspread(constraints)?$",
 }
-"""The usual names of the values for a field, in lower case, unless a value has the field's name."""
+"""The names that charts commonly use for a field's value, besides the field's own name."""
 _DETAILS: Final = ("maxReplicas", "terminationGracePeriodSeconds")
-"""A remedy only adjusts these fields, so it needs no value for them."""
+"""A remedy changes these fields only as a side effect, so they need no Helm value."""
 _PROBE: Final = "kube-actors-values"
 _Key = tuple[str, ...]
 
@@ -93,7 +93,10 @@ class _Renderer:
         return bool(_without_nulls(after) == _without_nulls(obj))
 
     def _keys(self, field: str, name: str) -> list[_Key]:
-        """Return the values named like a field, first those of a part named like the object."""
+        """Return the keys of the values that are named like a field, the likeliest first.
+
+        A key is likelier if it is below a part of the values that is named like the object.
+        """
         pattern = re.compile(_NAMES.get(field, f"{field.lower()}$"))
         keys = [key for key in _all_keys(self._values) if pattern.search(key[-1].lower())]
         return sorted(
@@ -106,7 +109,7 @@ class _Renderer:
 
     @cached_property
     def _values(self) -> Mapping[str, Any]:
-        """All values, with those of the subcharts, as Helm gives them to an added template."""
+        """The chart's merged values, including its subcharts', read through an added template."""
         template = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": _PROBE}}
         text = json.dumps(template)[:-1] + ', "values": {{ toJson .Values }} }'
         with TemporaryDirectory(prefix="kube-actors-chart-") as directory:
@@ -209,7 +212,7 @@ def _without_nulls(value: object) -> object:
 
 
 def _pods_of(obj: Object) -> object:
-    """Return what decides a workload's pods. Charts draw other parts, such as passwords, anew."""
+    """Return the fields that control a workload's pods. Others may be random, such as passwords."""
     spec = obj.get("spec") or {}
     pod = (spec.get("template") or {}).get("spec") or {}
     hooks = [

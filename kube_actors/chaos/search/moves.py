@@ -25,11 +25,11 @@ _ROLLOUTS: Final = "rollouts"
 _REPEATS: Final = 4
 _KILLS_MAX: Final = 2
 _SETTLED_S: Final = 10.0
-"""The time at the end of a run in which all was well."""
+"""The length of the healthy period with which a recovered run ends."""
 
 
 class _Crowd(NamedTuple):
-    """After ``entries``, at ``time_s``, a domain has more of a workload's pods than at first."""
+    """A node or zone that hosts a workload's pods at ``time_s``, after the faults ``entries``."""
 
     workload: str
     domain: Domain
@@ -39,12 +39,15 @@ class _Crowd(NamedTuple):
 
 
 def moves_pods(group: str) -> bool:
-    """Check whether the experiments of a group leave pods on other nodes."""
+    """Check whether the experiments of a group (drains or rollouts) move pods to other nodes."""
     return group == "drain" or group.startswith("rollout")
 
 
 def more_rollouts(plan: Plan, results: Sequence[Result]) -> list[Experiment]:
-    """Return a run that repeats the rollouts that may undo a spread, if the first ones did not."""
+    """Return an experiment with four more rollouts of the workloads whose spread may degrade.
+
+    Workloads whose pods the first rollout already crowded together are left out.
+    """
     crowded = {crowd.workload for result in results for crowd in _crowds(result) if crowd.is_fatal}
     runs = {
         name: result
@@ -64,10 +67,10 @@ def more_rollouts(plan: Plan, results: Sequence[Result]) -> list[Experiment]:
 def kills_after_moves(
     plan: Plan, results: Sequence[Result], groups: Collection[str] = ()
 ) -> list[Experiment]:
-    """Return runs that repeat a move, and then kill a domain that has come to hold too many pods.
+    """Return experiments that move pods again, and then kill the node or zone that has too many.
 
-    A run is deterministic, so the pods move as before. If ``groups`` asks for these runs, to try a
-    remedy, there is one even if no domain holds too many.
+    A run is deterministic, so the pods move as before. When a remedy is tried, ``groups`` requests
+    these experiments, and one is returned even if no node or zone has too many pods.
     """
     if not is_wanted("kill", plan.faults):
         return []

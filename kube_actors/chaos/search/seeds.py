@@ -44,7 +44,7 @@ def run_once(plan: Plan, seed: int) -> Result:
 
 
 def new_run(plan: Plan, seed: int, experiment: Experiment | None = None) -> ChaosRun:
-    """Return a run that asks the judge when its final reads may end."""
+    """Create a ``ChaosRun`` that uses the judge to decide when its final reads may end."""
     return ChaosRun(plan, seed, reads_left_s, experiment)
 
 
@@ -81,7 +81,7 @@ def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
 
 
 def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
-    """If a run failed, ``run`` it again as often as the plan says, and count the recurrences."""
+    """Repeat a failed run as often as the plan says, and count how often it fails again."""
     if result.violation is None or result.set_up_error:
         return result
     repeats = _REPEATS * plan.skip_idle if plan.repeats is None else plan.repeats

@@ -52,14 +52,14 @@ class _Series:
                 return
 
     def _answer(self, record: Record) -> RunVerdict:
-        """Judge a run, and send its result."""
+        """Judge a run, and send its result to the parent process."""
         verdict = judge_run(self._plan, record)
         self._channel.send(result_of(self._plan, record, verdict))
         self._is_answered = True
         return verdict
 
     async def _await_end(self) -> None:
-        """During a run, only the order to end can arrive."""
+        """Wait for the order to stop, which is the only message that can arrive during a run."""
         await anyio.wait_readable(self._channel.fileno())
         self._experiment = self._channel.receive()
 

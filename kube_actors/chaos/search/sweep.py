@@ -1,4 +1,4 @@
-"""The runs of a chaos test beyond its seeds: the sweep, and the trial of the remedies."""
+"""Executes the runs of a chaos test: the seeds, the sweep, and the reruns that test remedies."""
 
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from contextlib import closing
@@ -47,9 +47,10 @@ def run_sweep(
 ) -> Runs:
     """Yield a run without faults and, if it passes, one for each experiment of the sweep.
 
-    ``groups`` limits the experiments. Where no pod runs a process, all are forked from one cluster.
-    On skipped time, each job's application takes one after the other, and the results come as they
-    are found. ``planned`` gets the number of runs, whenever more of them are known.
+    ``groups`` limits the experiments. If no pod runs a process, all runs are forked from one
+    cluster. On skipped time, each job starts the application once and runs experiments on it in
+    turn, and results are yielded as they finish. ``planned`` is called with the total number of
+    runs whenever that grows.
     """
     has_processes = plan.real_time or not all(
         map(callable, plan.cluster.get("images", {}).values())
@@ -99,7 +100,7 @@ def run_sweep(
 
 
 def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]:
-    """Apply all patches together, repeat the faults, and return the rows with what that showed.
+    """Apply all remedies together, repeat the faults, and add the results to the rows.
 
     The patches may move pods, so a fault of the sweep is repeated on every node or zone. The user's
     checks are left out, because they may count replicas.

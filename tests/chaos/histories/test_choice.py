@@ -72,7 +72,7 @@ def test_optional_functions_are_found_behind_packages_and_assignments(source, tm
 @pytest.mark.parametrize(
     ("source", "model", "message"),
     [
-        ("def get(key): pass", "", r"client.py: it defines get\(key\), so it must define put\("),
+        ("def get(key): pass", "", r"the file defines get\(key\), so it must define put\("),
         (REGISTER + LOCK, "", "choose with --model register or lock"),
         (REGISTER, "queue", r"must define enqueue\(value\) and dequeue\(\)"),
         (REGISTER, "set", "are for --model register, not set"),

@@ -67,7 +67,9 @@ def test_etcd_is_linearizable_unless_its_reads_are_serializable(reads, tmp_path)
     images.write_text(json.dumps({"etcd": {"entrypoint": [ETCD]}}), "utf-8")
     words = f"-f etcd.yaml --images {images} --client etcd_client.py"
     found = findings(words, partition("etcd", 15), ETCD_READS=reads)
-    assert ["NOT linearizable" in text for text in found] == [True] * (reads == "serializable")
+    assert ["NOT linearizable" in text for text in found] == (
+        [True] if reads == "serializable" else []
+    )
 
 
 @pytest.mark.system("redis-server")

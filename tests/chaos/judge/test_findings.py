@@ -137,7 +137,7 @@ def test_a_crash_is_named_with_its_last_lines_in_every_output(tmp_path):
 def test_an_outage_of_unknown_length_does_not_keep_a_limit(failure, is_cut_short, text):
     traffic = down(range(10), failure, is_cut_short=is_cut_short)
     found = conclude(limited(5), record(traffic=traffic)).violations
-    assert [text in each.text for each in found] == [True] * bool(text)
+    assert [text in each.text for each in found] == ([True] if text else [])
 
 
 def unstarted(reason, message, code, line, phase):

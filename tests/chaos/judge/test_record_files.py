@@ -72,8 +72,8 @@ def test_the_values_of_secrets_are_not_saved(tmp_path):
 @pytest.mark.parametrize(
     ("content", "message"),
     [
-        (b"{}", "not a whole record"),
-        (gzip.compress(b"[1]" * 99)[:-9], "not a whole record"),
+        (b"{}", "not a complete record"),
+        (gzip.compress(b"[1]" * 99)[:-9], "not a complete record"),
         (gzip.compress(json.dumps({"format": 2, "record": {}}).encode()), "upgrade"),
         (gzip.compress(json.dumps({"format": 1, "record": {}}).encode()), "damaged.*seed"),
     ],

@@ -261,7 +261,7 @@ function drawCommits(context) {
   trace(MOST_COMMITTED);
   context.stroke();
   context.restore();
-  row.said = `${bottom} – ${top}`;
+  row.rangeLabel = `${bottom} – ${top}`;
 }
 
 const MOST_COMMITTED = [];
@@ -293,7 +293,7 @@ function drawViolations(context) {
   }
 }
 
-// A name that is too long gets a smaller font; then its middle goes, since its number tells it apart.
+// Shrink the font of a long name, and then cut its middle: the number at its end identifies it.
 function laneFont(context, text) {
   context.font = "600 12.5px system-ui, sans-serif";
   return context.measureText(text).width <= VIEW.gutter - 16 ? context.font : "600 11px system-ui, sans-serif";
@@ -320,7 +320,7 @@ function drawNames(context) {
   if (ROWS.leaders) name("leader", ROWS.leaders.y + (ROWS.leaders.height * ROWS.leaders.tracks) / 2);
   if (ROWS.commit) {
     name("committed", ROWS.commit.y + ROWS.commit.height / 2 - 7);
-    name(ROWS.commit.said, ROWS.commit.y + ROWS.commit.height / 2 + 8);
+    name(ROWS.commit.rangeLabel, ROWS.commit.y + ROWS.commit.height / 2 + 8);
   }
   if (ROWS.wideFaults) name("faults", ROWS.wideFaults.y + (ROWS.wideFaults.tracks * TRACK) / 2 - 1, INK.fault);
   for (const row of ROWS.lanes) {

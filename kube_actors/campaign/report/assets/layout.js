@@ -1,4 +1,4 @@
-// Where everything stands: rows are laid out once, time is mapped by the view.
+// The layout: rows are positioned once, and the current view maps times to x coordinates.
 
 const AXIS = 24, STRIP = 24, CHART = 46, TRACK = 15, BAND = 20, GAP = 9, OPERATION = 5, DISK = 22;
 
@@ -63,7 +63,7 @@ function layOut() {
 const ROWS = layOut();
 const VIEW = {from: 0, to: VIEW_MAX, width: 800, gutter: 100, even: false};
 
-// Messages come in bursts. The even scale bounds the width of each gap between two happenings.
+// Messages come in bursts. The even scale limits the width of the gap between two events.
 function evenScale() {
   const latencies = MESSAGES.filter((m) => m.end > m.begin).map((m) => m.end - m.begin).sort((a, b) => a - b);
   const unit = latencies[latencies.length >> 1] ?? END / 100;
@@ -94,7 +94,7 @@ function timeOf(share, view = VIEW) {
   return convert(from + share * (to - from), "place", "time");
 }
 
-// As wide as the longest name, within reason.
+// Fit the longest lane name, up to a maximum width.
 function gutterFor(context, width) {
   context.font = "600 12.5px system-ui, sans-serif";
   const longest = Math.max(64, ...RUN.lanes.map((name) => context.measureText(name).width));

@@ -139,7 +139,7 @@ function hold(item) {
 
 const KINDS_MAX = 10;
 
-// What to show at first: everything of a small run, else the kinds so rare that they mean something.
+// The messages shown at first: all in a small run, and otherwise only the rare kinds.
 function rare(order, counts) {
   if (MESSAGES.length <= 400) return order;
   let room = 150;
@@ -187,8 +187,8 @@ function offerKinds() {
   more.hidden = order.length <= KINDS_MAX + 2;
   if (!more.hidden) order.slice(KINDS_MAX).forEach((kind) => { buttons.get(kind).hidden = true; });
   byId("kinds").append(caption, ...buttons.values(), more, ...(MESSAGES.length ? [all] : []));
-  const asked = HASH.get("messages");
-  const wanted = asked === "all" ? order : asked === "none" ? [] : rare(order, counts);
+  const requested = HASH.get("messages");
+  const wanted = requested === "all" ? order : requested === "none" ? [] : rare(order, counts);
   wanted.forEach((kind) => SHOWN.add(kind));
   refresh();
 }

@@ -1,8 +1,8 @@
-"""Derives the cause of each harm that a run did, from a chain of recorded events. Pure.
+"""Finds the root cause of each outage or other harm in a run, from the recorded events. Pure.
 
-A chain leads from faults through the pods that they took out of service to the failed requests. Its
-shape decides the cause. A harm without a complete chain has no cause, only its evidence. Causes
-have no effect on whether a run passes.
+A causal chain leads from the faults, through the pods that they took out of service, to the failed
+requests. The shape of the chain decides the cause. If the chain is incomplete, only the evidence is
+reported. Causes have no effect on whether a run passes.
 """
 
 from kube_actors.chaos.judge.causes import kinds

@@ -1,4 +1,4 @@
-"""The kinds of harm and of cause, and the diagnosis that joins a harm with its cause."""
+"""The types of observed harm and of root cause, and the ``Diagnosis`` that links the two."""
 
 from typing import Literal
 
@@ -24,7 +24,7 @@ class FailedRequests:
 
 @frozen
 class LostMargin:
-    """A workload kept a pod, but lacked a majority, or exceeded budgets, for some seconds."""
+    """A workload kept a ready pod, but lost its quorum or exceeded a PodDisruptionBudget."""
 
     without_majority_s: float
     budgets: tuple[tuple[Object, float], ...]
@@ -32,7 +32,7 @@ class LostMargin:
 
 @frozen
 class HeldReplacement:
-    """A new pod had to wait. ``waited_s`` is None if the workload never recovered."""
+    """A replacement pod was delayed. ``waited_s`` is None if the workload never recovered."""
 
     waited_s: float | None
 
@@ -72,19 +72,19 @@ Harm = (
 
 @frozen
 class SingleReplica:
-    """A fault took the only pod."""
+    """The workload has one replica, and a fault took it down."""
 
 
 @frozen
 class SingleEndpoint:
-    """A fault took the only pod that a Service selects, of ``pods`` ready pods."""
+    """A Service selects only one of ``pods`` ready pods, and a fault took that pod down."""
 
     pods: int
 
 
 @frozen
 class EveryNode:
-    """The faults took every node. No application can serve through that."""
+    """The faults took down every node, so no application could have stayed available."""
 
 
 @frozen
@@ -94,9 +94,9 @@ class RolloutPace:
 
 @frozen
 class Colocated:
-    """The fault of a node or zone took several pods.
+    """A node or zone failed that hosted several of the workload's pods.
 
-    ``moved_by`` has the earlier faults that had brought the pods together.
+    ``moved_by`` has the earlier faults that had moved the pods there.
     """
 
     pods: int
@@ -115,17 +115,17 @@ class SeveralHit:
 
 @frozen
 class EvenQuorum:
-    """The majority is all replicas, so none may fail."""
+    """The workload's quorum needs all of its replicas, so it tolerates no failure."""
 
 
 @frozen
 class UnlimitedDrains:
-    """Several drains took all pods, and no budget selects the pods."""
+    """Several drains evicted all pods, and no PodDisruptionBudget selects the pods."""
 
 
 @frozen
 class Dependency:
-    """The pods failed while faults had taken down the Services ``needs``.
+    """Requests failed while faults had taken down the Services in ``needs``.
 
     ``lingered_s`` is the time for which the failures went on after those Services were back.
     """
@@ -146,7 +146,7 @@ class EarlyStart:
 
 @frozen
 class PublishedUnready:
-    """The Service sent requests to pods that were not ready, as it is configured to."""
+    """The Service sent requests to unready pods, because of ``publishNotReadyAddresses``."""
 
 
 @frozen
@@ -161,12 +161,12 @@ class LongToleration:
 
 @frozen
 class OrderedReady:
-    """The StatefulSet starts a pod only when the pod before is ready."""
+    """With ``OrderedReady``, a StatefulSet starts a pod only once the previous pod is ready."""
 
 
 @frozen
 class StrictBudgets:
-    """These budgets refuse every eviction, even while all pods are ready."""
+    """These PodDisruptionBudgets refuse every eviction, even while all pods are ready."""
 
     budgets: tuple[Object, ...]
 
@@ -178,7 +178,7 @@ class SlowStop:
 
 @frozen
 class NoRoom:
-    """The new pod of a rollout needs the room of an old pod, which the strategy keeps running."""
+    """A rollout's new pod cannot be placed until an old pod stops, which the strategy forbids."""
 
 
 @frozen
@@ -218,14 +218,14 @@ Wait = (
 
 @frozen
 class Diagnosis:
-    """A harm to ``subject``, which is a Service, a probe or a workload.
+    """One harm to ``subject`` (a Service, a probe or a workload), with its cause and evidence.
 
     Attributes:
         workloads: The workloads behind the subject; first the workload that the cause is about.
         cause: None unless a chain of recorded events shows a cause.
         faults: The faults of that chain or, without a chain, the faults at the time of the harm.
         obstacles: What the cluster reported about the pods that it removed or could not start.
-        waits: What else made an outage last.
+        waits: What the pods waited for during an outage, besides the obstacles.
         crashes: The containers of the workloads that ended by themselves during the harm.
     """
 

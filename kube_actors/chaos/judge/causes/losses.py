@@ -1,4 +1,4 @@
-"""The first link of a chain: when each pod was out of service, and which fault took it. Pure."""
+"""Finds when each pod was out of service, and which fault was responsible. Pure."""
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -20,7 +20,8 @@ _CUTTING: Final = ("process", "network", "pod", "http")
 class Loss(NamedTuple):
     """A period in which a pod was out of service. ``end_s`` is infinite if it never came back.
 
-    ``by`` is None if no fault took the pod: it failed by itself, or the cluster removed it.
+    ``by`` is the responsible fault. It is None if the pod failed by itself, or the cluster removed
+    it.
     """
 
     pod: PodState
@@ -43,7 +44,7 @@ def pods_at(
 def victims(
     timelines: Mapping[str, PodTimeline], workloads: Iterable[str], hit: Hit
 ) -> list[PodState]:
-    """Return the pods of the workloads that a fault hit, itself or through their node or owner."""
+    """Return the workloads' pods that a fault hit, directly or through their node or owner."""
     return [
         pod
         for name in workloads
@@ -53,7 +54,7 @@ def victims(
 
 
 def find_losses(record: Record, workloads: Iterable[str]) -> list[Loss]:
-    """Return the losses of the workloads' pods: those of the faults, and those of their status."""
+    """Return the periods in which the workloads' pods were cut off by a fault, or not ready."""
     found: list[Loss] = []
     for name in workloads:
         for hit in filter(_cuts_off_at_once, record.hits):
@@ -107,18 +108,20 @@ def _fault_behind(
 def losses_of_all_pods(
     record: Record, workloads: Sequence[str], losses: Sequence[Loss], outage_s: float
 ) -> list[Loss]:
-    """Return the loss of each pod that served before an outage which began at ``outage_s``.
+    """Return a ``Loss`` for each pod that was serving before the outage at ``outage_s``.
 
-    The list is empty if any of those pods was not lost: the chain is then incomplete.
+    The list is empty if any of these pods stayed in service, because pod losses then do not explain
+    the outage.
     """
-    latest_s = outage_s + REQUEST_S  # A request that is sent before a fault may time out in it.
+    # A request that is sent just before a fault may time out during the fault.
+    latest_s = outage_s + REQUEST_S
     since_s = min(outage_s, *(_short_since_s(record, name, outage_s) for name in workloads))
     serving = {p.name for p in pods_at(record.pods, workloads, since_s - LAG_S) if p.state == READY}
     for name in workloads:
         changes = (pods for at_s, pods in record.pods[name] if since_s <= at_s < outage_s - LAG_S)
         serving |= {pod.name for pods in changes for pod in pods if pod.state == READY}
     current = [each for each in losses if is_during(each, outage_s - LAG_S, latest_s)]
-    # Of a pod's losses, one that a fault explains counts, and then the earliest.
+    # For each pod, prefer a loss that a fault explains, and then the earliest loss.
     ranked = sorted(current, key=lambda loss: (loss.by is None, loss.begin_s), reverse=True)
     by_pod = {loss.pod.name: loss for loss in ranked if loss.pod.name in serving}
     if by_pod.keys() != serving:
@@ -132,7 +135,7 @@ def is_during(loss: Loss, begin_s: float, end_s: float) -> bool:
 
 
 def _short_since_s(record: Record, workload: str, time_s: float) -> float:
-    """Return since when a workload had lacked a ready pod, at a time; infinity if it did not."""
+    """Return when the workload's shortage of ready pods at ``time_s`` began; infinity if none."""
     since_s, replicas = math.inf, record.application.workloads[workload].replicas
     for at_s, pods in (change for change in record.pods[workload] if change[0] <= time_s):
         since_s = min(since_s, at_s) if count_ready(pods) < replicas else math.inf
@@ -140,7 +143,7 @@ def _short_since_s(record: Record, workload: str, time_s: float) -> float:
 
 
 def movers(record: Record, workload: str, fault: Hit) -> list[Hit]:
-    """Return the faults before ``fault`` after which a workload's pods were on other nodes."""
+    """Return the faults before ``fault`` that moved a workload's pods to other nodes."""
 
     def nodes(time_s: float) -> list[str]:
         pods = pods_at(record.pods, (workload,), time_s)

@@ -1,7 +1,7 @@
-"""Picks the signals that show why the cluster removed a pod, or could not start a new pod. Pure.
+"""Finds the Events and conditions that show why a pod was removed or could not start. Pure.
 
-Only a signal that has this meaning in Kubernetes is an obstacle. Any other Warning stays among a
-run's Events, and is never part of a cause.
+Such a signal is called an obstacle. Other Warning Events are listed in the report, but are never
+given as a cause.
 """
 
 import math
@@ -16,17 +16,20 @@ from kube_actors.chaos.plan import READY, Application, pods_by_workload, state_o
 from kube_actors.chaos.record import PodTimeline, Record
 
 _PATIENCE_S: Final = 45.0
-"""A shorter wait is part of an ordinary replacement, such as that for the old pod's port."""
+"""Shorter waits are normal when a pod is replaced, for example for the old pod's host port."""
 _BLOCKING: Final = re.compile(
     r"Failed(Create|Scheduling|Mount|AttachVolume|MapVolume|PostStartHook)\w*|\w*BackOff"
     r"|Err\w*|InvalidImageName|\w+Error|OutOf\w+"
 )
-"""The reasons of the Events and container states with which a pod does not start."""
+"""Matches the reasons of Events and container states that keep a pod from starting."""
 _REJECTED_PROBE: Final = re.compile(r"(\w+) probe failed: .*statuscode: (40[0-5])")
 
 
 class Blocker(Enum):
-    """A mechanism of Kubernetes. Its value is searched in a signal's ``reason: message``."""
+    """A Kubernetes mechanism that can block or remove a pod.
+
+    The value is a regular expression that is searched in a signal's ``reason: message``.
+    """
 
     WEBHOOK_FAILS = 'failed calling webhook "([^"]+)"'
     WEBHOOK_DENIES = 'admission webhook "([^"]+)" denied'
@@ -68,7 +71,7 @@ _TIES_TO_NODE: Final = {
 
 
 class Obstacle(NamedTuple):
-    """A signal with the mechanisms that it tells of.
+    """An Event or condition that blocked or removed a pod, with the mechanisms that it names.
 
     Attributes:
         blockers: Each mechanism, with the name that the message gives, such as a webhook's, or "".
@@ -83,21 +86,21 @@ class Obstacle(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The same for the obstacles of all pods and runs that have this cause."""
+        """A key that obstacles with the same cause share, across pods and runs."""
         return "|".join(name or each.name for each, name in self.blockers) or self.signal.reason
 
     def has(self, *blockers: Blocker) -> bool:
-        """Check whether the signal tells of any of these mechanisms."""
+        """Check whether the signal names any of these mechanisms."""
         return any(each in blockers for each, _ in self.blockers)
 
     @property
     def is_intended(self) -> bool:
-        """True if the pod must wait for a node: a rule ties it there, or the faults left none."""
+        """True if the wait is expected: a rule ties the pod to a node, or no node is left."""
         return self.has(*_TIES_TO_NODE) or (self.signal.reason == SCHEDULING and not self.blockers)
 
     @property
     def needs_room(self) -> bool:
-        """True if the end of another pod may clear the obstacle."""
+        """True if stopping another pod may clear the obstacle."""
         waits_for_node = self.signal.reason in (SCHEDULING, "FailedAttachVolume")
         return waits_for_node or self.has(Blocker.QUOTA_FULL)
 
@@ -162,9 +165,10 @@ def obstacles_in(
 
 
 def final_obstacles(name: str, record: Record) -> tuple[Application, list[Obstacle], list[Signal]]:
-    """Return the application at the end, and what then holds up a workload or a Service's pods.
+    """Find what still blocks a workload, or the pods of a Service, at the end of a run.
 
-    The last list has the signals about those pods that last to the end, obstacles or not.
+    Returns the application at that time, the obstacles, and all signals about these pods that last
+    until the end.
     """
     app, current = Application.of(record.objects, with_empty=True), pods_by_workload(record.objects)
     pods: dict[str, PodTimeline] = {
@@ -172,7 +176,7 @@ def final_obstacles(name: str, record: Record) -> tuple[Application, list[Obstac
         for each in app.workloads
     }
     short = {each for each, found in app.workloads.items() if len(found.pods) < found.replicas}
-    short |= set(record.unfinished)  # A rollout lacks the pod that it would add.
+    short |= set(record.unfinished)  # An unfinished rollout also lacks a pod.
     signals = signals_of(record, pods)
     signals = [s for s in signals if s.reason != "FailedCreate" or s.workload in short]
     obstacles = find_obstacles(record, signals)
@@ -181,7 +185,7 @@ def final_obstacles(name: str, record: Record) -> tuple[Application, list[Obstac
     lasting = [each for each in signals if each.workload in names and each.end_s == math.inf]
     hooks = (app.webhooks[each.key] for each in found if each.key in app.webhooks)
     servers = {each for hook in hooks for each in app.services.get(hook.service, ())}
-    # The trouble of a webhook's own pods comes first, since the others follow from it.
+    # List the obstacles of a webhook's own pods first, since they cause the others.
     root = obstacles_in(obstacles, servers - {name}, math.inf)
     root_keys = {each.key for each in root}
     return app, [*root, *(each for each in found if each.key not in root_keys)], lasting

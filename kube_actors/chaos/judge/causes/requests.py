@@ -1,4 +1,4 @@
-"""Follows the chain from a subject's failed requests back to its lost pods and the faults. Pure."""
+"""Traces the failed requests of a Service back to the pods that were down and the faults. Pure."""
 
 import math
 from collections import Counter
@@ -46,9 +46,9 @@ from kube_actors.chaos.record import (
 from kube_actors.faults import parse_selectors
 
 _OUTAGE_MIN_S: Final = 1.05
-"""A shorter outage is explained by the lag of endpoints, and is diagnosed by its requests."""
+"""Endpoint propagation explains shorter outages, so they are diagnosed as single errors."""
 _ROUTING_S: Final = HEALTH_CHECK_S + REQUEST_S
-"""The longest that a proxy or a load balancer goes on sending to a pod that is no endpoint."""
+"""The longest time for which a proxy or load balancer still sends to a removed endpoint."""
 _SAMPLES: Final = 20
 _CLUSTER_TARGETS: Final = ("node/", "master/", "store/")
 
@@ -56,7 +56,7 @@ _CLUSTER_TARGETS: Final = ("node/", "master/", "store/")
 def diagnose_requests(
     record: Record, obstacles: Sequence[Obstacle], crashes: Sequence[Exit]
 ) -> list[Diagnosis]:
-    """Return a diagnosis for each subject that lost requests."""
+    """Return a diagnosis for each Service, probe or workload that had failed requests."""
     chains = {
         name: _Chain(record, name, obstacles)
         for name, traffic in record.traffic.items()
@@ -72,7 +72,7 @@ def diagnose_requests(
 
 
 class _Chain:
-    """The failed requests of one subject, and the losses of the pods behind the subject.
+    """The failed requests of one Service, probe or workload, and when its pods were down.
 
     Attributes:
         lost: In an outage, the loss of every pod that had served. Empty if any pod still answered.
@@ -100,16 +100,17 @@ class _Chain:
         begin_s = self.harm.begin_s
         if not self._selects_one:
             return losses_of_all_pods(self._record, self.names, self._losses, begin_s)
-        # The record does not say which pod was the endpoint, so its loss must begin the outage.
+        # The record does not name the endpoint's pod, so take the pod that failed as the outage
+        # began.
         return [each for each in self._losses if abs(each.begin_s - begin_s) <= _ROUTING_S]
 
     @property
     def is_taken_by_faults(self) -> bool:
-        """True if the faults took every pod."""
+        """True if faults took every pod out of service."""
         return bool(self.lost) and all(loss.by for loss in self.lost)
 
     def diagnose(self, others: Iterable["_Chain"]) -> Diagnosis:
-        """Return the cause that the shape of the chain shows, if the chain is complete."""
+        """Diagnose the failed requests. A cause is named only if recorded events prove it."""
         cause: Cause | None
         if self.is_taken_by_faults:
             faults = _faults_of(self.lost)
@@ -148,7 +149,7 @@ class _Chain:
         return self._why_some_failed()[0] if set(names) <= set(GRACEFUL) else None
 
     def _follows(self, other: "_Chain") -> bool:
-        """Check whether running pods began to fail while faults had taken another subject."""
+        """Check whether these requests began to fail while faults had taken ``other`` down."""
         if not (other.is_taken_by_faults and set(self.names).isdisjoint(other.names)):
             return False
         begin_s, end_s = other.harm.begin_s - REQUEST_S, other.harm.end_s + REQUEST_S
@@ -158,11 +159,12 @@ class _Chain:
         return not (has_lost_pod and self.harm.reason in (NODE_DOWN, STOPPED))
 
     def _needed(self, others: Sequence["_Chain"]) -> list["_Chain"]:
-        """Return those of the subjects that this subject is shown to need."""
+        """Return the subjects among ``others`` on which this subject provably depends."""
         if rings := list(_rings(self._record.links, self.names)):
             near = ([each for each in others if not ring.isdisjoint(each.names)] for ring in rings)
             return next(filter(None, near), [])
-        # Without packets, only an experiment shows it: the faults touched nothing else.
+        # Without packet counts, a dependency is proven only if the run's one fault hit nothing
+        # else.
         touched = {
             name
             for hit in self._record.hits
@@ -173,7 +175,7 @@ class _Chain:
         return [each for each in others if is_sole and touched <= set(each.names)]
 
     def _why_some_failed(self) -> tuple[Cause | None, list[Hit]]:
-        """Explain failures by the losses around them, if those cover most of the failures."""
+        """Explain the failed requests by pods that were down, if that covers most failures."""
         reason, spec = self.harm.reason, self._record.application.spec_of(self.subject)
         near = [(self._seconds_near(loss), loss) for loss in self._losses if loss.by]
         covered, needed = set[int](), []
@@ -279,7 +281,7 @@ def _faults_of(losses: Iterable[Loss]) -> list[Hit]:
 
 
 def _one_name_each(chains: Iterable[_Chain]) -> tuple[str, ...]:
-    """Name each set of workloads once, although it may have several Services and probes."""
+    """Return one name per set of workloads, even if it has several Services and probes."""
     names: dict[tuple[str, ...], str] = {}
     for chain in sorted(chains, key=lambda each: len(each.subject)):
         names.setdefault(chain.names, chain.subject.partition(":")[0])
@@ -287,7 +289,7 @@ def _one_name_each(chains: Iterable[_Chain]) -> tuple[str, ...]:
 
 
 def _rings(links: Mapping[str, Sequence[str]], workloads: Sequence[str]) -> Iterator[set[str]]:
-    """Yield the workloads that these talk to, then the workloads that those talk to, and so on."""
+    """Yield the workloads that are one link away from ``workloads``, then two links, and so on."""
     seen, ring = set(workloads), set(workloads)
     while ring := {other for name in ring for other in links.get(name, ())} - seen:
         seen |= ring
@@ -300,19 +302,22 @@ def stops_all(workload: Workload) -> bool:
 
 
 def _leaves_gap(workload: Workload) -> bool:
-    """Check whether the old pod is gone before the new pod starts, so that no hook can help."""
+    """Check whether a rollout stops the old pod before it starts the new pod.
+
+    A preStop hook cannot prevent the resulting outage.
+    """
     return stops_all(workload) or (workload.replicas == 1 and workload.kind != "Deployment")
 
 
 def _hits_every_replica(hit: Hit) -> bool:
-    """Check whether a fault selects pods in such a way that it would hit any further pod too."""
+    """Check whether a fault's selectors match all replicas, so that more replicas would not help."""
     texts = (*getattr(hit.fault, "targets", ()), *getattr(hit.fault, "peers", ()))
     selectors = [selector for text in texts for selector in parse_selectors(text)]
     return all(s.pattern.startswith("pod/") and not (s.count or s.is_name) for s in selectors)
 
 
 def colocated(record: Record, workload: Workload, hit: Hit, count: int) -> kinds.Colocated | None:
-    """Explain why the fault of a node or zone took ``count`` pods. None for any other fault."""
+    """Explain why a node or zone had ``count`` of the pods. Returns None for other faults."""
     zones = record.application.zones
     is_zone, names = len(hit.targets) > 1, {zones.get(node) for node in hit.targets}
     if None in names or (is_zone and not (len(names) == 1 and all(names))):

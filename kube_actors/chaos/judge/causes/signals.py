@@ -20,7 +20,7 @@ from kube_actors.chaos.record import PodTimeline, Record
 
 SCHEDULING: Final = "FailedScheduling"
 _SHOWN_BY_STATE: Final = (SCHEDULING, "NodeNotReady", "BackOff", "Failed")
-"""These Warnings repeat the state of a pod, which has the exact times."""
+"""These Warnings are skipped: the pod's status shows the same, with exact times."""
 _REMOVALS: Final = ("Preempted", "Preempting", "Evicted")
 _PREAMBLE: Final = re.compile(
     r"^\(combined from similar events\): |Error creating: |Internal error occurred: "
@@ -29,9 +29,9 @@ _PREAMBLE: Final = re.compile(
 
 
 class Signal(NamedTuple):
-    """An Event or a condition of ``object``, from its first report until the workload moved on.
+    """An Event or pod condition of ``object``, from its first report until it was resolved.
 
-    ``end_s`` is infinite if the workload never did. ``by`` is the pod that the message refers to.
+    ``end_s`` is infinite if it was never resolved. ``by`` is the pod that the message refers to.
     """
 
     workload: str
@@ -94,7 +94,7 @@ def owner_by_name(pod: str, workloads: Iterable[str]) -> str:
 
 
 def _moved_on_s(timeline: PodTimeline, about: str, reason: str, last_s: float) -> float:
-    """Return when the trouble was over of which an Event last told at ``last_s``."""
+    """Return when the problem was resolved that an Event last reported at ``last_s``."""
     if reason != "FailedCreate" and not about.startswith("pod/"):
         return last_s
     ends_s = [*(time_s for time_s, _ in timeline[1:]), math.inf]

@@ -1,4 +1,4 @@
-"""Diagnoses a run: its failed requests, and the harms to redundancy, drains and rollouts. Pure."""
+"""Diagnoses a run: failed requests, lost redundancy, blocked drains and stuck rollouts. Pure."""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -17,11 +17,11 @@ from kube_actors.chaos.record import Exit, Hit, Record
 _SHORT_MIN_S: Final = 2.0
 _SLOW_STOP_S: Final = 100.0
 _EVICTION_S: Final = 360.0
-"""By default, the pods of a lost node are replaced after 50 + 300 s."""
+"""By default, a dead node is noticed after 50 s, and its pods are evicted 300 s later."""
 
 
 def diagnose(record: Record, crashes: Sequence[Exit]) -> list[Diagnosis]:
-    """Return each harm that a run did, with its cause if the record shows a cause."""
+    """Return a diagnosis for each harm in a run, with its cause if the record shows one."""
     obstacles = find_obstacles(record, signals_of(record))
     found = [] if record.is_preparation else diagnose_requests(record, obstacles, crashes)
     for name, workload in record.application.workloads.items():
@@ -31,7 +31,7 @@ def diagnose(record: Record, crashes: Sequence[Exit]) -> list[Diagnosis]:
 
 
 class _WorkloadRun:
-    """What one run did to one workload."""
+    """The effects of one run on one workload."""
 
     def __init__(
         self,
@@ -80,13 +80,13 @@ class _WorkloadRun:
         return total_s if total_s >= _SHORT_MIN_S else 0.0
 
     def _lost_margin(self, hit: Hit) -> Iterator[Diagnosis]:
-        """Yield a majority or a budget that one fault broke, although it left a pod."""
+        """Diagnose a fault that left a ready pod, but broke a quorum or a disruption budget."""
         workload, names = self._workload, [self._name]
         count = len(victims(self._record.pods, names, hit))
         if not count or self._time_below_s(names, 1, hit.begin_s):
             return
         budgets, others = [], self._record.application.workloads.items()
-        # A budget that tolerates no loss at all shows in the drains.
+        # A budget that allows no disruption at all is reported with the drains.
         for budget in (
             each for each in workload.budgets if each["status"].get("disruptionsAllowed")
         ):
@@ -107,7 +107,7 @@ class _WorkloadRun:
         yield self._diagnosis(kinds.LostMargin(without_majority_s, tuple(budgets)), cause)
 
     def _held_replacements(self) -> Iterator[Diagnosis]:
-        """Yield what kept pods from being replaced after one fault, or for good after several."""
+        """Diagnose pod replacements that were delayed after one fault, or never happened."""
         record = self._record
         if not (self._hit or self._is_stuck) or self._name in record.unfinished:
             return
@@ -122,7 +122,7 @@ class _WorkloadRun:
                 yield self._diagnosis(kinds.HeldReplacement(waited_s), obstacles=[found])
 
     def _stranded_pod(self, hit: Hit) -> Iterator[Diagnosis]:
-        """Yield a Deployment that left one of several pods on a dead node for unusually long."""
+        """Diagnose a Deployment that was unusually slow to replace a pod on a dead node."""
         workload = self._workload
         if hit.end_s - hit.begin_s < _EVICTION_S or workload.kind != "Deployment":
             return
@@ -134,14 +134,14 @@ class _WorkloadRun:
                 yield self._diagnosis(kinds.StrandedPod(), kinds.LongToleration())
 
     def _lone_start(self) -> Iterator[Diagnosis]:
-        """Yield a StatefulSet whose first pod, after a restart of all, had to be ready alone."""
+        """Diagnose a StatefulSet whose first pod had to get ready alone after a full restart."""
         workload = self._workload
         is_ordered = workload.object["spec"].get("podManagementPolicy") == "OrderedReady"
         if not (self._record.is_preparation and workload.replicas > 1 and is_ordered):
             return
         alone = [pods[0] for _, pods in self._timeline if len(pods) == 1 and pods[0].state != READY]
         has_failed = self._is_stuck and len(self._timeline[-1][1]) < workload.replicas
-        # A scripted pod passes a probe that may need a peer. An open port is unlikely to need any.
+        # A scripted pod passes any probe, even one that needs a peer. A TCP probe is unlikely to.
         is_untested = any(
             container["image"] in self._record.scripted
             and container.get("readinessProbe", {}).keys() & {"exec", "httpGet", "grpc"}
@@ -152,7 +152,7 @@ class _WorkloadRun:
 
     def _held_drain(self) -> Iterator[Diagnosis]:
         holdup, hits = self._record.holdups.get(self._name), self._record.hits
-        # A combination may end a drain early, or hold it up with another fault.
+        # With several faults, a drain may be ended early or be delayed by another fault.
         if holdup is None or len(hits) != 1:
             return
         (drain,), budgets = hits, tuple(self._workload.budgets)

@@ -58,7 +58,7 @@ def _network(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
         if not peers:
             remedy = "run that server as a pod, and select it with target"
             raise spec.error("externalTargets", f"{problem}; {remedy}")
-        spec.warn("externalTargets", f"{problem}, so only target applies")
+        spec.warn("externalTargets", f"{problem}, so only the pods in `target` are affected")
     link: dict[str, Any] = {"direction": direction, "peers": peers}
     if action == "bandwidth":
         bandwidth = spec.child("bandwidth")
@@ -71,7 +71,7 @@ def _network(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
         groups = [*peers, pods] if direction == "in" else [pods, *peers]
         yield faults.Partition(groups, one_way=direction != "both")
     else:
-        # Unlike the members of a partition's group, these pods lose each other too.
+        # Chaos Mesh also cuts these pods off from each other, unlike one side of a partition.
         yield faults.Loss(pods, 1.0, **link)
 
 
@@ -85,20 +85,20 @@ def _netem(spec: Fields, action: str, pods: str, link: dict[str, Any]) -> Iterat
         elif name == "rate":
             yield faults.Bandwidth(pods, _bytes_per_s(details), **link)
         else:
-            # The jitter of netem goes both ways.
+            # netem's jitter can both shorten and lengthen the delay.
             latency_s, jitter_s = details.seconds("latency"), details.seconds("jitter", 0.0)
             least_s = round(max(latency_s - jitter_s, 0.0), 9)
             yield faults.Delay(pods, least_s, round(latency_s + jitter_s - least_s, 9), **link)
             if "reorder" in details:
                 reorder = _uncorrelated(details.child("reorder"))
                 if reorder.take("gap", int, 0) > 1:
-                    reorder.warn("gap", "any packet may be reordered")
+                    reorder.warn("gap", "the gap is ignored; any packet may be reordered")
                 yield faults.Reorder(pods, reorder.share("reorder"), **link)
 
 
 def _uncorrelated(details: Fields) -> Fields:
     if details.share("correlation", 0):
-        details.warn("correlation", "each packet is treated independently of the one before")
+        details.warn("correlation", "correlation is ignored; packets are treated independently")
     return details
 
 
@@ -152,15 +152,16 @@ def _http(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
     if "patch" in spec:
         found.append(faults.HttpPatch(pods, **_patches(spec.child("patch"), is_request), **filters))
     if spec.take("abort", bool, False):
-        found = [faults.HttpAbort(pods, **filters)]  # It comes first, and ends the exchange.
+        # Chaos Mesh applies the abort first, so the other actions never happen.
+        found = [faults.HttpAbort(pods, **filters)]
     if not found:
-        raise spec.error("", "it needs one of abort, delay, replace, patch")
+        raise spec.error("", "an HTTPChaos needs one of abort, delay, replace, patch")
     yield from found
 
 
 def _inapplicable(fields: Fields, target: str, *names: str) -> None:
     for name in names:
-        fields.warn(name, f"it has no effect unless target is {target}")
+        fields.warn(name, f"this field has no effect unless target is {target}")
 
 
 def _joined(fields: Fields, name: str, separator: str) -> list[str]:
@@ -233,10 +234,10 @@ def _io(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
 
 
 def _io_methods(spec: Fields, possible: tuple[str, ...]) -> list[str]:
-    asked = [method.lower() for method in spec.strings("methods")]
-    kept = [method for method in asked if method in possible]
-    if others := [method for method in asked if method not in possible]:
-        problem = f"{shown(others)} cannot have this fault, only {', '.join(possible)}"
+    methods = [method.lower() for method in spec.strings("methods")]
+    kept = [method for method in methods if method in possible]
+    if others := [method for method in methods if method not in possible]:
+        problem = f"this fault cannot apply to {shown(others)}, only to {', '.join(possible)}"
         if not kept or not set(others) <= {*faults.IO_METHODS, *_OTHER_IO_METHODS}:
             raise spec.error("methods", problem)
         spec.warn("methods", problem)
@@ -251,7 +252,7 @@ def _attributes(attr: Fields) -> Iterator[str]:
         if name in attr:
             time = attr.child(name)
             if time.take("nsec", int, 0):
-                time.warn("nsec", "only whole seconds apply")
+                time.warn("nsec", "nanoseconds are ignored; only whole seconds apply")
             yield f"{name}={time.take('sec', int)}"
     attr.finish()
 

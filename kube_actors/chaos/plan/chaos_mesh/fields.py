@@ -1,4 +1,4 @@
-"""Typed access to the fields of a Chaos Mesh object, which finds those that nobody has read."""
+"""Typed access to the fields of a Chaos Mesh object, with detection of unsupported fields."""
 
 import re
 from collections.abc import Collection
@@ -36,11 +36,11 @@ class Fields:
         return f"{self.path}.{name if name.isprintable() else shown(name)}".strip(".")
 
     def error(self, name: str, problem: str) -> Malformed:
-        """Return the error about one field."""
+        """Return an error that names one field by its path."""
         return Malformed(self._below(name), problem)
 
     def warn(self, name: str, problem: str) -> None:
-        """Accept a field, with a warning if it is set."""
+        """Accept a field that has no effect here, with a warning if it is set."""
         if name in self:
             self.skip(name)
             self.warnings.append(self.error(name, problem))
@@ -100,7 +100,7 @@ class Fields:
             problem = f"expected a duration such as 1m30s, got {shown(text)}"
             raise self.error(name, problem) from None
         if duration_s < 0 and not signed:
-            raise self.error(name, "it must not be negative")
+            raise self.error(name, "the duration must not be negative")
         return duration_s
 
     def share(self, name: str, default: int | None = None) -> float:
@@ -111,7 +111,7 @@ class Fields:
         return float(text) / 100
 
     def finish(self) -> None:
-        """Reject the first field, here or in a child, that has not been read."""
+        """Raise Malformed for the first field, here or in a child, that has not been read."""
         for name in (name for name in self._values if name not in self._read):
             similar = get_close_matches(name, self._known - {name}, 1)
             remedy = f"did you mean {similar[0]}?" if similar else "remove it"

@@ -39,7 +39,7 @@ def read_faults(
     for path in paths:
         documents = [document for document in read_documents(path) if document.value is not None]
         if not documents:
-            raise InputError(path, "it has no schedule and no Chaos Mesh experiment")
+            raise InputError(path, "the file has no fault schedule and no Chaos Mesh experiment")
         for document in documents:
             for warning in document.convert(partial(_add_document, timeline, namespace)):
                 warn(f"{path}: {warning}")
@@ -53,7 +53,7 @@ def _add_document(timeline: Timeline, namespace: str, data: object) -> list[Malf
     root = Fields(data)
     is_list = root.take("kind", str).endswith("List")
     if not (objects := root.children("items") if is_list else [root]):
-        raise root.error("items", "it has no Chaos Mesh experiment")
+        raise root.error("items", "the list has no Chaos Mesh experiment")
     for fields in objects:
         _add_object(timeline, namespace, fields)
     return root.warnings
@@ -67,12 +67,13 @@ def _add_object(timeline: Timeline, namespace: str, root: Fields) -> None:
     root.skip("status")
     root.finish()
     if metadata.take("annotations", dict, {}).get(_PAUSE) == "true":
-        root.warn("metadata", f"it is left out, because it has the annotation {_PAUSE}")
+        root.warn("metadata", f"this object is skipped, because it has the annotation {_PAUSE}")
         return
     if isinstance(step, Recurrence) and step.next_s(0) >= timeline.horizon_s:
-        root.warn("spec", f"it is not due within {timeline.horizon_s:g} s, so it runs once, at 0 s")
+        problem = f"this schedule is not due within {timeline.horizon_s:g} s"
+        root.warn("spec", f"{problem}, so it runs once, at 0 s")
         step = step.step
     before = len(timeline.entries)
     timeline.add(step)
     if len(timeline.entries) == before:
-        raise root.error("spec", "none of its steps injects a fault before its deadline")
+        raise root.error("spec", "no step of this object injects a fault before its deadline")

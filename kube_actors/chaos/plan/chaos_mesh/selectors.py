@@ -13,7 +13,7 @@ from kube_actors.serialization import shown
 
 _SAMPLES: Final = {
     "one": "1",
-    # A sample, because an experiment does not extend to pods that are created later.
+    # Sample the pods once, because an experiment does not affect pods that are created later.
     "all": "100%",
     "fixed": "at most {}",
     "fixed-percent": "{}%",
@@ -68,7 +68,7 @@ def _listed(selector: Fields) -> str:
         for name in _names(pods, namespace, pods.strings(namespace))
     ]
     if not names:
-        raise selector.error("pods", "it lists no pod")
+        raise selector.error("pods", "the list of pods is empty")
     return "|".join(names)
 
 

@@ -40,7 +40,7 @@ def _experiment(kind: str, spec: Fields, namespace: str) -> Experiment:
     if not faults[0].spec.lasting:
         return Experiment(faults, 0.0)
     if not duration_s:
-        raise spec.error("duration", "it must be above 0")
+        raise spec.error("duration", "the value must be above 0")
     return Experiment(faults, duration_s)
 
 
@@ -123,7 +123,8 @@ class _Workflow:
         pause = Experiment((), deadline_s if deadline_s < math.inf else 0.0)
         if template.take("conditionalBranches", list, []):
             problem = "faults are planned before the run, so they cannot depend on a task's output"
-            raise template.error("conditionalBranches", f"{problem}; make a branch the entry")
+            remedy = "name one branch as the workflow's `entry`"
+            raise template.error("conditionalBranches", f"{problem}; {remedy}")
         if template.take("abortWithStatusCheck", bool, False):
             template.warn("abortWithStatusCheck", "the workflow always runs to its end")
         if kind in ("Serial", "Parallel"):
@@ -143,5 +144,5 @@ class _Workflow:
             step = _schedule(spec, self._namespace, tuple(KINDS))
         else:
             step = _experiment(kind, spec, self._namespace)
-        # Even a fault that is over at once holds up a serial workflow until its deadline.
+        # Even an instantaneous fault blocks a serial workflow until its deadline.
         return Group((step, pause), False, deadline_s)

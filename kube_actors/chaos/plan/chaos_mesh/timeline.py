@@ -50,7 +50,10 @@ Step = Experiment | Group | Recurrence
 
 
 class Timeline:
-    """Collects ``entries``. A recurrence without a deadline goes on for ``horizon_s`` seconds."""
+    """Unrolls steps into schedule ``entries``.
+
+    A recurrence without a deadline repeats for ``horizon_s`` seconds.
+    """
 
     def __init__(self, horizon_s: float) -> None:
         self.horizon_s = horizon_s
@@ -74,7 +77,7 @@ class Timeline:
 
     def _check_size(self) -> None:
         if next(self._steps) > _STEPS_MAX or len(self.entries) >= ENTRIES_MAX:
-            problem = f"it unrolls into more than {ENTRIES_MAX:,} steps"
+            problem = f"the schedule expands to more than {ENTRIES_MAX:,} steps"
             raise Malformed("spec", f"{problem}: repeat less often, or shorten the run")
 
     def _add_experiment(self, experiment: Experiment, start_s: float, duration_s: float) -> float:
@@ -93,7 +96,7 @@ class Timeline:
         while (begin_s := max(due_s, free_s)) < last_s:
             self._check_size()
             following_s = recurrence.next_s(due_s)
-            # Of the runs that became due in the meantime, only the latest is made up for.
+            # If several runs became due in the meantime, start only the latest.
             if following_s > begin_s and begin_s - due_s <= recurrence.lateness_s_max:
                 end_s = self.add(recurrence.step, begin_s, deadline_s)
                 free_s = begin_s if recurrence.may_overlap else end_s

@@ -1,4 +1,4 @@
-"""The sentence and the remedy for each kind of cause, and the phrase for each wait. Pure."""
+"""The wording of each kind of cause, of its remedy, and of what pods waited for. Pure."""
 
 import math
 from collections.abc import Collection
@@ -50,7 +50,7 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
             text = f"the nodes of all {pods} replicas" if by_nodes else f"{pods} of its pods"
             return f"{text} were hit", Remedy()
         case kinds.EvenQuorum():
-            return f"{majority(workload)} replicas", Remedy("run 3, so that one may fail")
+            return f"{majority(workload)} replicas", Remedy("run 3 replicas, so that one may fail")
         case kinds.UnlimitedDrains():
             return "no budget limits the drains", Remedy("add a PodDisruptionBudget")
         case kinds.Dependency():
@@ -146,7 +146,7 @@ def _strict_budgets(budgets: tuple[Object, ...]) -> tuple[str, Remedy]:
 
 
 def _assumption(workload: Workload, scripted: Collection[str]) -> str:
-    """Say what a lost request takes for granted about a program that did not run."""
+    """Return the assumption about a scripted container under which a request was lost."""
     containers = workload.pods[0]["spec"]["containers"]
     sleeps = [remedies.pre_stop_sleep_s(each) for each in containers if each["image"] in scripted]
     if 0 in sleeps:

@@ -1,4 +1,4 @@
-"""Quotes an obstacle with the fields of the manifests that it points to, and advises. Pure."""
+"""Describes what blocked a pod, quotes the manifest fields involved, and suggests a fix. Pure."""
 
 import re
 from collections.abc import Callable, Mapping
@@ -23,7 +23,7 @@ class _Case(NamedTuple):
     workload: Workload
     app: Application
     name: str
-    """The name that the signal gives to the blocker, if any."""
+    """The blocker's name in the Event, such as that of a webhook or a quota, or ""."""
 
     @property
     def spec(self) -> Object:
@@ -32,14 +32,14 @@ class _Case(NamedTuple):
 
 
 class _Wording(NamedTuple):
-    """``field`` returns "" if the manifests do not have the field."""
+    """How to describe one blocker. ``field`` returns "" if the manifests lack the field."""
 
     field: Callable[[_Case], str]
     advice: str | Callable[[_Case], str] = ""
 
 
 class Quotation(NamedTuple):
-    """An obstacle in words. ``text`` has the signal and its fields, ``settings`` the fields."""
+    """A described obstacle. ``text`` has the Event and the fields; ``settings`` only the fields."""
 
     text: str
     settings: str
@@ -54,7 +54,7 @@ def flow(value: object) -> str:
 
 
 def fields(obj: Object, *keys: str) -> str:
-    """Quote those of the fields that an object has."""
+    """Format the named fields of an object, skipping those that it lacks."""
     return ", ".join(f"{key}: {flow(obj[key])}" for key in keys if key in obj)
 
 
@@ -193,7 +193,7 @@ _WORDINGS: Final[Mapping[Blocker, _Wording]] = {
 
 
 def quote(obstacle: Obstacle, app: Application) -> Quotation:
-    """Quote an obstacle's signal, with the fields that its blockers point to."""
+    """Quote an obstacle's Event or condition, with the manifest fields that cause it."""
     signal, settings, advice = obstacle.signal, [], []
     for blocker, name in obstacle.blockers if signal.workload in app.workloads else ():
         wording, case = (
@@ -219,7 +219,7 @@ def quote(obstacle: Obstacle, app: Application) -> Quotation:
 
 
 def why_not_ready(name: str, record: Record) -> str:
-    """Quote what holds up a workload, or a Service's pods, at the end of a run; or return ""."""
+    """Describe what blocks a workload or a Service's pods at the end of a run, or return ""."""
     app, obstacles, signals = final_obstacles(name, record)
     # The violation already has the state of a pod.
     shown = {SCHEDULING, *(state_of(pod).state for pod in record.objects.get("pods", ()))}

@@ -1,4 +1,4 @@
-"""Words each diagnosis of a run as a weakness: a row of the verdict. Pure."""
+"""Turns each diagnosis of a run into a ``Weakness``, which is one row of the verdict. Pure."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -76,7 +76,7 @@ class Weakness(NamedTuple):
 
 
 def weaknesses_of(result: Result) -> Iterator[Weakness]:
-    """Yield the weaknesses that a run has shown. No remedy is one that the manifests follow."""
+    """Yield the weaknesses that a run has shown, without remedies that are already applied."""
     diagnosed = {each.subject for each in result.diagnoses}
     for name, traffic in result.traffic.items():
         if traffic.failed and name not in diagnosed:
@@ -158,9 +158,7 @@ def _of_workload(result: Result, diagnosis: Diagnosis) -> Weakness:
         case kinds.StrandedPod():
             text, keys = f"a pod was not replaced while its node was away: {cause}", ["tolerations"]
         case kinds.LoneStart(pod, has_failed):
-            end = (
-                "and it never was" if has_failed else "so the set never starts if that takes a peer"
-            )
+            end = "and it never was" if has_failed else "so it deadlocks if that pod needs a peer"
             text = f"{cause} starts no other pod until {pod.name.split('/')[-1]} is ready, {end}"
             keys = ["OrderedReady"]
         case Holdup(under, duration_s, refusal):
@@ -220,7 +218,7 @@ def _log_lines(result: Result, diagnosis: Diagnosis) -> tuple[tuple[str, str], .
 
 
 def label(result: Result, workloads: tuple[str, ...], hits: Sequence[Hit]) -> str:
-    """Name some faults briefly, in their order: the row already says whose pods they hit."""
+    """Return a short label for some faults, in order, without the workload that the row names."""
     zones = result.application.zones
 
     def name_fault(hit: Hit) -> str:

@@ -12,11 +12,11 @@ Answer = tuple[Outcome, Any]
 
 
 class WrongResult(ValueError):
-    """A function returned what its interface does not allow. The message says what it may."""
+    """A client function returned an invalid result. The message says what is allowed."""
 
 
 class Opaque(NamedTuple):
-    """A result that is no plain value, by its ``repr``."""
+    """A result that JSON cannot carry, represented by its ``repr``."""
 
     text: str
 
@@ -35,7 +35,8 @@ class FileCall(NamedTuple):
 def call_of(request: Request, functions: Functions) -> FileCall:
     """Return the call for a request. Raises ValueError if the file has no function for it.
 
-    A function of a user's own workload gets those of ``key`` and ``value`` that it names.
+    A function of a custom workload is passed ``key``, ``value`` or both, according to its parameter
+    names.
     """
     key, value = request.key, request.value
     built_in: dict[str, FileCall] = {
@@ -54,7 +55,7 @@ def call_of(request: Request, functions: Functions) -> FileCall:
         return call
     name, given = request.function, {"key": key, "value": value}
     if name not in functions:
-        raise ValueError(f"the workload asks for {call.name if call else name}(): define it")
+        raise ValueError(f"the workload needs the function {call.name if call else name}()")
     if not given.keys() >= set(functions[name]):
         raise ValueError(f"the parameters of {name}() may only be key and value")
     return FileCall(name, tuple(given[each] for each in functions[name]), _plain_value)
@@ -71,7 +72,7 @@ _DECIMAL: Final = re.compile(r"\s*-?[0-9]{1,18}\s*")
 
 
 def _number(value: Any, expected: str) -> Any:
-    """Return a stored value as the integer that was written. Other text is left to the checker."""
+    """Parse a stored value back into the integer that was written. Leave other text unchanged."""
     if isinstance(value, str):
         return int(value) if _DECIMAL.fullmatch(value) else value
     if type(value) is int or (type(value) is float and value.is_integer()):

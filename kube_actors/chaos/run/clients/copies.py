@@ -1,4 +1,4 @@
-"""Copies of the user's client file, in processes outside every node."""
+"""Runs copies of the user's client file, each in its own process outside the cluster's nodes."""
 
 import json
 import os
@@ -24,7 +24,7 @@ from kube_actors.cluster import Cluster
 from kube_actors.host import resolver_files
 
 START_S: Final = 60.0
-"""The time of a copy's first call, which imports the user's libraries."""
+"""The timeout of a process's first call, which also imports the user's libraries."""
 _STACK_S: Final = 1.0
 _REPLY_BYTES_MAX: Final = 64 << 20
 _EXCERPT_CHARACTERS: Final = 200
@@ -32,11 +32,14 @@ _DRIVER: Final = str(Path(__file__).with_name("driver.py"))
 
 
 class BrokenClient(ValueError):
-    """The user's client file is wrong, whatever the application does."""
+    """The user's client file has an error that no behaviour of the application can explain."""
 
 
 class Copy:
-    """One process with the file. It is replaced when a call hangs, since that may yet go on."""
+    """One process that runs the client file.
+
+    If a call hangs, the process is replaced, because the call might otherwise continue later.
+    """
 
     def __init__(
         self,
@@ -80,7 +83,8 @@ class Copy:
             late = f"{function}() had not returned after {timeout_s:g} s"
             reply = Rejection(TIMED_OUT, late, await self._stack(process))
         except anyio.DelimiterNotFound:
-            raise BrokenClient(f"{self._file.path}: it read more than 64 MiB") from None
+            problem = f"{function}() returned more than the limit of 64 MiB"
+            raise BrokenClient(f"{self._file.path}: {problem}") from None
         except (anyio.IncompleteRead, anyio.BrokenResourceError, anyio.ClosedResourceError):
             await self._ended.wait()
             last = " | ".join(self._logs.last_lines(self._name))
@@ -89,7 +93,7 @@ class Copy:
         return reply
 
     async def end(self) -> None:
-        """Kill the process, so that the next call has a new one."""
+        """Kill the process. The next call starts a new process."""
         if self._process:
             self._scope.cancel()
             await self._ended.wait()
@@ -104,10 +108,10 @@ class Copy:
 
     def _outcome(self, reply: dict[str, Any]) -> dict[str, Any] | Rejection:
         if "broken" in reply:
-            advice = f"\nInstall it for {self._file.interpreter}, or name another Python in a "
-            advice += "first line such as #!/path/to/.venv/bin/python"
+            advice = f"\nInstall that module for {self._file.interpreter}, or name another Python "
+            advice += "in the file's first line, such as #!/path/to/.venv/bin/python"
             separator = "\n" if "\n" in reply["broken"] else " "
-            text = f"{separator}{reply['broken']}{advice * reply.get('module', False)}"
+            text = f"{separator}{reply['broken']}{advice if reply.get('module') else ''}"
             raise BrokenClient(f"the client {self._file.path} is broken:{text}")
         if "error" not in reply:
             return reply
@@ -137,7 +141,7 @@ class Copy:
 
 
 MakeCopy = Callable[[str], Copy]
-"""Returns a new copy with a name for its log."""
+"""Creates a client process, given the name for its log."""
 
 
 async def open_copies(
@@ -169,7 +173,7 @@ async def open_copies(
 
 
 def _write_resolver_files(directory: Path, server: str, namespace: str) -> dict[str, str]:
-    """Write files with which names resolve as in a pod. Returns them by the path to cover."""
+    """Write DNS resolver files like a pod's. Returns them by the path that each replaces."""
     searches = (f"{namespace}.svc.cluster.local", "svc.cluster.local", "cluster.local")
     for path, content in (files := resolver_files(server, searches)).items():
         (directory / Path(path).name).write_bytes(content)

@@ -27,16 +27,16 @@ from types import FrameType, ModuleType
 from typing import Any
 
 _BUGS = (NameError, ImportError, SyntaxError)
-"""No fault makes the file's own code raise these."""
+"""Exceptions that mean a bug in the client file itself, because no fault can cause them."""
 _COUNTS = ("no argument", "one argument", "two arguments", "three arguments")
 
 
 class Misuse(Exception):
-    """The file does not keep to its interface."""
+    """The client file lacks a function, or a function has the wrong signature or result."""
 
 
 class Copy:
-    """The loaded file and its event loop. A failure drops both, with their connections."""
+    """The loaded client file and its event loop. Both are discarded after a failed call."""
 
     def __init__(
         self, path: str, settings: dict[str, object], signatures: list[str], is_set: bool
@@ -48,7 +48,7 @@ class Copy:
         self._loop = asyncio.new_event_loop()
 
     def wait_readable(self, descriptor: int) -> None:
-        """Let an async client answer its server's pings until the next call."""
+        """Run the event loop until the next call, so that an async client can answer pings."""
         asyncio.set_event_loop(self._loop)
         ready = asyncio.Event()
         self._loop.add_reader(descriptor, ready.set)
@@ -87,12 +87,12 @@ class Copy:
                 raise Misuse(f"it must define the function {signature}{others}")
         for name, value in self._settings.items():
             if getattr(module, name, None) != value:
-                raise Misuse(f'set {name} once, by a line of this file such as {name} = "30s"')
+                raise Misuse(f'assign {name} only once, as a top-level constant: {name} = "30s"')
         self._call(module, "connect", *[self._address] if self._address else [])
         return module
 
     def _is_own(self, name: str | None) -> bool:
-        """Check whether a module is the file, or one of the user's beside it."""
+        """Check whether a module is the client file, or one of the user's modules beside it."""
         top = (name or "").partition(".")[0]
         module, beside = sys.modules.get(top), os.path.join(os.path.dirname(self._path), top)
         places = (getattr(module, "__file__", None), *getattr(module, "__path__", ()))
@@ -148,7 +148,7 @@ class Copy:
         return {"error": type(error).__name__, "message": str(error), "traceback": text}
 
     def stack(self, frame: FrameType | None) -> str:
-        """Return where a call is, from the file's outermost frame on."""
+        """Return the stack of the running call, starting at the client file's outermost frame."""
         frames = list(traceback.extract_stack(frame))
         for task in asyncio.all_tasks(self._loop):
             frames += (traceback.extract_stack(each, 1)[0] for each in task.get_stack())
@@ -170,7 +170,7 @@ class Copy:
 
 
 def _plain(value: Any) -> Any:
-    """Return a result as JSON can carry it. Raises TypeError if it has no value to compare."""
+    """Convert a result to JSON data. Raises TypeError if it has no comparable value."""
     if value is None or isinstance(value, (bool, float, str)):
         return value
     if isinstance(value, Integral) or (isinstance(value, Decimal) and value == int(value)):

@@ -13,10 +13,10 @@ from kube_actors.chaos.run.clients.writer import READ_S, WRITE_S, WRITERS
 
 
 class FileClient:
-    """Several copies write and keep their connections. One more makes the reads.
+    """Calls ``write`` and ``read`` of a client file, in several writer processes and one reader.
 
-    While the writes of a burst hang, further copies take the load, whose outage would otherwise
-    last until those writes time out.
+    The writers keep their connections. While the writes of a burst hang, extra processes take over
+    the steady load. Otherwise its outage would last until those writes time out.
     """
 
     reads_all = True
@@ -28,7 +28,7 @@ class FileClient:
         self._reader, self._objects = make_copy("client/reader"), objects
         self._has_written = False
         self._stores: set[str] = set()
-        """The workloads of which ``read_member`` can read a pod."""
+        """The workloads whose pods ``read_member`` can read."""
 
     async def prepare(self) -> Rejection | None:
         """Call ``setup``."""
@@ -52,7 +52,7 @@ class FileClient:
         return {name: why for name, why in unread.items() if name not in self._stores}
 
     async def write(self, value: str) -> Rejection | None:
-        """Write a value, unless too many writes are on their way."""
+        """Write a value, unless too many writes are in flight."""
         with anyio.move_on_after(REQUEST_S) as waiting:
             await self._free.acquire()
         if waiting.cancelled_caught:
@@ -63,7 +63,7 @@ class FileClient:
             self._free.release()
 
     async def write_now(self, value: str) -> Rejection | None:
-        """Let the copy that has waited longest write a value, or a new copy if all are busy."""
+        """Write a value with the process that has been idle longest, or with a new process."""
         copy = self._idle.popleft() if self._idle else next(self._new)
         self._has_written = True
         try:
@@ -73,7 +73,7 @@ class FileClient:
         return reply if isinstance(reply, Rejection) else None
 
     def replicas(self) -> list[str]:
-        """Return "" for ``read``, and each ready pod for ``read_member``."""
+        """Return the read targets: "" for ``read``, and each ready pod for ``read_member``."""
         return ["", *self._addresses()]
 
     def _addresses(self) -> dict[str, str]:
@@ -86,7 +86,8 @@ class FileClient:
         address = self._addresses().get(replica)
         if replica and not address:
             return Rejection("found its pod not ready")
-        if anew and self._has_written:  # A library may keep connections beyond the file's life.
+        # Use a new process, since a library may keep its connections when the file is reloaded.
+        if anew and self._has_written:
             self._has_written = False
             await self._reader.end()
         function, arguments = ("read_member", [address]) if replica else ("read", [])

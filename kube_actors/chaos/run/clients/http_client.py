@@ -23,7 +23,7 @@ class HttpClient:
         """Do nothing: requests need no set-up."""
 
     async def find_replicas(self) -> dict[str, Rejection]:
-        """Do nothing: the Service has the replicas."""
+        """Do nothing: the Service's endpoints already are the replicas."""
         return {}
 
     async def write(self, value: str) -> Rejection | None:
@@ -40,7 +40,7 @@ class HttpClient:
         return [each.pod for each in self._load.replicas(self._requests.read.target)] or [""]
 
     async def read(self, replica: str, values: Sequence[str], *, anew: bool) -> bytes | Rejection:
-        """Send the read or, if it names a value, one for each of ``values``."""
+        """Send the read request. If it contains ``$VALUE``, send one request per value."""
         request, found = self._requests.read, list[bytes]()
         backends = (each for each in self._load.replicas(request.target) if each.pod == replica)
         backend = next(backends, None)
@@ -53,8 +53,8 @@ class HttpClient:
                 continue
             if reason or not 200 <= exchange.status < 300:
                 return _rejection(exchange, reason)
-            asked, body = value.encode(), bytes(exchange.body)
-            found += [asked] * body.count(asked) if value else [body]
+            wanted, body = value.encode(), bytes(exchange.body)
+            found += [wanted] * body.count(wanted) if value else [body]
         return b"\n".join(found)
 
 

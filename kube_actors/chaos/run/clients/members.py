@@ -1,4 +1,4 @@
-"""The pods to which clients are bound, if the ``connect`` of their file takes an address."""
+"""Assigns clients to pods, if the client file's ``connect`` takes an address."""
 
 from collections.abc import Callable, Iterable
 from typing import Final, NamedTuple
@@ -40,6 +40,6 @@ class Members:
         return sorted(member for member in found if member.address)
 
     def of_client(self, number: int) -> Member:
-        """Return the member of the client with a number from 1; ``UNBOUND`` if there is none."""
+        """Return the pod for a client, numbered from 1; ``UNBOUND`` if there is none."""
         members = self.of_workloads(self.stores) if self.stores else []
         return members[(number - 1) % len(members)] if members else UNBOUND

@@ -1,4 +1,4 @@
-"""Draws a workload's requests for the clients, and keeps their history. It never waits."""
+"""Generates the operations of a client workload, and records their history. It does no I/O."""
 
 from collections.abc import Sequence
 from itertools import count
@@ -16,17 +16,17 @@ KEYS: Final = 3
 _READS: Final = 0.4
 _CAS: Final = 0.25
 _DEQUEUES: Final = 0.3
-"""Fewer than enqueues, so that a fault finds elements in the queue."""
+"""The share of dequeues. It is below half, so that the queue has elements when a fault begins."""
 _REGISTERS, _LISTS = WORKLOADS["register"].generate, WORKLOADS["list-append"].generate
 _KEYED: Final = {_REGISTERS, _LISTS, LockWorkload.generate}
-"""The generators whose keys ``Mix.first_key`` moves."""
+"""The generators that can be moved to fresh keys through ``Mix.first_key``."""
 
 
 class OperationLog:
-    """The operations of one run after the other. Their times are those of the event loop.
+    """The history of client operations, one run at a time. Times are on the event loop's clock.
 
     Attributes:
-        operations: Those of the current run, in the order of their invocations.
+        operations: The current run's operations, in the order of their invocation.
         is_disturbed: True once a fault of the current run is due.
     """
 
@@ -45,7 +45,7 @@ class OperationLog:
 
     @property
     def functions(self) -> Sequence[str]:
-        """The kinds of operation of which some must succeed."""
+        """The operation types that must each succeed at least once."""
         return self._workload.functions
 
     @property
@@ -54,7 +54,7 @@ class OperationLog:
         return self._workload.drains
 
     def next_request(self, client: int) -> Request:
-        """Draw a client's next request. Raises ValueError if a user's workload fails."""
+        """Generate a client's next request. Raises ValueError if a custom workload fails."""
         while True:
             request = _guarded(self._workload.generate, self._random, next(self._ids), client)
             if not isinstance(request, Request):
@@ -66,9 +66,11 @@ class OperationLog:
                 return request
 
     def _would_hide_loss(self, request: Request, client: int) -> bool:
-        """Each dequeue of unknown outcome excuses one lost element, so few may have that outcome.
+        """Check whether a request is a dequeue that should be skipped, because it may hide a loss.
 
-        Only a client whose last operation was answered dequeues, and faults meet one dequeue.
+        Each dequeue with an unknown outcome excuses one lost element. So a client dequeues only if
+        its last operation was answered. During faults, only client 1 dequeues, until its first
+        unknown outcome.
         """
         if self._class is not WORKLOADS["queue"] or request.function != "dequeue":
             return False
@@ -90,7 +92,7 @@ class OperationLog:
         return []
 
     def retire_registers(self) -> None:
-        """Replace all registers but one by new keys, so that no write covers up what they lose."""
+        """Switch all registers but one to new keys, so that no later write hides a lost write."""
         if self._class.generate is _REGISTERS:
             self._move_keys(KEYS - 1)
 
@@ -99,7 +101,7 @@ class OperationLog:
         self._workload.mix = evolve(mix, first_key=mix.first_key + count)
 
     def add_lock(self) -> int | None:
-        """Replace the oldest key of a lock workload by a new key, and return that.
+        """Replace the oldest key of a lock workload by a new key, and return the new key.
 
         An older lock may be stuck after a failover, if its release did not reach the new primary.
         """
@@ -109,7 +111,7 @@ class OperationLog:
         return self._workload.mix.first_key + KEYS - 1
 
     def held_by(self, client: int) -> Request | None:
-        """Return the request by which a client may hold a lock."""
+        """Return the acquire request of the lock that a client may be holding, if any."""
         return self._workload.held_by(client) if isinstance(self._workload, LockWorkload) else None
 
     def invoke(self, client: int, member: str, request: Request, now_s: float, final: bool) -> int:
@@ -123,7 +125,7 @@ class OperationLog:
     def complete(
         self, number: int, request: Request, outcome: Outcome, result: Any, error: str, now_s: float
     ) -> None:
-        """Note how the operation with a number ended."""
+        """Record the outcome of the operation ``number``."""
         returned = 0 if outcome == "info" else next(self._positions)
         operation = self.operations[number] = self.operations[number]._replace(
             outcome=outcome, result=result, returned=returned, ended_s=now_s, error=error
@@ -134,13 +136,14 @@ class OperationLog:
         if outcome == "info":
             self._answered.remove(operation.client)
             self._has_unknown_removal |= request.function == "dequeue"
-        # Many libraries raise for a lock that is not held, so a client must not insist.
+        # Many libraries raise when a lock that is not held is released, so do not retry the
+        # release.
         is_lost_release = outcome == "info" and request.function == "release"
         if is_lost_release and isinstance(self._workload, LockWorkload):
             self._workload.give_up(operation.client)
 
     def begin_final_round(self, count: int) -> None:
-        """Make the final reads so far ordinary reads. The next round has ``count`` requests."""
+        """Start a round of ``count`` final reads. Earlier final reads become ordinary reads."""
         self._final_count = count
         self.operations = [
             each._replace(final=False) if each.final else each for each in self.operations
@@ -160,16 +163,17 @@ class OperationLog:
         return OperationHistory(self._model, subject, functions, own, earlier, self._final_count)
 
     def carry_over(self) -> None:
-        """Begin the next run, and keep only what its checker needs of this run.
+        """Start the next run's history, keeping only the operations that its checker needs.
 
-        New keys make it independent. An identifier must differ from all earlier ones, and an old
-        element of a queue may yet be delivered. A user's workload keeps its whole history.
+        Workloads with keys move to new keys and keep nothing. Unique IDs are kept, since new IDs
+        must differ from them. Enqueues are kept, since an old element may still be delivered. A
+        custom workload keeps its whole history.
         """
         self.begin_final_round(0)
         done, self.operations = self.operations, []
         self.is_disturbed = self._has_unknown_removal = False
         if self._class.generate in _KEYED:
-            # No run uses more keys, beyond its current ones, than it has operations.
+            # A run adds at most one key per operation, so these keys are unused.
             first_key = self._workload.mix.first_key + KEYS + len(done)
             self._workload = _guarded(self._class, evolve(self._mix, first_key=first_key))
         elif self._class is WORKLOADS["queue"] and self._model == "queue":
@@ -180,7 +184,7 @@ class OperationLog:
 
 
 def _guarded(function: Any, *arguments: object) -> Any:
-    """Call a workload, which may be the user's code."""
+    """Call a workload's method, and turn an error in the user's code into ValueError."""
     try:
         return function(*arguments)
     except USER_ERRORS as error:

@@ -1,4 +1,4 @@
-"""The clients of a workload: copies of the user's file that make operations at the same time."""
+"""Runs the concurrent clients of a workload such as registers, transactions, locks or a queue."""
 
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Set
@@ -19,14 +19,14 @@ from kube_actors.chaos.run.clients.writer import LAG_S, POLL_S, WRITE_S, WRITERS
 from kube_actors.consensus import Request
 
 _CLIENTS: Final = 6
-"""Two for each member of a group of three."""
+"""The number of clients: two for each member of a group of three."""
 _CLIENTS_MAX: Final = 10
 _BURST_TURNS: Final = 12
 _BURST_FAILURES: Final = 3
-"""So many failures in a row end a client's burst. A standby's refusal of a write is one."""
+"""A client ends its burst after this many consecutive failures, including refused writes."""
 _TURN_OPERATIONS_MAX: Final = 8
 _HOLD_S: Final = 0.02
-"""The longest that a lock is usually held: time for the other clients to try it."""
+"""The longest that a lock is normally held, which gives other clients time to contend for it."""
 _DEADLOCK_S: Final = 1.2
 """Longer than databases usually wait before they end a deadlock."""
 _NO_MEMBER: Final = Rejection("found no pod with an address")
@@ -34,7 +34,7 @@ _NO_MEMBER: Final = Rejection("found no pod with an address")
 
 @define(eq=False)
 class _Client:
-    """A copy of the file, with one operation at a time. ``member`` is the pod that it last used."""
+    """A client process, with one operation at a time. ``member`` is the pod that it last used."""
 
     number: int
     copy: Copy
@@ -69,7 +69,7 @@ class WorkloadClients:
         self._clients: list[_Client] = []
         self._regulars = [self._add_client() for _ in range(_CLIENTS)]
         self._keepers = deque[_Client](maxlen=KEYS - 1)
-        """The clients that keep a lock through the faults. One key is always left to the others."""
+        """The clients that hold a lock throughout the faults. One key stays free for the others."""
         self._members_before = self._turn = self._steps = self._bursts = 0
         self._updated = anyio.Event()
         """Wakes the load's requests when the system answers an update of any client."""
@@ -114,7 +114,7 @@ class WorkloadClients:
             await anyio.sleep(POLL_S)
 
     async def _set_up(self) -> Rejection | None:
-        """Call ``setup`` once. A bound client tries each pod, since only a primary may accept."""
+        """Call ``setup`` once. With member addresses, try each pod: only a primary may accept."""
         pods, rejection = self._members.of_workloads(self._members.workloads()), _NO_MEMBER
         for _, address in pods if self._file.takes_address else [UNBOUND]:
             reply = await self._clients[0].copy.call("setup", (), START_S, address=address)
@@ -124,7 +124,7 @@ class WorkloadClients:
         return rejection
 
     async def _find_stores(self) -> None:
-        """Try a bound client on the pods of each workload that has not answered yet."""
+        """Find the workloads that belong to the store, by trying an operation on their pods."""
         members, stores = self._members, self._members.stores
         for workload in members.workloads() if self._file.takes_address else ():
             for member in members.of_workloads([workload]):
@@ -151,7 +151,7 @@ class WorkloadClients:
         missing = [name for name in self._log.functions if name not in succeeded]
         if succeeded and not missing:
             return None
-        # A release is never tried without an acquire, so the function that failed comes first.
+        # If acquire fails, release is never tried. So report a function that actually failed.
         name = next((n for n in (*missing, *self._rejections) if n in self._rejections), "")
         if succeeded and name not in missing:
             return NoFirstResponse(f"{missing[0]}()", Rejection("were never generated"))
@@ -171,9 +171,10 @@ class WorkloadClients:
         return await self._update(set())
 
     async def _update(self, refusing: set[str]) -> str:
-        """Make the update at a member that is not ``refusing``, and add those that refuse it."""
+        """Send an update to a member outside ``refusing``. Members that refuse it are added."""
         if self._bursts:
-            # The clients of a burst may wait for each other's locks, which is no outage.
+            # The clients of a burst may block each other on locks, which must not count as an
+            # outage.
             with anyio.move_on_after(_DEADLOCK_S):
                 await self._updated.wait()
                 return ""
@@ -204,9 +205,9 @@ class WorkloadClients:
         return next((each for each in free if self._member_of(each).pod not in tried), None)
 
     async def burst(self) -> None:
-        """Make updates one after the other, so that their packets stand out from all others.
+        """Send updates back to back, so that the packet counts reveal the primary.
 
-        A standby gets only one, or its refusals would make it the busiest member.
+        A standby gets only one update, or its refusals would make it look like the busiest member.
         """
         refusing: set[str] = set()
         for _ in range(2 * _BURST_TURNS):
@@ -216,9 +217,10 @@ class WorkloadClients:
                 refusing.clear()
 
     async def overlap(self, *, keeps_lock: bool = False) -> None:
-        """Let every idle client make operations without a pause.
+        """Let all idle clients run operations concurrently, without pauses.
 
-        With ``keeps_lock``, a fault is due, and the first client to get a new lock keeps it.
+        ``keeps_lock`` is set around a fault: the first client to acquire a new lock then holds it
+        until the recovery.
         """
         if self._is_finishing:
             return
@@ -291,7 +293,7 @@ class WorkloadClients:
     async def _operate(
         self, client: _Client, request: Request, member: Member, *, final: bool = False
     ) -> Answer:
-        """Call the file for a request, and log the operation. Raises BrokenClient."""
+        """Call the client file's function for a request, and log it. Raises BrokenClient."""
         client.member, address = member
         if self._file.takes_address and not address:
             client.rejection = _NO_MEMBER
@@ -342,7 +344,8 @@ class WorkloadClients:
 
         An old primary may go on for a while, so a last burst follows after the file's ``WATCH``,
         and only then are the kept locks released. Returns a member that does not answer within
-        ``timeout_s``, and why. The ``damaged`` members, which may become more, need not answer.
+        ``timeout_s``, and why. Members in ``damaged`` need not answer; that set may grow during the
+        call.
         """
         self._is_finishing, self._key_to_keep = True, None
         while idle := next((client.idle for client in self._clients if client.idle), None):
@@ -388,14 +391,15 @@ class WorkloadClients:
                 await self._answering_members()
 
     def _final_readers(self) -> list[_Client]:
-        """Return a client of each member that has answered since the recovery, standbys too."""
+        """Return one client per member that has answered since the recovery, including standbys."""
         if self._log.drains:
-            # Each client may have fetched elements ahead, and a dequeue that fails excuses a loss.
+            # Any client may have prefetched elements. Skip failing clients: a failed dequeue
+            # excuses a loss.
             return [client for client in self._regulars if not client.rejection]
         return list({c.member: c for c in self._regulars if c.member in self._recovered}.values())
 
     async def _read_finally(self, client: _Client, request: Request) -> None:
-        # A dequeue that removes nothing would never end.
+        # Bound the loop, in case the file's dequeue does not remove what it returns.
         for _ in range(len(self._log.operations) if self._log.drains else 1):
             _, result = await self._operate(client, request, self._member_of(client), final=True)
             if result is None:

@@ -23,25 +23,25 @@ ReadsLeft = Callable[[WriteCheck, WriteHistory | OperationHistory], float]
 """Returns for how many more seconds the final reads must go on."""
 
 WRITE_S: Final = 10.0
-"""Longer than the load waits, because a late acknowledgement is a promise too."""
+"""The timeout of a write. It exceeds the load's, since a late acknowledgement also counts."""
 READ_S: Final = 30.0
 WRITERS: Final = 5
-"""How many writes of the load may be on their way."""
+"""The most writes of the steady load that may be in flight."""
 POLL_S: Final = 5.0
 _READING_SHARE: Final = 0.05
-"""Reads during the faults take no more of the time, since a long one holds the clock."""
+"""The largest share of time for reads during faults, since no time is skipped during a read."""
 LAG_S: Final = 30.0
 _LEAD_WRITES: Final = 5
 _BURST_WRITES: Final = 15
 _OVERLAPPING_WRITES: Final = 5
-"""The writes that each writer of an overlapping burst makes."""
+"""The number of writes that each writer makes in a concurrent burst."""
 _RECENT_WRITES: Final = 3
 _EARLIER_WRITES: Final = 20
-"""If each costs a request, so many of the oldest, newest and other earlier writes are checked."""
+"""If each value needs its own read: how many old, new and other earlier writes to recheck."""
 
 
 class StoreClient(Protocol):
-    """A way to write to the application and to read from it. A ``Rejection`` says why that failed.
+    """The interface for writing to and reading from the application. Failures are ``Rejection``s.
 
     Attributes:
         reads_all: False if a read must name the values that it looks for.
@@ -53,7 +53,7 @@ class StoreClient(Protocol):
         """Do what must precede the first write. It is repeated until it succeeds."""
 
     async def find_replicas(self) -> dict[str, Rejection]:
-        """Look for further ``replicas``, and return why each other workload has none."""
+        """Find more pods to read from. Returns why each other workload could not be read."""
 
     async def write(self, value: str) -> Rejection | None:
         """Write a value once."""
@@ -65,13 +65,17 @@ class StoreClient(Protocol):
         """Return the pods to read from at the end; "" stands for an ordinary read."""
 
     async def read(self, replica: str, values: Sequence[str], *, anew: bool) -> bytes | Rejection:
-        """Return a text with each stored value, or each of ``values``; ``anew``, without state."""
+        """Return a response with all stored values, or with those among ``values``.
+
+        ``anew`` asks for new connections.
+        """
 
 
 class Writer:
     """Keeps the history of a client's writes and reads. It never repeats a write.
 
-    ``tag`` is in each value, to tell them from those of other runs. ``now_s`` is the run's clock.
+    Each value contains ``tag``, which distinguishes it from the values of other runs. ``now_s`` is
+    the run's clock.
 
     Attributes:
         subject: The Service or workload that gets the writes.
@@ -95,7 +99,7 @@ class Writer:
         self._watching = anyio.CancelScope()
         self._reading = anyio.Lock()
         self._shared: dict[object, object] = {}
-        """Most reads have the same values, and many the same result, which then share memory."""
+        """Interns the values and results of reads, which mostly repeat, to save memory."""
 
     async def write(self) -> str:
         """Write a new value. Return why that was not acknowledged, or ""."""
@@ -118,7 +122,7 @@ class Writer:
         return rejection
 
     async def begin(self, timeout_s: float) -> NoFirstResponse | None:
-        """Give the first fault something to lose: a few acknowledged writes, one a second.
+        """Make a few acknowledged writes, one per second, so the first fault has data to lose.
 
         Returns the request that did not succeed within ``timeout_s``, if any.
 
@@ -148,7 +152,7 @@ class Writer:
         return None
 
     async def burst(self, count: int = _BURST_WRITES) -> None:
-        """Write a few values without a pause, so that their packets stand out from all others."""
+        """Write values back to back, so that the packet counts reveal the primary."""
         for _ in range(count):
             # A standby's refusal is quick, and the next write may reach the primary.
             if await self.write() in UNANSWERED:
@@ -166,27 +170,27 @@ class Writer:
                 self._overlapping -= 1
 
         async with anyio.create_task_group() as tasks:
-            # A new copy of a client file is slow to start, so the load keeps one for itself.
+            # A client process is slow to start, so leave one free for the steady load.
             while self._overlapping < WRITERS - 1:
                 self._overlapping += 1
                 tasks.start_soon(write_some)
 
     def restart_clock(self) -> None:
-        """Note that the run's clock starts again now."""
+        """Shift the recorded times, because the run's clock is about to restart from zero."""
         origin_s = self._now_s()
         for value, write in self._writes.items():
             self._writes[value] = write._replace(sent_s=write.sent_s - origin_s)
         self._acknowledged_s = {v: at_s - origin_s for v, at_s in self._acknowledged_s.items()}
 
     async def _await_first_write(self, deadline_s: float) -> Rejection | None:
-        """Wait until a read has the last write, since a worker may be ready before it works.
+        """Wait until a read returns the last write: a worker may be ready before it does work.
 
-        If it stays missing, that is left to the final reads.
+        If the write stays missing, the final reads report it.
         """
         value = next(reversed(self._writes))
         while True:
             reads = await self._read_replicas([value])
-            # The ordinary read comes first, and no other can stand in for it.
+            # The plain ``read`` comes first and must succeed. ``read_member`` cannot replace it.
             is_answered = [read.counts is not None for read in reads]
             if any(is_answered) and (reads[0].replica or is_answered[0]):
                 self._before = reads
@@ -197,7 +201,7 @@ class Writer:
             await anyio.sleep(1)
 
     async def _await_replicas(self) -> None:
-        """Give each replica time to serve a read, so that one that only lags is no standby."""
+        """Wait for each replica to serve a read, so that a slow one is not taken for a standby."""
         deadline_s, value = anyio.current_time() + LAG_S, next(reversed(self._writes))
         while True:
             self.unread = await self._client.find_replicas()
@@ -219,20 +223,21 @@ class Writer:
                 await anyio.sleep(pause_s)
                 replicas, recent = self._client.replicas(), list(self._writes)[-_RECENT_WRITES:]
                 replica = replicas[len(self._during) % len(replicas)]
-                # A read of single values also asks for older ones, and again for those it lacked.
+                # If a read must name its values, also request older values and any that were
+                # missing.
                 older = [write.value for write in self._writes.values() if write.acknowledged]
                 older = older[:1] + older[len(self._during) % max(len(older), 1) :][:1]
-                asked = list(dict.fromkeys((*missing.get(replica, ()), *older, *recent)))
+                wanted = list(dict.fromkeys((*missing.get(replica, ()), *older, *recent)))
                 async with self._reading:
-                    self._during.append(read := await self._read(replica, asked, anew=False))
+                    self._during.append(read := await self._read(replica, wanted, anew=False))
                 if read.counts is not None:
                     lacked = self._acknowledged_s.keys() - dict(read.counts).keys()
-                    missing[replica] = [v for v in asked if v in lacked][:_RECENT_WRITES]
+                    missing[replica] = [v for v in wanted if v in lacked][:_RECENT_WRITES]
                 took_s = 0 if read.counts is None else read.ended_s - read.began_s
                 pause_s = min(max(POLL_S, took_s / _READING_SHARE), READ_S)
 
     async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> WriteHistory:
-        """Read from every replica in rounds, until ``reads_left_s`` or the time is up."""
+        """Read all replicas in rounds, until ``reads_left_s`` returns 0 or the timeout expires."""
         self._is_reading_back = True
         async with self._reading:
             self._watching.cancel()
@@ -242,10 +247,10 @@ class Writer:
         writes, rounds = tuple(self._writes.values()), list[tuple[Read, ...]]()
         rest = tuple(self._during), dict(self._acknowledged_s), self._earlier, self.subject
         seen = {value for read in self._during for value, _ in read.counts or ()}
-        asked = [write.value for write in writes if write.acknowledged or write.value in seen]
+        wanted = [write.value for write in writes if write.acknowledged or write.value in seen]
         while True:
             is_last = anyio.current_time() >= deadline_s
-            rounds.append(await self._read_replicas(asked))
+            rounds.append(await self._read_replicas(wanted))
             history = WriteHistory(
                 writes, self._before, tuple(rounds), *rest, self._largest_earlier_read
             )
@@ -256,7 +261,7 @@ class Writer:
             await anyio.sleep(max(POLL_S, longer_s))
 
     def carry_over(self) -> None:
-        """Begin the history of the next run, in which this one's writes are checked again."""
+        """Start the next run's history, in which this run's writes are checked again."""
         kept, self._is_reading_back = list(self._writes.items()), False
         if not self._client.reads_all:
             kept = _sample([pair for pair in kept if pair[1].acknowledged], _EARLIER_WRITES)
@@ -266,9 +271,10 @@ class Writer:
         self._earlier, self._during, self._shared = len(self._writes), [], {}
 
     async def resume(self, wrong: Collection[Write]) -> bool:
-        """After ``carry_over``, forget writes that were reported, and check that new ones arrive.
+        """Forget the ``wrong`` writes, and check that a new write reaches all replicas.
 
-        Otherwise the next fault would be blamed for what this one left behind.
+        Call this after ``carry_over``. Otherwise the next fault would be blamed for the previous
+        fault's damage.
         """
         for write in wrong:
             self._writes.pop(write.value, None)
@@ -292,13 +298,13 @@ class Writer:
         return tuple([await self._read(replica, values, anew=True) for replica in replicas])
 
     async def _read(self, replica: str, values: Sequence[str], *, anew: bool) -> Read:
-        began_s, asked = self._now_s(), None if self._client.reads_all else tuple(values)
+        began_s, requested = self._now_s(), None if self._client.reads_all else tuple(values)
         text = await self._client.read(replica, values, anew=anew)
         if isinstance(text, Rejection):
             return Read(replica, began_s, self._now_s(), None, text)
         counts = Counter(map(bytes.decode, re.findall(f"{self._prefix}[0-9]{{8}}".encode(), text)))
         result = self._share(frozenset(map(self._share, counts.items())))
-        return Read(replica, began_s, self._now_s(), result, None, asked)
+        return Read(replica, began_s, self._now_s(), result, None, requested)
 
     def _share(self, value: T) -> T:
         return cast(T, self._shared.setdefault(value, value))
@@ -312,7 +318,7 @@ def _sample(items: list[T], count: int) -> list[T]:
 
 
 async def _retried(step: Callable[[], Awaitable[T]], deadline_s: float) -> T:
-    """Repeat a step once a second while it returns a problem, and return the last one."""
+    """Retry a step once a second until it succeeds or the deadline passes. Returns its result."""
     while problem := await step():
         if anyio.current_time() >= deadline_s:
             break
