@@ -1,4 +1,4 @@
-"""One run of a chaos test: inject faults under load, await recovery, and record what happened."""
+"""One run of a chaos test: injects faults under load, and returns the record of what happened."""
 
 import math
 from collections.abc import Awaitable, Callable
@@ -10,7 +10,6 @@ from attrs import evolve
 
 from kube_actors.api import Object, containers_of
 from kube_actors.campaign import check_failure
-from kube_actors.campaign.runner import settle
 from kube_actors.chaos.plan import (
     DAMAGING,
     Application,
@@ -28,23 +27,17 @@ from kube_actors.chaos.record import (
     Hit,
     Injection,
     Notice,
-    NotReady,
     Record,
-    RefusedStart,
-    RequestsFail,
     Withheld,
 )
 from kube_actors.chaos.run.checks import changed_object
 from kube_actors.chaos.run.clients import ReadsLeft, WorkloadClients, Writer
-from kube_actors.chaos.run.damage import Damage
-from kube_actors.chaos.run.probation import Probation
 from kube_actors.chaos.run.real_pods import lacks_of, real_nodes
-from kube_actors.chaos.run.start import ApplicationRun
+from kube_actors.chaos.run.recovery import RecoveringRun
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import (
     Drain,
     Entry,
-    RolloutRestart,
     Schedule,
     UnknownTarget,
     UnsupportedFault,
@@ -54,30 +47,27 @@ from kube_actors.host import is_skipping, skipping_status
 _TAIL_S: Final = 1.0
 _LEAD_S, _LAST_WRITES = 3.0, 3
 _CALM_BURSTS: Final = 5
-"""The bursts of overlapping operations in a run without faults."""
+"""The number of bursts of concurrent operations in a run without faults."""
 _UNDER_WAY_S: Final = 0.01
-"""A fault begins so long after a burst, and so meets operations that are on their way."""
+"""The delay from the start of a burst to the fault, so that operations are in flight."""
 _BURST_LAG_S, _BURST_LEAD_S = 0.5, 2.0
-_PROBATION_POLL_S: Final = 5.0
-"""Shorter than the kubelet's back-off, so that no crash loop hides between two polls."""
-_ENDS: Final = ("simulate.kube-actors.dev/run-s", "simulate.kube-actors.dev/unhealthy-after-s")
 _CRASHES: Final = ("kill", "container-exit", "oom-kill", "disk-corrupt")
 
 
-class ChaosRun(ApplicationRun):
-    """The run of a plan, which only records. A fork from its checkpoint takes an ``experiment``.
+class ChaosRun(RecoveringRun):
+    """Injects the faults of a plan or an ``experiment``, and records the run without judging it.
 
-    ``reads_left_s`` says when the final reads of the plan's client may end.
+    A run that is forked from the checkpoint gets its experiment there. ``reads_left_s`` says when
+    the final reads of the plan's client may end.
     """
 
     def __init__(
         self, plan: Plan, seed: int, reads_left_s: ReadsLeft, experiment: Experiment | None = None
     ) -> None:
-        super().__init__(plan, seed)
-        self._reads_left_s, self._experiment = reads_left_s, experiment
+        super().__init__(plan, seed, reads_left_s)
+        self._experiment = experiment
         self._run_scopes: list[anyio.CancelScope] = []
         self._before: Objects = {}
-        self._damage, self._refusing = Damage(), set[str]()
         self._name_run()
 
     def _name_run(self) -> None:
@@ -89,7 +79,7 @@ class ChaosRun(ApplicationRun):
         plan, self._phase = self._plan, "faults"
         schedule = self._choose_schedule()
         self._add(schedule=schedule)
-        self._probation = Probation(self._mirror.objects(), anyio.current_time(), self._may_crash)
+        self._begin_probation()
         self._mirror.on_change = self._changed
         self._changed({"pods"})
         self._logs.mark()
@@ -131,97 +121,11 @@ class ChaosRun(ApplicationRun):
             self._plan, self.seed, app, masters, record.scripted, inside, record.groups
         )
 
-    async def recover(self) -> None:
-        """Wait for the rollouts that the faults began and until all is well, then read back."""
-        plan, self._phase = self._plan, "recovery"
-        await self._await_damaged()
-        if any(isinstance(entry.fault, RolloutRestart) for entry in self._record.schedule.entries):
-            await self._await_rollouts()
-        await self._settle(plan.expect)
-        if self._probation.has_seen_crash:
-            await self._await_probation()
-        if self._writer:
-            self._load.stop()
-            await self._read_back(self._writer)
-        self._load.close_count()
-        await self._await_probation()
-
-    async def _await_damaged(self) -> None:
-        """Wait until each member with a damaged disk is ready, or has refused to start."""
-
-        async def undecided() -> list[RefusedStart]:
-            unready = self._damage.unready(self._mirror.objects())
-            return [member for member in unready if member.pod not in self._refusing]
-
-        self._damage.end_faults(self._mirror.objects())
-        if await undecided():
-            for member in await settle(undecided, timeout_s=self._plan.recover_s, stable_s=0) or ():
-                self._note_refusal(member)
-
-    def _note_refusal(self, member: RefusedStart) -> None:
-        if member.pod not in self._refusing:
-            self._refusing.add(member.pod)
-            self._add(refused_starts=(*self._record.refused_starts, member))
-            self._load.expect_silence(member.workload)
-
-    async def _read_back(self, writer: Writer | WorkloadClients) -> None:
-        plan = self._plan
-        if self._record.lacks_majority:  # No answer is due, so do not wait long for one.
-            plan = evolve(plan, recover_s=plan.first_write_timeout_s)
-        if isinstance(writer, Writer):
-            self._add(writes=await writer.read_back(plan.read_timeout_s, self._reads_left_s))
-            return
-        failure = await writer.await_answers(plan.recover_s, self._refusing)
-        if failure and not self._record.lacks_majority:
-            member, rejection = failure
-            self._stop_for(RequestsFail(rejection.reason), member, plan.recover_s)
-            await anyio.sleep_forever()
-        await writer.read_back(plan.read_timeout_s, self._reads_left_s)
-
-    async def _await_rollouts(self) -> None:
-        """Wait until the rollouts end, or make no progress for ``recover_s``, as kubectl does."""
-
-        async def steps_left() -> dict[str, int]:
-            steps = rollout_steps_left(self._mirror.objects())
-            return {name: count for name, count in steps.items() if name in self._timelines.pods}
-
-        fewest = await steps_left()
-        while left := await settle(steps_left, timeout_s=self._plan.recover_s, stable_s=0):
-            moved = {name: n for name, n in left.items() if n < fewest.get(name, math.inf)}
-            if not moved:
-                self._add(unfinished=tuple(left))
-                return
-            fewest |= moved
-
-    def _may_crash(self, pod: Object, image: str) -> bool:
-        """Check whether a container runs a program, or a script that lets it end."""
-        annotations = pod["metadata"].get("annotations", ())
-        return not self._dialer.is_scripted(pod, image) or any(a in annotations for a in _ENDS)
-
-    async def _await_probation(self) -> None:
-        """Wait until the restarted servers have proved that they stay up, and all is well.
-
-        A server that is still down or crashes again after ``recover_s`` has not recovered.
-        """
-        plan, probation = self._plan, self._probation
-        deadline_s = anyio.current_time() + plan.recover_s
-        while not self._record.lacks_majority:
-            left_out = (*self._record.unfinished, *self._refusing)
-            if not (left_s := probation.left_s(anyio.current_time(), deadline_s, left_out)):
-                break
-            await anyio.sleep(min(math.ceil(left_s), _PROBATION_POLL_S))
-            is_late = anyio.current_time() >= deadline_s
-            if is_late and (found := self._problem(())) and isinstance(found[0], NotReady):
-                self._stop_for(*found, plan.recover_s)
-                await anyio.sleep_forever()
-        if self._problem(plan.expect):
-            await self._settle(plan.expect)
-
     async def lead_up_to(self, entry: Entry) -> float:
         """Rank the members again after earlier faults, and write just before a crash.
 
-        A store that syncs a little later then has something to lose. During or right after another
-        fault, a write could hang, and so part faults that belong together.
+        A store that syncs with a delay then has data to lose. Nothing is done during or right after
+        another fault: a write could hang, and so separate faults that were meant to overlap.
         """
         writer, began_s = self._writer, self.now_s
         ends_s = (each.end_s or math.inf for each in self.injections.values())
@@ -253,7 +157,10 @@ class ChaosRun(ApplicationRun):
                 self._start_for_run(writer.overlap)
 
     async def _await_briefly(self, work: Callable[[], Awaitable[None]]) -> None:
-        """Work that takes longer goes on, since a write must not be cancelled."""
+        """Wait a short time for ``work``. If it takes longer, it continues in the background.
+
+        It is not cancelled, since a write must run to its end.
+        """
 
         async def run() -> None:
             await work()
@@ -283,7 +190,7 @@ class ChaosRun(ApplicationRun):
         return handle
 
     def outcome(self) -> Record:
-        """Collect the observations."""
+        """Return the record of everything that the run observed."""
         cluster, timelines, objects = self.cluster, self._timelines, self._mirror.objects()
         end_s, writer = self.now_s, self._writer
         origin_s, epoch_s = anyio.current_time() - end_s, cluster.system.clock.now() - end_s
@@ -346,13 +253,10 @@ class ChaosRun(ApplicationRun):
         if "pods" in plurals:
             self._load.pods_changed(objects)
             self._containers.follow(objects)
-            self._probation.follow(objects, anyio.current_time())
-            for member, keeps_failing in self._damage.unready(objects).items():
-                if keeps_failing and self._phase == "recovery":
-                    self._note_refusal(member)
+            self._follow_recovery(objects)
         if "endpointslices" in plurals:
             self._load.endpoints_changed(objects)
-        # No manifest can keep a pod ready through a restart of all.
+        # Skip --always where no manifest could satisfy it, as in a restart of all pods.
         always = () if self._record.is_preparation or self._phase == "start" else self._plan.always
         if text := check_failure(always, objects):
             self._stop_for(CheckFails(text), changed_object(self._before, objects))
