@@ -1,4 +1,4 @@
-"""The addresses that a test's input names decide the addresses of its real pods."""
+"""The IP addresses in a test's input decide which addresses its real pods get."""
 
 import base64
 import os
@@ -48,24 +48,24 @@ def config_map(text):
         ("240", False),
     ],
 )
-def test_the_reserved_block_is_recognized_in_its_usual_spellings(text, is_named):
+def test_reserved_ip_block_is_recognized_in_its_usual_spellings(text, is_named):
     assert bool(prefer_private("namespaces", [config_map(text)]).reserved_mention) == is_named
 
 
-def test_a_policy_that_excludes_all_special_ranges_does_not_name_our_block():
+def test_a_list_of_all_special_ip_ranges_is_not_a_mention_of_the_reserved_block():
     block = {"cidr": "0.0.0.0/0", "except": ["10.0.0.0/8", "240.0.0.0/4"]}
     policy = {"kind": "NetworkPolicy", "spec": {"egress": [{"to": [{"ipBlock": block}]}]}}
     assert prefer_private("namespaces", [policy]).reserved_mention == ""
 
 
-def test_hosts_and_subnets_are_avoided_but_whole_private_ranges_are_not():
+def test_pod_addresses_avoid_named_hosts_and_subnets_but_not_whole_private_ranges():
     text = "10.0.0.0/8 172.16.0.0/12 10.20.3.0/24 http://10.21.0.5/99 10.999.0.1 8.8.8.8"
     avoided = prefer_private("auto", [config_map(text)]).avoided
     assert avoided == {IPv4Network("10.20.3.0/24"), IPv4Network("10.21.0.5/32")}
 
 
 @pytest.mark.parametrize("network", ["loopback", "reserved"])
-def test_a_network_without_private_addresses_stays_as_chosen(network):
+def test_a_pod_network_without_private_addresses_is_left_unchanged(network):
     assert prefer_private(network, []) == network
 
 
@@ -102,7 +102,7 @@ def plan_fields(directory, address):
 
 
 @pytest.mark.parametrize("address", [OLD, "10.20.0.5/32"])
-def test_every_input_of_a_chaos_test_is_searched(tmp_path, address):
+def test_every_input_of_a_chaos_test_is_searched_for_ip_addresses(tmp_path, address):
     for name, fields in plan_fields(tmp_path, address).items():
         found = pod_network_of(chaos.Plan(**{"manifests": [config_map("")], **fields}), "auto")
         named = found.reserved_mention + "".join(map(str, found.avoided))
@@ -120,13 +120,13 @@ def test_every_input_of_a_chaos_test_is_searched(tmp_path, address):
         ("operator", {"stand_ins": {"http": [{"url": "240.*:8008/health"}]}}),
     ],
 )
-def test_every_input_of_an_operator_test_is_searched(command, arguments):
+def test_every_input_of_an_operator_test_is_searched_for_ip_addresses(command, arguments):
     test = OperatorTest(Command(command), **{"steps": [config_map("")], **arguments})
     assert real_pods.pod_network_of(test).reserved_mention
 
 
 @pytest.mark.linux("operators as commands")
-def test_a_stand_in_for_simulated_pods_does_not_match_real_ones():
+def test_real_pods_avoid_the_ip_range_that_a_stand_in_url_matches():
     stand_ins = {"http": [{"url": "10.*:8008/health"}]}
     test = OperatorTest(Command("operator"), steps=[config_map("")], stand_ins=stand_ins)
     network = real_pods.pod_network_of(test)
@@ -134,7 +134,7 @@ def test_a_stand_in_for_simulated_pods_does_not_match_real_ones():
 
 
 @pytest.mark.linux("named pipes")
-def test_dependencies_logs_binaries_and_pipes_are_not_searched(tmp_path):
+def test_dependencies_logs_binaries_and_pipes_are_not_searched_for_ip_addresses(tmp_path):
     (tmp_path / "node_modules").mkdir()
     (tmp_path / "node_modules/ranges.js").write_text(OLD)
     (tmp_path / "earlier.log").write_text(OLD)

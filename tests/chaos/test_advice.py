@@ -1,4 +1,4 @@
-"""The commands that a chaos test advises repeat its experiment."""
+"""The commands that a chaos test suggests repeat the same experiment."""
 
 import json
 import re
@@ -23,7 +23,7 @@ def manifests(tmp_path, items):
 
 
 @pytest.mark.system
-def test_the_check_in_real_time_has_the_same_pods_network_and_faults(tmp_path):
+def test_the_advised_real_time_rerun_has_the_same_pods_network_and_faults(tmp_path):
     fault = {"at_s": 1, "for_s": 5, "fault": "partition", "targets": ["pod[app=web]"]}
     schedule = write(tmp_path / "faults.json", {"format": 1, "faults": [fault]})
     words = f"chaos run -f {manifests(tmp_path, app('web'))} --schedule {schedule} --skip-idle"
@@ -48,7 +48,7 @@ def test_the_check_in_real_time_has_the_same_pods_network_and_faults(tmp_path):
     ("flags", "message"),
     [("--no-jumps", "add --skip-idle"), ("--schedule {paused}", "no fault would be injected")],
 )
-def test_a_command_that_could_not_do_what_it_says_is_refused(flags, message, tmp_path):
+def test_options_that_cannot_take_effect_exit_with_a_usage_error(flags, message, tmp_path):
     paused = {
         "apiVersion": "chaos-mesh.org/v1alpha1",
         "kind": "PodChaos",

@@ -1,4 +1,4 @@
-"""Causes come from the cluster's own signals, with the field concerned and the faults needed."""
+"""Causes are derived from Events and conditions, and name the manifest field and the faults."""
 
 import math
 
@@ -97,7 +97,7 @@ def kill(node, begin_s, end_s):
         ("FailedMount", "no such secret", "pod/web-0 (no such secret)", ""),
     ],
 )
-def test_a_signal_is_quoted_with_its_field(reason, message, field, advice):
+def test_an_event_is_quoted_with_the_manifest_field_that_causes_it(reason, message, field, advice):
     container = {
         "ports": [{"containerPort": 80, "hostPort": 80}],
         "resources": {"requests": {"cpu": "3"}},
@@ -146,7 +146,9 @@ def test_a_lost_majority_and_an_exceeded_budget_are_reported(nodes, kind, harms)
     ("reason", "cause", "remedy"),
     [("SyncFailed", "counted: jobs have no scale", "select"), ("InsufficientPods", "of 2", "max")],
 )
-def test_a_budget_that_holds_a_drain_is_explained_by_its_condition(reason, cause, remedy):
+def test_a_disruption_budget_that_blocks_a_drain_is_explained_by_its_condition(
+    reason, cause, remedy
+):
     condition = {"reason": reason, "message": "jobs have no scale"}
     budget = {
         "apiVersion": "policy/v1",
@@ -167,7 +169,9 @@ def test_a_budget_that_holds_a_drain_is_explained_by_its_condition(reason, cause
 @pytest.mark.parametrize(
     ("hook_s", "stop_s", "is_cut"), [(60, 0, True), (20, 15, True), (20, 10, False)]
 )
-def test_a_hook_and_a_shutdown_must_fit_into_the_grace_period(hook_s, stop_s, is_cut):
+def test_a_pre_stop_hook_and_shutdown_longer_than_the_grace_period_get_a_warning(
+    hook_s, stop_s, is_cut
+):
     hook = {"lifecycle": {"preStop": {"exec": {"command": ["sleep", str(hook_s)]}}}}
     found = application("a", container=hook, pod={"terminationGracePeriodSeconds": 30})
     workload = found.workloads[WEB]
@@ -180,7 +184,7 @@ def test_a_hook_and_a_shutdown_must_fit_into_the_grace_period(hook_s, stop_s, is
 
 
 @pytest.mark.parametrize(("after", "targets"), [("bb", [("node/b",)]), ("cb", [])])
-def test_the_node_into_which_a_drain_crowds_the_pods_is_killed(after, targets):
+def test_the_sweep_kills_the_node_onto_which_a_drain_moved_the_pods(after, targets):
     schedule = faults.Schedule([faults.Entry(1, faults.Drain("node/a"), 120)])
     drained = result_of(application(), {0: "ab", 9: after}, group="drain", schedule=schedule)
     runs = [found.schedule.entries for found in kills_after_moves(chaos.Plan([]), [drained])]
@@ -188,7 +192,7 @@ def test_the_node_into_which_a_drain_crowds_the_pods_is_killed(after, targets):
     assert all(first == schedule.entries[0] and last.at_s > 121 for first, last in runs)
 
 
-def test_a_spread_is_not_advised_where_a_drain_would_undo_it():
+def test_a_spread_constraint_is_not_advised_if_a_drain_would_undo_the_spread():
     drain = Hit(1, 20, faults.Drain("node/a"), ("node/a",))
     changes = {0: "abc", 9: "bbc", 80: "BBc", 150: "bbc"}
     found = application("abc", kind="StatefulSet")
@@ -199,7 +203,7 @@ def test_a_spread_is_not_advised_where_a_drain_would_undo_it():
     assert weakness.remedy.text.startswith("run it in more than 3 nodes")
 
 
-def test_the_times_of_the_sweep_follow_the_seed():
+def test_the_seed_determines_the_fault_times_of_the_sweep():
     def entries(seed):
         runs = sweep(chaos.Plan([]), application(), (), seed=seed)
         return [run.schedule.entries[0] for run in runs if not run.is_preparation]
@@ -218,13 +222,13 @@ def test_the_times_of_the_sweep_follow_the_seed():
         ({"matchLabelKeys": ["pod-template-hash"]}, "a required podAntiAffinity"),
     ],
 )
-def test_a_spread_workload_is_told_only_what_it_lacks(changes, advice):
+def test_advice_for_an_existing_spread_constraint_names_only_the_missing_settings(changes, advice):
     found = application(pod={"topologySpreadConstraints": [HARD | changes]})
     assert remedies.spread(found.workloads[WEB], zones=False).text.startswith(advice)
 
 
 @pytest.mark.parametrize("unavailable", [0, 1])
-def test_a_patch_that_changes_nothing_is_no_remedy(unavailable):
+def test_a_patch_that_changes_nothing_is_not_offered_as_a_remedy(unavailable):
     pace = {"maxUnavailable": 1, "maxSurge": 1}
     found = application(strategy={"type": "RollingUpdate", "rollingUpdate": pace})
     remedy = remedies.roll(found.workloads[WEB], unavailable=unavailable)
@@ -232,7 +236,7 @@ def test_a_patch_that_changes_nothing_is_no_remedy(unavailable):
 
 
 @pytest.mark.system
-def test_a_restart_of_the_cluster_shows_a_deadlock_and_an_ordered_start():
+def test_a_cluster_restart_exposes_a_webhook_deadlock_and_an_ordered_start():
     rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"]}
     hook = {
         "name": "gate.example.com",
@@ -266,7 +270,7 @@ def test_a_restart_of_the_cluster_shows_a_deadlock_and_an_ordered_start():
 
 
 @pytest.mark.system
-def test_a_rollout_that_preempts_another_workload_is_its_cause():
+def test_a_rollout_that_preempts_another_workload_is_named_as_the_cause():
     high = {
         "apiVersion": "scheduling.k8s.io/v1",
         "kind": "PriorityClass",
@@ -285,7 +289,7 @@ def test_a_rollout_that_preempts_another_workload_is_its_cause():
     assert "deployment/default/urgent has priorityClassName: high" in found.cause
 
 
-def test_a_restart_by_a_probe_that_gets_404_is_not_given_more_time():
+def test_more_time_is_not_advised_for_a_probe_that_fails_with_404():
     killing = Signal(WEB, "pod/default/web-0", "Killing", "it failed liveness probe", 0, 9)
     unhealthy = killing._replace(
         reason="Unhealthy", message="Liveness probe failed: statuscode: 404"
@@ -305,7 +309,7 @@ def test_a_restart_by_a_probe_that_gets_404_is_not_given_more_time():
         (faults.Delay("pod/a", 1, peers="pod/b"), "delay pod/a peers=pod/b"),
     ],
 )
-def test_a_label_keeps_the_sides_of_a_fault_apart(fault, text):
+def test_a_fault_label_shows_the_sides_of_a_partition_separately(fault, text):
     result = result_of(application(), {0: "ab"}, [Hit(1, 2, fault, ("pod/default/a",))])
     assert label(result, (WEB,), result.hits) == text
 

@@ -151,7 +151,9 @@ def test_selector_chooses_its_pods(read: Read, selector: str, names: str) -> Non
         ("random-max-percent, value: '75'", {1, 2, 3}),
     ],
 )
-def test_mode_samples_across_namespaces(read: Read, mode: str, sizes: set[int]) -> None:
+def test_chaos_mesh_mode_samples_pods_across_namespaces(
+    read: Read, mode: str, sizes: set[int]
+) -> None:
     samples = chosen(read, f"mode: {mode}, selector: {{namespaces: [default, shop]}}")
     assert (set(map(len, samples)), set("".join(samples))) == (sizes, set("abcd"))
 
@@ -241,12 +243,18 @@ DOUBLING = {f"t{n}": f"Parallel, children: [t{n + 1}, t{n + 1}]" for n in range(
         ("Schedule", f"type: PodChaos, {KILL}, schedule: '0 0 31 2 *'", "never comes"),
         ("Workflow", workflow(main="Serial, children: [main]"), "contains itself"),
         ("Workflow", workflow(main="Serial, children: [x]"), 'no template "x"'),
-        ("Workflow", workflow(main="Suspend, deadline: 1s"), "none of its steps injects"),
-        ("Workflow", workflow(main="Serial, children: [t0]", **DOUBLING, t40="Serial"), "unrolls"),
+        ("Workflow", workflow(main="Suspend, deadline: 1s"), "no step of this object injects"),
+        (
+            "Workflow",
+            workflow(main="Serial, children: [t0]", **DOUBLING, t40="Serial"),
+            "expands to",
+        ),
     ],
     ids=lambda text: text[:20],
 )
-def test_what_cannot_run_is_rejected(read: Read, kind: str, spec: str, message: str) -> None:
+def test_unsupported_chaos_mesh_objects_are_rejected(
+    read: Read, kind: str, spec: str, message: str
+) -> None:
     with pytest.raises(InputError, match=re.escape(message)):
         read(kind, spec)
 

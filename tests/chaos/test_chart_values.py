@@ -79,13 +79,13 @@ def advice(chart, name, remedy):
         ("web", remedies.probe_readiness, "add a readiness probe"),
     ],
 )
-def test_only_values_that_render_the_patch_and_no_other_change_are_given(
+def test_helm_values_are_offered_only_if_they_render_the_patch_and_nothing_else(
     chart, name, remedy, expected
 ):
     assert advice(chart, name, remedy) == expected
 
 
-def test_a_packed_chart_takes_a_list_with_dots_in_its_keys(chart):
+def test_helm_values_for_a_chart_archive_can_set_a_list_whose_keys_contain_dots(chart):
     archive = Path(shutil.make_archive(str(chart), "gztar", chart.parent, chart.name))
     found = advice(archive, "web", lambda workload: remedies.spread(workload, zones=False))
     assert r"[0].labelSelector.matchLabels.app\.kubernetes\.io/name=web" in found

@@ -129,7 +129,7 @@ def test_a_failed_hook_is_a_finding_unless_the_machine_is_at_fault(
 
 @pytest.mark.system("helm")
 @pytest.mark.parametrize("name", ["site", "other"])
-def test_charts_may_share_their_name_and_an_object(tmp_path, name):
+def test_two_charts_may_have_the_same_name_and_define_the_same_object(tmp_path, name):
     shared = "{apiVersion: v1, kind: ConfigMap, metadata: {name: shared}, data: {by: %s}}"
     (tmp_path / "first/templates").mkdir(parents=True)
     (tmp_path / "first/Chart.yaml").write_text(f"{{apiVersion: v2, name: {name}, version: 1.0.0}}")
@@ -140,7 +140,7 @@ def test_charts_may_share_their_name_and_an_object(tmp_path, name):
 
 
 @pytest.mark.anyio
-async def test_what_helm_creates_is_adapted_and_gets_the_remedies():
+async def test_objects_that_helm_creates_get_the_same_changes_and_remedies_as_manifests():
     volume = {"name": "data", "hostPath": {"path": "/no/such/directory"}}
     objects = [*app("web"), hook("migrate", "true", image="example/unknown", volumes=[volume])]
     metadata = {"name": "web", "namespace": "default"}

@@ -45,12 +45,12 @@ def test_settings_are_read_without_running_the_file(load):
         ("#!/no/python", "client.py:1: there is no interpreter /no/python"),
     ],
 )
-def test_a_mistake_is_named_with_its_line(source, message, load):
+def test_an_error_in_a_client_file_is_reported_with_its_line_number(source, message, load):
     with pytest.raises(ValueError, match=message):
         load(source)
 
 
-async def test_a_copy_keeps_its_state_until_a_call_fails(load, tmp_path):
+async def test_a_client_process_keeps_its_state_until_a_call_fails(load, tmp_path):
     (tmp_path / "neighbour.py").write_text("PREFIX = b'got '", encoding="utf-8")
     file = load("""
 import asyncio, neighbour
@@ -77,7 +77,7 @@ async def read():
     assert "writing a" in [text for _, _, text in logs.lines(0)]
 
 
-async def test_a_call_that_hangs_or_ends_its_process_is_no_acknowledgement(load):
+async def test_a_call_that_hangs_or_exits_does_not_count_as_acknowledged(load):
     file = load(f"import os, time\n{READ}def write(v): os._exit(3) if v else time.sleep(600)")
     async with copy_of(file) as copy:
         assert (await copy.call("write", ["a"], 60)).reason == "ended the client with code 3"
@@ -93,19 +93,21 @@ async def test_a_call_that_hangs_or_ends_its_process_is_no_acknowledgement(load)
         (f"{READ}def write(): pass", "write", r"write\(\) must take one argument"),
         (f"{READ}def write(value): yield", "write", "is a generator"),
         (f"{READ}def write(value): stor(value)", "write", "(?s)line 2, in write.*NameError"),
-        (f"{READ}{WRITE}SETTLE = WATCH = 90", "read", "set SETTLE once"),
-        ("import no_such_library", "read", "(?s)No module named.*Install it for"),
+        (f"{READ}{WRITE}SETTLE = WATCH = 90", "read", "SETTLE only once"),
+        ("import no_such_library", "read", "(?s)No module named.*Install that module for"),
         (f"{WRITE}def read(): pass", "read", r"read\(\) returned None"),
         (f"{WRITE}def read(): return [('a',)]", "read", "return strings or bytes"),
     ],
 )
-async def test_a_broken_file_is_an_error_and_no_unknown_outcome(source, function, message, load):
+async def test_a_broken_client_file_raises_an_error_instead_of_an_unknown_outcome(
+    source, function, message, load
+):
     async with copy_of(load(source)) as copy:
         with pytest.raises(chaos.BrokenClient, match=message):
             await copy.call(function, ["a"] if function == "write" else [], 60)
 
 
-async def test_modules_beside_the_file_are_its_own_and_libraries_are_not(load, tmp_path):
+async def test_modules_beside_a_client_file_count_as_its_code_but_libraries_do_not(load, tmp_path):
     base = f"def connect():\n    global rows\n    rows = loads\n    rows.append('a')\n{WRITE}"
     (tmp_path / "base.py").write_text(f"loads = []\n{base}def read(): return rows", "utf-8")
     async with copy_of(load("from base import *")) as copy:

@@ -1,4 +1,4 @@
-"""Which volumes and disk faults real pods get, and what a run then says, without processes."""
+"""Tests of which volumes and disk faults real pods get, and of the output. No pod is started."""
 
 from functools import cache
 
@@ -68,13 +68,13 @@ def machine(monkeypatch):
         ("", CHECKED, NO_FUSE),
     ],
 )
-def test_only_a_campaign_that_needs_fuse_gets_it(features, plan, expected, machine):
+def test_fuse_volumes_are_chosen_only_if_the_plan_needs_them(features, plan, expected, machine):
     machine(features)
     assert choose_disks(plan, NODES) == expected
 
 
 @pytest.mark.linux("real pods")
-def test_missing_faults_are_named_before_the_first_run_with_the_remedy(machine):
+def test_unavailable_disk_faults_are_reported_with_a_remedy_before_the_first_run(machine):
     machine("")
     assert chaos.check_disks(PLAN) == ""
     warning = chaos.check_disks(CHECKED)
@@ -115,14 +115,14 @@ def test_a_seed_damages_exactly_one_member(wanted):
         assert "pod-kill" in wanted or len(entries) <= 2
 
 
-def test_an_application_starts_anew_after_damage_even_if_it_recovered():
+def test_an_application_is_reinstalled_after_disk_damage_even_if_it_recovered():
     found = evolve(refused(3, ["ab"] * 3), refused_starts=())
     assert is_damaged(found, judge_run(CHECKED, found))
     slowed = evolve(found, injections=(injected(faults.DiskSlow(POD, 1)),))
     assert not is_damaged(slowed, judge_run(CHECKED, slowed))
 
 
-def test_only_starts_that_fail_after_the_faults_on_the_damaged_claim_are_a_refusal():
+def test_failed_starts_count_only_after_the_faults_and_only_on_the_damaged_claim():
     def pods(restarts, name="db-a", claim="data"):
         status = {"name": "main", "restartCount": restarts, "state": {"waiting": {}}}
         pod = {
@@ -161,7 +161,7 @@ def test_data_that_could_not_be_read_does_not_count_as_checked():
 
 
 @pytest.mark.parametrize(("survivor", "outcome"), [("ab", "passed"), ("a", "FAILED")])
-def test_the_survivor_of_a_pair_is_still_judged(survivor, outcome):
+def test_the_data_of_a_pairs_undamaged_member_is_still_checked(survivor, outcome):
     result, lines = printed(CHECKED, refused(2, [f"! ! {survivor}"] * 5))
     assert lines[0] == f"fault: {outcome}"
     assert "acknowledged writes" in result.evidence.checked
@@ -175,7 +175,9 @@ def test_the_survivor_of_a_pair_is_still_judged(survivor, outcome):
         (FUSE_PROVISIONER, SparedVolume(WEB, "tmp", "no claim"), "recovered"),
     ],
 )
-def test_a_power_cut_that_could_lose_nothing_is_not_measured(provisioner, spared, outcome):
+def test_a_power_cut_that_cannot_lose_writes_is_reported_as_not_measured(
+    provisioner, spared, outcome
+):
     found = record(
         application=application(provisioner),
         pods=baseline().pods,
@@ -187,7 +189,7 @@ def test_a_power_cut_that_could_lose_nothing_is_not_measured(provisioner, spared
     assert printed(PLAN, found)[1][0] == "fault: recovered"
 
 
-def test_a_finding_names_the_largest_losses_and_keeps_file_names_as_text(tmp_path):
+def test_a_finding_lists_the_largest_file_losses_and_escapes_file_names(tmp_path):
     losses = [faults.FileLoss(POD, f"/data/{n}", "write", 0, n) for n in range(1, 9)]
     losses += [faults.FileLoss(POD, "/data/<b>\n{x}", "write", 4096, 2000)]
     cut = injected(faults.Kill("node/a"), losses=tuple(losses))

@@ -101,7 +101,7 @@ def group_of(size):
 
 
 @pytest.mark.parametrize("size", [2, 3, 4, 5, 7])
-def test_only_faults_that_leave_a_majority_are_held_to_the_limits(size):
+def test_outage_limits_apply_only_to_faults_that_leave_a_majority(size):
     app, packets, groups = group_of(size)
     experiments = [each for each in sweep(REAL, app, (), POSSIBLE, 0, groups) if each.title]
     assert len({each.title for each in experiments}) == len(experiments)
@@ -170,7 +170,7 @@ def test_the_primary_is_cut_off_from_its_electors_but_not_from_its_clients(elect
     assert "partition of the primary of db and watch from its peers" not in found
 
 
-def test_a_workload_that_passes_the_writes_on_is_no_dependency():
+def test_a_workload_that_forwards_client_writes_is_not_a_dependency_of_the_group():
     app = application(db=(2, "db"), web=(2, "web"))
     packets = talk(combinations([*pods("db", 2), *pods("web", 2)], 2))
     dialled = dials(pods("db", 2), pods("web", 2))
@@ -181,7 +181,7 @@ def test_a_workload_that_passes_the_writes_on_is_no_dependency():
     assert find_groups(app, packets, packets, dialled)[0].dependencies == ()
 
 
-def test_a_primary_that_is_ahead_stays_cut_off_for_as_long_as_it_is_down():
+def test_a_primary_that_crashes_with_unreplicated_writes_stays_partitioned_while_down():
     app, _, groups = group_of(2)
     (found,) = (each for each in sweep(REAL, app, (), POSSIBLE, 0, groups) if each.title == AHEAD)
     partition, crash = found.schedule.entries
@@ -197,7 +197,7 @@ def test_a_primary_that_is_ahead_stays_cut_off_for_as_long_as_it_is_down():
     ("leaders", "from_clients", "crashed"),
     [((), 0, ["db-0", "db-1"]), (("pod/default/db-1",), 0, ["db-1"]), ((), 90, ["db-1"])],
 )
-def test_both_members_of_a_pair_crash_while_ahead_unless_one_is_known_to_lead(
+def test_each_member_of_a_pair_gets_the_primary_crash_unless_the_primary_is_known(
     leaders, from_clients, crashed
 ):
     app = evolve(application(db=(2, "db")), leaders=leaders)
@@ -217,7 +217,9 @@ def test_both_members_of_a_pair_crash_while_ahead_unless_one_is_known_to_lead(
         ("", ("clock-skew",), {"clock-skew"}, 4),
     ],
 )
-def test_clocks_jump_only_under_a_workload_or_on_request(workload, wanted, possible, count):
+def test_clock_jumps_are_injected_only_with_a_history_workload_or_on_request(
+    workload, wanted, possible, count
+):
     app, _, groups = group_of(3)
     functions = dict.fromkeys(("acquire", "release") if workload else ("write", "read"), ())
     plan = evolve(REAL, client=ClientFile(Path("client.py"), functions=functions), faults=wanted)
@@ -240,7 +242,7 @@ def test_a_group_is_scaled_down_only_if_the_fault_is_named(wanted):
 
 
 @pytest.mark.parametrize("limits", [Limits(), Limits(outage_s=30)])
-def test_seeds_stop_a_majority_only_without_a_limit(limits):
+def test_random_faults_stop_a_majority_only_if_no_limit_is_set(limits):
     app, _, groups = group_of(3)
     plan = evolve(REAL, limits=limits)
     schedules = [combination(plan, seed, app, 1, (), POSSIBLE, groups) for seed in range(30)]
@@ -250,7 +252,7 @@ def test_seeds_stop_a_majority_only_without_a_limit(limits):
     assert max(entry.end_s for entry in aimed) <= plan.duration_s
 
 
-def test_ranks_are_replaced_by_the_names_of_pods_or_nodes():
+def test_member_rank_selectors_resolve_to_the_names_of_pods_or_nodes():
     app, packets, _ = group_of(3)
     sides = ["member 1 of statefulset/db", "members 2-3 of statefulset/default/db,pod/x"]
     assert resolved(faults.Partition(sides), app, packets).targets == (
@@ -275,7 +277,9 @@ def test_ranks_are_replaced_by_the_names_of_pods_or_nodes():
         ("ReplicaSet", 131, 2, False),
     ],
 )
-def test_a_kill_goes_on_while_a_pod_may_be_replaced(kind, lasted_s, ready, expected):
+def test_a_node_kill_does_not_end_early_while_a_pod_may_still_be_replaced(
+    kind, lasted_s, ready, expected
+):
     objects = objects_of(kind, db=(3, "db"))
     objects[f"{kind.lower()}s"][0]["status"]["readyReplicas"] = ready
     assert is_spent(faults.Kill("node/n0"), ["node/n0"], lasted_s, objects) == expected
@@ -368,7 +372,7 @@ def test_only_a_crash_loses_what_a_primary_with_a_lease_has_not_replicated(tmp_p
     assert found == {titles[0]: [], AHEAD: ["lost-writes"]}
 
 
-def test_the_dependencies_of_programs_are_those_that_they_dial():
+def test_a_group_depends_on_the_servers_that_its_pods_connect_to():
     async def serve(container):
         async def answer(scope, receive, send):
             if scope["type"] == "http":
@@ -404,5 +408,5 @@ def test_the_dependencies_of_programs_are_those_that_they_dial():
         ({("b", "a"): 30, ("b", "c"): 30, ("", "a"): 90}, "b"),
     ],
 )
-def test_clients_decide_the_primary_only_if_replication_does_not(packets, first):
+def test_client_packets_identify_the_primary_only_if_replication_packets_do_not(packets, first):
     assert ranked(list("abc"), packets)[0] == first

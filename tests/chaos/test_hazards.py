@@ -57,7 +57,7 @@ def test_a_claim_of_the_default_class_counts_as_a_network_disk_with_or_without_r
 
 
 @pytest.mark.system
-def test_a_rollout_shows_each_hazard_and_none_in_a_sound_workload():
+def test_a_rollout_warns_of_each_hazard_but_not_for_a_correct_workload():
     live = {"livenessProbe": {"httpGet": {"port": 80, "path": "/"}, "periodSeconds": 1}}
     ready = {"readinessProbe": {"httpGet": {"port": 80, "path": "/ready"}, "periodSeconds": 1}}
     lingers = {"lifecycle": {"preStop": {"sleep": {"seconds": 15}}}}
@@ -100,7 +100,7 @@ def test_a_rollout_shows_each_hazard_and_none_in_a_sound_workload():
     assert traffic["unready"].reasons[NOT_LISTENING] > 30
 
 
-def test_a_program_that_a_scripted_container_refuses_gets_a_row():
+def test_a_connection_that_a_scripted_container_refuses_gets_a_warning():
     async def web(container):
         while True:
             for url in ("http://cache", "http://localhost:9000", "http://localhost:1"):
@@ -139,7 +139,7 @@ def test_the_kind_of_volume_follows_from_the_provisioner(provisioner, parameters
     assert volume_kind({"provisioner": provisioner, "parameters": parameters}) == kind
 
 
-def test_a_target_port_that_no_scripted_container_declares_or_probes_gets_a_row():
+def test_a_target_port_that_no_scripted_container_declares_or_probes_gets_a_warning():
     other = [{"port": 80, "targetPort": 8000}]
     probe = {"livenessProbe": {"tcpSocket": {"port": 8000}}}
     manifests = [

@@ -1,4 +1,4 @@
-"""A response must be as long as it says, and may otherwise be sloppy."""
+"""The load's HTTP client rejects truncated responses, and tolerates other protocol slips."""
 
 import anyio
 import pytest
@@ -44,7 +44,7 @@ class Server:
         (b"HTTP/1.1 503 No\r\n\r\n", "got status 503"),
     ],
 )
-async def test_a_body_must_reach_the_end_that_its_head_announces(response, reason):
+async def test_a_response_body_shorter_than_its_headers_announce_is_a_failure(response, reason):
     page = Page("/")
     assert await Get("web", page, page.accepts).talk(Server(response)) == reason
 

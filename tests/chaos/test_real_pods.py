@@ -41,7 +41,7 @@ def nodes_of(result):
 
 
 @pytest.mark.system
-def test_pods_go_where_the_rehearsal_put_them_whatever_the_clusters_seed():
+def test_pods_get_the_nodes_of_the_placement_dry_run_whatever_the_clusters_seed():
     nodes = [NodeSpec("process", f"node-{number}", cpu="4", memory="8Gi") for number in range(1, 6)]
     slots = Rehearsal(7, nodes, PLAN).execute()
     placement = Placement(slots)
@@ -53,7 +53,7 @@ def test_pods_go_where_the_rehearsal_put_them_whatever_the_clusters_seed():
 
 
 @pytest.mark.system
-def test_the_rehearsal_waits_for_the_last_pod_of_a_slow_stateful_set():
+def test_the_placement_dry_run_waits_for_the_last_pod_of_a_slow_stateful_set():
     probe = {"readinessProbe": {"tcpSocket": {"port": 80}, "initialDelaySeconds": 45}}
     plan = evolve(PLAN, manifests=app("db", 3, "StatefulSet", probe))
     nodes = [NodeSpec("process", "node-1", cpu="4", memory="8Gi")]
@@ -78,7 +78,7 @@ def test_the_sweep_has_the_faults_that_reach_real_pods(possible):
 
 
 @pytest.mark.parametrize("possible", [set(), {"pause", "partition", "loss", "delay", "clock-skew"}])
-def test_combinations_aim_at_real_pods_only_the_faults_that_reach_them(possible):
+def test_random_schedules_target_real_pods_only_with_faults_that_can_reach_them(possible):
     aimed = {
         entry.fault.name
         for seed in range(100)
@@ -89,7 +89,7 @@ def test_combinations_aim_at_real_pods_only_the_faults_that_reach_them(possible)
 
 
 @pytest.mark.parametrize("provisioner", ["kube-actors.io/disk", "kube-actors.io/local"])
-def test_a_volume_that_a_kill_spares_is_named(provisioner):
+def test_a_volume_that_keeps_unsynced_writes_in_a_node_kill_gets_a_warning(provisioner):
     claim = {
         "kind": "PersistentVolumeClaim",
         "metadata": {"name": "data-db-0", "namespace": "default"},
@@ -130,7 +130,7 @@ def outage(hit, down):
         ([("db", "web")], []),
     ],
 )
-def test_a_dependency_needs_an_outage_that_nothing_else_explains(runs, lines):
+def test_a_dependency_is_reported_only_if_nothing_else_explains_the_shared_outage(runs, lines):
     assert list(map(str, find_dependencies([outage(*run) for run in runs]))) == lines
 
 
@@ -147,7 +147,7 @@ def test_a_site_whose_pages_do_not_need_its_database_gets_a_warning(down, talks,
     assert any(line.startswith(warning) for line in chaos.remarks([result], [])) == is_warned
 
 
-def test_a_service_whose_endpoints_a_program_writes_has_the_workloads_behind_them():
+def test_a_service_without_a_selector_is_mapped_to_the_workloads_of_its_endpoints():
     def obj(kind, name, **fields):
         metadata = {"name": name, "namespace": "n", "uid": name, **fields.pop("metadata", {})}
         return {"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": {}, **fields}

@@ -32,7 +32,7 @@ def test_a_rollout_that_a_quota_holds_up_fails_and_its_remedy_is_tried():
     assert (row.helps, row.after) == (True, "it finishes")
 
 
-def test_a_rollout_that_only_lacks_a_node_says_so_and_passes():
+def test_a_rollout_that_needs_another_node_passes_with_a_warning():
     large = {"resources": {"requests": {"cpu": "3"}}}
     result = chaos.run_once(plan_of(app("web", 2, container=large), ROLLOUT), 0)
     assert (result.violation, exemptions(result)) == (None, {"small-cluster"})
@@ -42,7 +42,7 @@ def test_a_rollout_that_only_lacks_a_node_says_so_and_passes():
 @pytest.mark.parametrize(
     ("label", "failure"), [("kubernetes.io/hostname", "recovery"), ("pool", None)]
 )
-def test_a_further_node_helps_a_pool_but_not_a_pod_that_names_its_node(label, failure):
+def test_a_stuck_rollout_is_excused_for_a_node_pool_but_not_for_a_pinned_node(label, failure):
     port = {"ports": [{"containerPort": 80, "hostPort": 80}]}
     manifests = app("web", container=port, pod={"nodeSelector": {label: "first"}})
     nodes = [NodeSpec("simulated", "first", {"pool": "first"}), NodeSpec("simulated", "second")]
@@ -51,7 +51,7 @@ def test_a_further_node_helps_a_pool_but_not_a_pod_that_names_its_node(label, fa
     assert (result.violation and result.violation.invariant) == failure
 
 
-def test_a_slow_rollout_may_outlast_recover_while_it_makes_progress():
+def test_a_slow_rollout_may_exceed_the_recovery_timeout_while_it_makes_progress():
     slow = {"simulate.kube-actors.dev/ready-s": "40"}
     result = chaos.run_once(plan_of(app("web", 3, container=PROBE, annotations=slow), ROLLOUT), 0)
     assert (result.violation, result.unfinished) == (None, [])

@@ -1,4 +1,4 @@
-"""A remedy is not advice that the manifest already follows."""
+"""A remedy is not suggested if the manifest already follows it, or if it would be unsafe."""
 
 import pytest
 
@@ -22,7 +22,7 @@ def hook(script):
         ([hook("sleep 5"), {}], 30, "give each of its containers a preStop sleep"),
     ],
 )
-def test_a_hook_that_sleeps_is_not_told_to_sleep(containers, grace_s, advice):
+def test_a_pre_stop_sleep_is_not_advised_if_the_pod_already_has_one(containers, grace_s, advice):
     pod = {"spec": {"containers": containers, "terminationGracePeriodSeconds": grace_s}}
     assert sleep_before_stop(Workload(pod)).text == advice
 
@@ -36,7 +36,9 @@ def test_a_hook_that_sleeps_is_not_told_to_sleep(containers, grace_s, advice):
         ("postgres-exporter", [80], True),
     ],
 )
-def test_a_database_gets_no_second_replica_although_it_declares_no_port(image, ports, has_patch):
+def test_a_second_replica_is_not_advised_for_a_database_even_without_a_declared_port(
+    image, ports, has_patch
+):
     obj = app("db", container={"image": image, "ports": []})[0]
     obj["metadata"]["namespace"] = "default"
     remedy = add_replica(Workload(obj, [obj["spec"]["template"]]), ports)
@@ -44,7 +46,7 @@ def test_a_database_gets_no_second_replica_although_it_declares_no_port(image, p
 
 
 @pytest.mark.parametrize(("image", "has_patch"), [("shop", True), ("redis:7", False)])
-def test_a_database_is_not_told_to_run_beside_its_old_pod(image, has_patch):
+def test_a_rollout_that_overlaps_old_and_new_pods_is_not_advised_for_a_database(image, has_patch):
     obj = app("db", container={"image": image})[0]
     obj["metadata"]["namespace"] = "default"
     remedy = roll(Workload(obj, [obj["spec"]["template"]]), unavailable=0)

@@ -27,7 +27,7 @@ def report(tmp_path):
     return chaos.write_report(results, {0: "again"}, tmp_path)
 
 
-def test_the_page_has_the_lines_at_the_fault_and_the_file_has_all(tmp_path):
+def test_the_report_shows_the_log_lines_near_the_fault_and_the_log_file_has_all(tmp_path):
     page = report(tmp_path).read_text("utf-8")
     assert "lost &lt;web-0&gt;:80, not 10.0.0.11 &lt;/div&gt;" in page
     assert re.search(r'class="fault anchor"><time> +1.00 s</time> <b>FAULT', page)
@@ -59,7 +59,7 @@ def test_chromium_opens_a_log_at_the_fault_and_filters_it(tmp_path):
 
 
 @pytest.mark.anyio
-async def test_a_noisy_start_does_not_crowd_out_the_fault(monkeypatch):
+async def test_a_noisy_start_does_not_push_the_faults_log_lines_over_the_size_limit(monkeypatch):
     monkeypatch.setattr(logs, "LOG_CHARACTERS_MAX", 1000)
     kept = logs.Logs()
     kept.add("id", "web", "start\n" * 1000)
@@ -95,7 +95,7 @@ def history(count, kept, earlier=0, during=()):
         (evolve(history(130, range(100, 130), earlier=100), largest_earlier_read=30), True),
     ],
 )
-def test_a_loss_that_looks_like_a_full_page_says_so_and_still_fails(found, is_page):
+def test_lost_writes_that_look_like_pagination_get_a_hint_and_still_fail(found, is_page):
     violation = conclude(PLAN, record(writes=found)).violation
     assert (violation.invariant, "full page" in violation.text) == ("lost-writes", is_page)
 
@@ -114,12 +114,12 @@ def test_a_write_of_an_earlier_run_is_checked_again_but_counted_once():
         ({"is_out_of_time": True}, 'failures="0" errors="0" skipped="1"'),
     ],
 )
-def test_junit_fails_for_an_interrupt_but_not_for_the_end_of_the_time(ending, counts, tmp_path):
+def test_junit_fails_for_an_interrupt_but_not_when_the_time_budget_ends(ending, counts, tmp_path):
     chaos.write_report([conclude(PLAN, record())], {}, tmp_path, is_complete=False, **ending)
     assert counts in (tmp_path / "junit.xml").read_text("utf-8")
 
 
-def test_an_error_replaces_the_pass_of_an_earlier_command(tmp_path):
+def test_an_error_overwrites_the_passing_report_of_an_earlier_command(tmp_path):
     chaos.write_report([conclude(PLAN, record())], {}, tmp_path)
     (tmp_path / "app.yaml").write_text("kind: [", encoding="utf-8")
     assert chaos_run(f"-f {tmp_path / 'app.yaml'} --report {tmp_path}").exit_code == 2
@@ -127,13 +127,13 @@ def test_an_error_replaces_the_pass_of_an_earlier_command(tmp_path):
     assert "ended by an error" in (tmp_path / "report.html").read_text("utf-8")
 
 
-def test_a_limit_that_had_only_excluded_services_says_so():
+def test_a_limit_is_an_error_if_all_services_are_excluded():
     result = conclude(PLAN, record(excluded=(WEB,)))
     with pytest.raises(ValueError, match="--exclude"):
         chaos.require_checked(chaos.Limits(outage_s=1), [result])
 
 
-def test_the_row_of_a_loss_without_an_outage_has_the_run_that_lost():
+def test_the_row_for_lost_writes_without_an_outage_names_the_run_that_lost_them():
     quiet, lossy = (reads(*[values] * 5) for values in ("ab", "a"))
     runs = [record(seed=n, writes=w, traffic=down(())) for n, w in enumerate((quiet, lossy))]
     (row,) = chaos.worst_rows([conclude(PLAN, run) for run in runs])

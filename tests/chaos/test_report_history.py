@@ -45,7 +45,7 @@ def test_an_anomaly_is_drawn_in_the_order_of_its_events_and_its_run_comes_first(
     assert page.index("seed 1: ") < page.index("seed 0: ")
 
 
-def test_a_history_replaces_an_earlier_history_but_no_other_file(tmp_path):
+def test_a_history_file_overwrites_an_earlier_history_but_no_other_file(tmp_path):
     results = results_with(None)
     for _ in range(2):
         page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")

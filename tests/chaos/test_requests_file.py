@@ -13,7 +13,7 @@ def read(tmp_path, text):
     return read_requests(tmp_path / "requests.yaml", "shop")
 
 
-def test_every_field_is_read(tmp_path):
+def test_every_field_of_a_requests_file_is_parsed(tmp_path):
     requests = read(
         tmp_path,
         """
@@ -68,7 +68,7 @@ def test_a_file_needs_a_write_and_a_read(text, tmp_path):
         read(tmp_path, text)
 
 
-def test_one_status_and_a_value_in_braces_are_accepted(tmp_path):
+def test_a_single_status_and_the_braced_value_placeholder_are_accepted(tmp_path):
     text = """
     write: {url: "http://web/${VALUE}", status: 201, body: "${VALUE}x", headers: {a: "${VALUE}"}}
     read: {url: "http://web/"}

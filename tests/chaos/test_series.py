@@ -1,4 +1,4 @@
-"""The sweep on skipped time: a client file, faults between members, and one start for many."""
+"""The sweep on skipped time: a client file, faults between members, and a reused application."""
 
 import json
 import re
@@ -75,7 +75,7 @@ def starts(tmp_path):
     return sum("setting up" in path.read_text() for path in (tmp_path / "out").glob("*.log"))
 
 
-def test_a_split_brain_is_found_printed_at_once_and_confirmed_alone(tmp_path):
+def test_a_split_brain_is_printed_at_once_and_confirmed_on_a_fresh_application(tmp_path):
     code, output = chaos_run(tmp_path, "unsafe", "--fault partition --sweep-only --report out")
     assert code == 1, output
     assert "replica group: db-1 (the primary), db-0, db-2" in output
@@ -90,7 +90,7 @@ def test_a_split_brain_is_found_printed_at_once_and_confirmed_alone(tmp_path):
     assert "db-1, the primary at first" in page
 
 
-def test_a_store_that_goes_on_losing_writes_is_started_anew(tmp_path):
+def test_a_store_that_keeps_losing_writes_is_reinstalled_before_the_next_fault(tmp_path):
     code, output = chaos_run(
         tmp_path, "stuck", "--fault partition --sweep-only --report out --repeats 0"
     )
@@ -99,7 +99,7 @@ def test_a_store_that_goes_on_losing_writes_is_started_anew(tmp_path):
     assert ": recovered" in output
 
 
-def test_a_safe_store_takes_every_fault_on_one_start(tmp_path):
+def test_a_safe_store_gets_all_faults_without_being_reinstalled(tmp_path):
     code, output = chaos_run(tmp_path, "safe", "--fault pause --sweep-only --report out")
     assert code == 0, output
     assert "5 of 5 runs of the sweep passed" in output

@@ -49,7 +49,9 @@ def read(): return write("")
         ((200, 200, 200), (200, 200, 503), "requests got status 503"),
     ],
 )
-def test_writes_must_fare_as_well_as_before_the_fault(before, after, problem, tmp_path):
+def test_recovery_requires_the_same_share_of_accepted_writes_as_before_the_fault(
+    before, after, problem, tmp_path
+):
     rows, started = [], []
 
     async def serve(container):
@@ -85,7 +87,9 @@ def test_writes_must_fare_as_well_as_before_the_fault(before, after, problem, tm
 @pytest.mark.parametrize(
     ("pods", "before", "after"), [(2, 1, 1), (2, 1, 0), (3, 1, 1), (3, 2, 2), (3, 2, 1), (5, 1, 1)]
 )
-async def test_a_client_that_reaches_pods_at_random_is_judged_by_its_share(pods, before, after):
+async def test_a_client_that_reaches_random_pods_is_judged_by_its_share_of_accepted_writes(
+    pods, before, after
+):
     async def write():
         return "" if random.randrange(pods) < accepting else "raised ReadOnly"
 

@@ -23,7 +23,7 @@ def database(**spec):
     return app("db", 1, "StatefulSet", MOUNT, volumeClaimTemplates=[claim])
 
 
-def test_only_a_class_that_no_class_or_volume_has_is_made_up():
+def test_a_storage_class_is_created_only_if_no_class_or_volume_defines_its_name():
     objects = [
         *(
             obj
@@ -46,7 +46,7 @@ def test_only_a_class_that_no_class_or_volume_has_is_made_up():
         ([*database(), storage_class("standard")], "StorageClass standard gets simulated zonal"),
     ],
 )
-def test_simulated_pods_start_and_the_substitute_is_named(manifests, warning):
+def test_simulated_pods_start_on_a_substitute_storage_class_with_a_warning(manifests, warning):
     plan = chaos.Plan(manifests, masters=1, nodes=1, schedule=faults.Schedule(), recover_s=60)
     result = chaos.run_once(plan, 0)
     assert result.violation is None
@@ -54,7 +54,7 @@ def test_simulated_pods_start_and_the_substitute_is_named(manifests, warning):
 
 
 @pytest.mark.anyio
-async def test_for_real_pods_a_class_gets_disks_and_stays_the_default():
+async def test_a_cloud_storage_class_gets_disk_volumes_for_real_pods_and_stays_the_default():
     classes = [
         storage_class("zonal", annotations=DEFAULT),
         storage_class("annotated", "example.com/a", {SIMULATED_VOLUMES: "local"}),

@@ -73,7 +73,7 @@ def test_a_failure_is_printed_in_full_once_unless_its_log_differs():
     assert "  | no space" in log.lines(stuck(faults.Kill("node/a"), log=("no space",)), "again")
 
 
-def test_each_loss_of_data_has_its_own_replay():
+def test_each_run_that_loses_data_prints_its_own_replay_command():
     log, lost = chaos.RunLog(), Violation("lost-writes", "1 write was lost", object=WEB)
     for fault in (POD_KILL, faults.Kill("node/a")):
         assert log.lines(run(fault, violation=lost), "again")[-1] == "replay: again"
@@ -110,7 +110,7 @@ def test_findings_that_do_not_fit_on_the_screen_come_before_the_verdict(columns)
     assert lines[-1] == "  " + "x" * 150
 
 
-def test_the_page_opens_with_the_findings_and_no_report_has_a_selector(tmp_path):
+def test_the_html_report_starts_with_the_findings_and_no_report_shows_label_selectors(tmp_path):
     result = evolve(stuck(), warnings=[f"{POD_KILL}: the machine was slow"])
     page = chaos.write_report([result], {result.name: "again"}, tmp_path).read_text("utf-8")
     body = page[page.index("</header>") :]

@@ -1,4 +1,4 @@
-"""What a chaos test did not measure, use or understand does not pass in silence."""
+"""A chaos test reports whatever it did not measure, use or understand."""
 
 import pytest
 
@@ -13,7 +13,7 @@ PREFIX = "simulate.kube-actors.dev/"
 WEB = "service/default/web"
 
 
-def test_a_slow_start_is_awaited_and_followed_and_a_service_without_pods_fails_a_limit():
+def test_a_slow_start_is_measured_in_full_and_a_service_without_pods_fails_a_limit():
     outside = {"type": "ExternalName", "externalName": "db.example"}
     manifests = [
         *app("web", 2, container=SLEEP, annotations={f"{PREFIX}ready-s": "40s"}),
@@ -58,7 +58,7 @@ def workload(kind, label="web", namespace="default", status=None, **spec):
         ([workload("Deployment", replicas=0), workload("StatefulSet", replicas=1)], False),
     ],
 )
-def test_a_service_is_on_standby_only_if_its_workloads_should_have_no_pod(workloads, is_standby):
+def test_a_service_counts_as_idle_only_if_its_workloads_should_have_no_pod(workloads, is_standby):
     service = app("web")[1] | {"metadata": {"name": "web", "namespace": "default"}}
     objects = {f"{each['kind'].lower()}s": [each] for each in (service, *workloads)}
     assert (WEB in standby_services(objects)) == is_standby
@@ -91,12 +91,12 @@ def test_a_request_that_waits_out_an_outage_counts_towards_it_but_does_not_fail(
         ("example.com/ready-s", "soon", ""),
     ],
 )
-def test_an_annotation_that_is_not_understood_is_named(key, text, warning):
+def test_an_invalid_simulate_annotation_gets_a_warning(key, text, warning):
     found = list(ignored_annotations(app("web", annotations={key: text}), lambda _: False))
     assert [warning in each for each in found] == ([True] if warning else [])
 
 
-def test_an_annotation_that_is_not_used_is_named():
+def test_a_simulate_annotation_without_effect_gets_a_warning():
     annotations = {f"{PREFIX}ready-s": "3"}
     deployment, _ = app("web", annotations=annotations)
     deployment["metadata"]["annotations"] = annotations

@@ -67,7 +67,7 @@ def test_an_outage_is_a_streak_of_failures_on_every_endpoint():
 
 
 @pytest.mark.system
-def test_the_causes_of_failures_under_a_rollout():
+def test_failed_requests_during_a_rollout_get_the_right_causes():
     apart = {
         "topologyKey": "kubernetes.io/hostname",
         "labelSelector": {"matchLabels": {"app": "full"}},
@@ -100,7 +100,7 @@ def test_the_causes_of_failures_under_a_rollout():
 
 
 @pytest.mark.system
-def test_the_causes_of_outages_under_a_dead_node():
+def test_outages_during_a_node_kill_get_the_right_causes():
     first = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["node-1"]}]}
     preferred = {
         "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": first}]
@@ -130,7 +130,7 @@ def test_the_causes_of_outages_under_a_dead_node():
 
 @pytest.mark.system
 @pytest.mark.parametrize("fault", [faults.Partition, faults.Pause])
-def test_the_load_meets_a_fault_of_a_pod(fault):
+def test_a_fault_on_a_pod_makes_the_loads_requests_fail(fault):
     result = chaos.run_once(plan_of([*app("web"), *app("other")], fault("pod[app=web]"), 5), 0)
     assert result.traffic["service/default/web"].worst == pytest.approx((1, 6), abs=0.11)
     assert result.traffic["service/default/other"].failed == 0
@@ -147,7 +147,7 @@ def test_counting_steady_requests_gives_the_same_figures_as_sending_them(monkeyp
     assert counted.failed >= 100
 
 
-def test_every_combination_takes_out_a_pod():
+def test_every_random_schedule_takes_down_a_pod():
     plan = chaos.Plan(app("web"), masters=1, schedule=faults.Schedule())
     found = chaos.run_once(plan, 0).application
     for seed in range(200):
@@ -184,7 +184,7 @@ time.sleep(1e6)
         *(pytest.param(bug, marks=pytest.mark.system) for bug in ("linearizability", "none")),
     ],
 )
-def test_what_the_pods_report_is_checked(bug, tmp_path):
+def test_properties_that_pods_report_are_checked(bug, tmp_path):
     manifests = app("web", container={"command": ["python", "-c", REPORTER, bug]})
     cluster = {"images": {"web": PythonImage(tmp_path)}}
     result = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=web]"), cluster=cluster), 0)
@@ -240,7 +240,7 @@ def test_options_that_could_have_no_effect_are_errors(flags, message, tmp_path, 
 
 
 @pytest.mark.system
-def test_a_service_of_one_pod_is_not_told_to_add_replicas():
+def test_more_replicas_are_not_advised_for_a_service_that_selects_only_one_pod():
     manifests = app("db", 2, "StatefulSet")
     manifests[1]["spec"]["selector"] = {"statefulset.kubernetes.io/pod-name": "db-0"}
     found = verdict(plan_of(manifests, faults.RolloutRestart("statefulset/default/db")))[
@@ -250,7 +250,7 @@ def test_a_service_of_one_pod_is_not_told_to_add_replicas():
 
 
 @pytest.mark.system
-def test_a_bare_pod_fails_a_written_schedule_but_not_the_sweep():
+def test_a_deleted_bare_pod_fails_a_user_schedule_but_not_the_sweep():
     pod = {"apiVersion": "v1", "kind": "Pod", **app("web")[0]["spec"]["template"]}
     plan = plan_of(
         [pod | {"metadata": {"name": "web"}}], faults.PodKill("pod/web"), faults=["pod-kill"]
@@ -280,7 +280,7 @@ def test_a_bare_pod_fails_a_written_schedule_but_not_the_sweep():
     ],
     ids=["simulated", "sqlite", "seen-by-python"],
 )
-def test_what_was_not_simulated_is_a_warning_of_the_run(code, expected, tmp_path):
+def test_behaviour_that_is_not_simulated_gives_a_warning(code, expected, tmp_path):
     code = f"import os, socket, sqlite3, time; os.chdir('/data'); {code}; time.sleep(1e6)"
     container = {
         "command": ["python", "-c", code],

@@ -1,4 +1,4 @@
-"""The default load asks real pods what a visitor would ask, and says what it has sent."""
+"""The default load fetches the pages that a visitor would, and reports what it sent."""
 
 import json
 import re
@@ -44,7 +44,7 @@ POD = {
 }
 
 
-def test_a_port_gets_the_root_and_its_own_probes_under_their_host_name():
+def test_the_load_requests_the_root_and_the_ports_probe_paths_with_their_host_header():
     host = (("Host", "shop.example"),)
     ready = Page("/ready%20now?full=1", host, is_readiness=True)
     assert pages_of(POD, 8443) == [Page("/", host), ready]
@@ -53,7 +53,7 @@ def test_a_port_gets_the_root_and_its_own_probes_under_their_host_name():
     assert schemes == ["HTTPS", "HTTP", "", None]
 
 
-def test_the_root_is_asked_for_under_the_host_name_of_its_ingress():
+def test_the_root_page_is_requested_with_the_host_name_of_the_ingress():
     def rule(host, service):
         return {"host": host, "http": {"paths": [{"backend": {"service": {"name": service}}}]}}
 
@@ -174,7 +174,7 @@ def test_a_site_is_down_with_its_database_over_http_and_https(tmp_path):
     needs_database = "200 if database_answers() else 500"
     manifests = [
         *real("db", DATABASE),
-        # It is ready before it works, and that first error must not count as its usual one.
+        # The site is ready before it works, and its early errors must not be taken as normal.
         *site("web", f"500 if time.monotonic() < began + 25 else {needs_database}"),
         *site("secure", needs_database, env=[certificate()], service={"clusterIP": "None"}),
         *site("api", "502"),
@@ -199,7 +199,9 @@ def test_a_site_is_down_with_its_database_over_http_and_https(tmp_path):
 
 @pytest.mark.system("nft")
 @pytest.mark.parametrize(("failing_path", "counts"), [("/ready", False), ("/", True)])
-def test_a_stopping_pod_may_fail_its_probe_but_not_its_visitors(failing_path, counts, tmp_path):
+def test_a_stopping_pod_may_fail_its_probe_path_but_not_its_other_pages(
+    failing_path, counts, tmp_path
+):
     probe = {"httpGet": {"port": 8080, "path": "/ready"}, "periodSeconds": 2}
     status = f"503 if stopping and self.path == {failing_path!r} else 200"
     # This Service keeps a stopping pod as its endpoint, so the load is sure to reach that pod.
@@ -269,7 +271,7 @@ def test_a_site_is_down_if_its_body_is_cut_off_or_it_redirects_to_an_error(tmp_p
 
 
 @pytest.mark.system("nft")
-def test_a_probe_speaks_tls_and_sends_the_public_name_unless_only_the_plain_form_works(tmp_path):
+def test_a_probe_uses_tls_and_the_public_host_name_and_falls_back_if_they_fail(tmp_path):
     probe = {"httpGet": {"port": 8080, "httpHeaders": [PUBLIC_NAME]}, "periodSeconds": 2}
     is_public = "self.headers['Host'] == 'shop.example'"
     needs_database = "(200 if database_answers() else 500)"

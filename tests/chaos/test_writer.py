@@ -63,8 +63,10 @@ def plan(tmp_path):
     return make
 
 
-def test_lost_and_doubled_writes_are_found_and_late_or_unknown_ones_are_not(plan, tmp_path):
-    # Write 12 arrives long after the time to settle, but others keep the read changing till then.
+def test_lost_and_duplicated_writes_are_reported_but_late_or_unacknowledged_writes_are_not(
+    plan, tmp_path
+):
+    # Write 12 arrives long after the settle time, but other writes keep the read changing.
     special = {2: (200, []), 3: (202, [30]), 4: (500, []), 5: (500, [0, 0]), 6: (200, [0, 35])}
     special[12] = (202, [35])
     store = Store(lambda number: special.get(number, (200, [0])))
@@ -121,7 +123,7 @@ def test_a_read_of_one_value_finds_a_late_duplicate(plan):
         ),
     ],
 )
-def test_writes_that_could_not_be_checked_are_no_pass(store, message, plan):
+def test_a_run_whose_writes_cannot_be_checked_does_not_pass(store, message, plan):
     result = chaos.run_once(plan(store), 0)
     assert re.match(f"unchecked-writes: .*{message}", str(result.violation))
     assert re.search(r"; web-\S+ last logged: no such table$", result.violation.text)
@@ -131,7 +133,7 @@ def test_writes_that_could_not_be_checked_are_no_pass(store, message, plan):
 
 
 @pytest.mark.system
-def test_requests_that_could_show_nothing_are_errors(plan):
+def test_requests_that_could_never_detect_a_loss_are_an_error(plan):
     with pytest.raises(ValueError, match="are scripted"):
         chaos.run_once(plan(None), 0)
     with pytest.raises(ValueError, match="never written"):
@@ -141,7 +143,7 @@ def test_requests_that_could_show_nothing_are_errors(plan):
 
 
 @pytest.mark.system
-def test_a_finding_is_repeated_and_only_the_same_violation_counts(plan):
+def test_a_failed_run_is_repeated_and_only_the_same_violation_counts_as_a_recurrence(plan):
     delays = iter([[], [], [0, 0]])
     store = Store(lambda number: (200, next(delays) if number == 2 else [0]))
 
@@ -198,7 +200,7 @@ class Late:
 
 
 @pytest.mark.parametrize("is_found", [False, True])
-def test_a_replica_that_is_late_at_first_is_neither_left_out_nor_a_standby(is_found):
+def test_a_replica_that_starts_serving_late_is_still_checked(is_found):
     async def main():
         writer = Writer(PLAN.requests, Late(is_found), "abcdef", anyio.current_time)
         assert await writer.begin(60) is None
@@ -211,7 +213,7 @@ def test_a_replica_that_is_late_at_first_is_neither_left_out_nor_a_standby(is_fo
     ]
 
 
-def test_a_read_of_single_values_shows_how_long_a_copy_was_frozen(plan):
+def test_reads_of_single_values_detect_a_replica_that_stays_stale(plan):
     def read(store, rows):
         frozen = {row for row, _ in store.rows[30:]} if store.count < 75 else set()
         return 200, [row for row in rows if row not in frozen]
@@ -224,7 +226,7 @@ def test_a_read_of_single_values_shows_how_long_a_copy_was_frozen(plan):
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("count", [1, 30, 41, 500])
-async def test_reads_of_single_values_go_on_checking_the_oldest_and_the_newest(count):
+async def test_reads_of_single_values_recheck_the_oldest_and_newest_writes_of_earlier_runs(count):
     class Client:
         reads_all = False
 

@@ -114,7 +114,7 @@ def test_unknown_kind_resource_or_field_in_a_check_is_reported(check: Any, messa
         ("e.yaml", "kind: Pod\ncount: 1\ncount: 0", 'e.yaml, line 3: duplicate field "count"'),
         ("e.yaml", "kind: Pod\nmetadata: web", "e.yaml, line 2: metadata: expected an object"),
         ("e.yaml", "kind: Pod\nfor: 'jsonpath={.a['", "e.yaml, line 2: for: "),
-        ("e.yaml", "kind: Pod\nfor: delete", "e.yaml, line 2: for: .* say count: 0"),
+        ("e.yaml", "kind: Pod\nfor: delete", "e.yaml, line 2: for: .*count: 0"),
         ("e.YML", "\ncel: 1 +", "e.YML, line 2: "),
         ("e.PY", "\ndef check(", "e.PY, line 2: SyntaxError"),
         ("e.py", "\nimport nowhere", "e.py, line 2: ModuleNotFoundError"),

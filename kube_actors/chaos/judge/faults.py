@@ -1,4 +1,4 @@
-"""Judges the faults that could not be injected, and finds container exits that no fault explains."""
+"""Judges the faults that could not be injected, and finds the exits that no fault explains."""
 
 from collections.abc import Sequence
 from typing import Any, Final

@@ -251,6 +251,7 @@ class _Aim:
             return only is None or name in only
 
         def host_or_pod(name: str) -> str:
+            # Prefer a pod that holds a Lease, to force a change of leader.
             if leaders and self._random.random() < 0.5:
                 return pick(leaders)
             return one(pods) if reaches(name) and self._random.random() < 0.7 else pick(hosts)

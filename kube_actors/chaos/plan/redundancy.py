@@ -50,7 +50,7 @@ def majority(workload: Workload) -> int:
 
 
 def fatal_loss(workload: Workload) -> int:
-    """Return the smallest number of lost pods that breaks the quorum or, without one, leaves none."""
+    """Return how many lost pods break the quorum or, without a quorum, take the workload down."""
     return workload.replicas - max(majority(workload), 1) + 1
 
 
@@ -88,7 +88,7 @@ def may_drift(workload: Workload) -> bool:
 
 
 def why_together(workload: Workload, *, is_zone: bool, has_moved: bool) -> str:
-    """Explain why the workload's placement rules let its pods share a node or zone, or return ""."""
+    """Explain why the placement rules let a workload's pods share a node or zone, or return ""."""
     key, spec = ZONE if is_zone else HOSTNAME, workload.template["spec"]
     if constraint := spread_constraint(workload, is_zone=is_zone):
         if not counts_own_pods(workload, constraint):

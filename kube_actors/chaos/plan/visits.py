@@ -52,7 +52,7 @@ class Page(NamedTuple):
         return "" if final == self.usual_path else f"were led from {self.path} to {final}"
 
     def is_lost(self, status: int, path: str) -> bool:
-        """Check whether a page that used to work now gives a client error or redirects elsewhere."""
+        """Check whether a page that used to work now gives a client error or a new redirect."""
         if max(self.usual_statuses, default=400) >= 300 or status == _TOO_MANY_REQUESTS:
             return False
         was_direct = self.usual_path == self.path.partition("?")[0]

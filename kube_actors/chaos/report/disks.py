@@ -23,7 +23,7 @@ _KINDS: Final = {
 
 
 def ranked_losses(record: Record) -> list[FileLoss]:
-    """Return the file changes that a run's faults made: corruption, then the largest lost writes."""
+    """Return what a run's faults did to files: corruption, then the largest lost writes."""
     losses = (loss for injection in record.injections for loss in injection.losses)
     return sorted(losses, key=lambda loss: (list(_KINDS).index(loss.kind), -loss.length))
 

@@ -52,7 +52,7 @@ class Row:
 
 
 def worst_rows(results: Sequence[Result]) -> list[Row]:
-    """Return the worst case of each weakness of each Service or workload, the most harmful first."""
+    """Return the worst case of each weakness per Service or workload, the most harmful first."""
     found: dict[str, list[Row]] = {}
     for result in results:
         hidden = twins(result)

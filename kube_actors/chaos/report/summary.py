@@ -178,7 +178,7 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
 
 
 def _visits(results: Sequence[Result]) -> dict[str, Visit]:
-    """Return what the load sent to each Service, except non-HTTP stores that a client file tests."""
+    """Return what the load sent to each Service, except stores that only a client file tests."""
     visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
     measured = {name for run in results for name in run.traffic}
     return {
@@ -327,7 +327,7 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
             bare.append(service)
         if visit.unanswered:
             paths = ", ".join(visit.unanswered)
-            yield f"load: {service} gave no response for {paths} before any fault, so that is skipped"
+            yield f"load: {service} gave no response for {paths} before any fault; skipped"
         if visit.is_broken:
             yield (
                 f"warning: {service} gave only errors to visitors before any fault, so its row "

@@ -109,7 +109,7 @@ class Dialer:
         return Backend(name, uid, f"node/{node}", ip, port, container["name"], address, kind)
 
     def sends_packets(self, backend: Backend, probe: Probe | None) -> bool:
-        """Check whether a request needs real packets (``send``), or can be computed (``decide``)."""
+        """Check whether a request needs real packets (``send``), or is computed (``decide``)."""
         return backend.kind != SCRIPTED if probe else backend.kind == REAL and backend.port > 0
 
     def decide(self, backend: Backend) -> tuple[str, float]:

@@ -1,4 +1,4 @@
-"""Helps to decide whether a failing readiness page means "I am stopping" or "my backend is down"."""
+"""Tracks what may explain a failing readiness page: a pod that stops, or a backend that is down."""
 
 from collections.abc import Collection
 from typing import Final

@@ -213,7 +213,7 @@ class Load:
         partial: Collection[str],
         visits: Mapping[str, Visit],
     ) -> None:
-        """Choose the load's targets. ``partial`` names Services with endpoints that never answered."""
+        """Choose the targets. ``partial`` names Services with endpoints that never answered."""
         probed = [(probe.service_name, probe) for probe in probes]
         loaded = {
             *dict(probed),
@@ -342,7 +342,7 @@ class Load:
     async def _fast_forward(
         self, began_s: float, outcomes: list[tuple[_Target, list[str]]]
     ) -> None:
-        """Sleep until something changes, and count the predicted requests instead of sending them."""
+        """Sleep until something changes, and count the requests instead of sending them."""
         try:
             with anyio.CancelScope() as self._idle:
                 await anyio.sleep(_RECHECK_S)

@@ -198,7 +198,7 @@ class Storage:
             self._note(found, volume_kind(found))
 
     def provision(self, client: Client, tasks: TaskGroup) -> None:
-        """For real pods, start the tasks that replace idle provisioners and create shared volumes."""
+        """For real pods, start tasks that replace idle provisioners and create shared volumes."""
         for name in sorted(self._awaited):
             tasks.start_soon(self._replace_if_idle, client, name)
         kinds = (_annotations(c).get(SIMULATED_VOLUMES) or volume_kind(c) for c in self._foreign)

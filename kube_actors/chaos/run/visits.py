@@ -145,7 +145,7 @@ class Visitor:
     async def _calibrate(
         self, page: Page, backends: Sequence[Backend], uses_tls: bool, deadline: float
     ) -> Page | None:
-        """Return the page with the statuses that it usually gets; None if some pod never answers."""
+        """Return the page with its usual statuses; None if some pod never answers."""
         while True:
             tolerant = page._replace(usual_statuses=frozenset(range(1000)))
             answers = [await self.get(backend, tolerant, uses_tls) for backend in backends]

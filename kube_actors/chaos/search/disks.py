@@ -1,4 +1,4 @@
-"""Checks before the first run that this machine can inject the plan's power cuts and disk faults."""
+"""Checks before the first run that the plan's power cuts and disk faults can be injected."""
 
 from kube_actors.api.storage import FUSE_PROVISIONER
 from kube_actors.chaos.plan import CORRUPTION, Plan, is_wanted, named_disk_faults

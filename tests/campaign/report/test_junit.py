@@ -1,11 +1,11 @@
-"""JUnit XML."""
+"""Tests of the JUnit XML report."""
 
 from xml.etree import ElementTree
 
 from kube_actors.campaign.report import junit
 
 
-def test_each_outcome_is_counted_and_any_text_stays_well_formed():
+def test_junit_counts_each_outcome_and_is_well_formed_for_any_text():
     cases = [
         junit.Case("a", details=["note"], time_s=1.5),
         junit.Case("b\x00", failure="<&\x1b\ud800\uffff>", details=["one", "two\x07"]),

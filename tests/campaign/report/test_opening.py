@@ -1,11 +1,11 @@
-"""The part of a run at which its timeline opens."""
+"""Tests of the time range that a run's timeline shows first."""
 
 from kube_actors.campaign import Recording
 from kube_actors.campaign.report.opening import choose_opening
 
 
 def busy_run() -> Recording:
-    """A message each second, and a violation at 1,000 s."""
+    """Return a recording with one message per second, and a violation at 1,000 s."""
     recording = Recording()
     for second in range(1000):
         recording.message(second, second, "a", "b", second + 0.5, "Ping")
@@ -13,7 +13,7 @@ def busy_run() -> Recording:
     return recording
 
 
-def test_a_run_opens_at_its_last_messages_or_its_last_legible_faults() -> None:
+def test_timeline_opens_at_the_last_faults_or_else_at_the_last_messages() -> None:
     assert choose_opening(Recording()) is None
     recording = busy_run()
     assert choose_opening(recording) == (960, 1000, "the time before the violation")
@@ -24,7 +24,7 @@ def test_a_run_opens_at_its_last_messages_or_its_last_legible_faults() -> None:
     assert choose_opening(recording) == (900, 1000, "from the last faults to the violation")
 
 
-def test_the_loss_of_a_record_that_others_heard_of_is_decisive() -> None:
+def test_timeline_opens_at_the_lost_record_that_was_followed_by_messages() -> None:
     recording = busy_run()
     recording.window("a", 990, None, "pause")
     recording.event(0, 980, "b", "lost", since_s=979, outputs=0)

@@ -1,4 +1,4 @@
-"""What the pages and the trace hold, and what headless Chromium draws of them."""
+"""Tests of the HTML reports and the Perfetto trace, including their rendering in Chromium."""
 
 import json
 import re

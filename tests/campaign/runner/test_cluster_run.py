@@ -60,7 +60,7 @@ def test_setup_error_is_not_wrapped_in_an_exception_group():
 @pytest.mark.system
 @pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
 @pytest.mark.linux("forked runs")
-def test_a_fork_has_the_outcome_of_a_run_from_boot(monkeypatch):
+def test_a_forked_run_has_the_same_outcome_as_a_run_from_boot(monkeypatch):
     monkeypatch.setattr("kube_actors.campaign.runner.forks._has_threads", lambda: False)
     assert can_fork() or "coverage" in sys.modules or sys.gettrace()
     monkeypatch.setattr("kube_actors.campaign.runner.forks.can_fork", lambda: True)

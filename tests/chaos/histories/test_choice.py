@@ -42,7 +42,7 @@ def choose(tmp_path):
         ("generate = lambda: 1", "", "unique-ids"),
     ],
 )
-def test_the_workload(source, model, workload, choose):
+def test_client_functions_and_model_option_select_the_workload(source, model, workload, choose):
     assert choose(source, model) == workload
 
 
@@ -73,13 +73,13 @@ def test_optional_functions_are_found_behind_packages_and_assignments(source, tm
     ("source", "model", "message"),
     [
         ("def get(key): pass", "", r"the file defines get\(key\), so it must define put\("),
-        (REGISTER + LOCK, "", "choose with --model register or lock"),
+        (REGISTER + LOCK, "", "choose --model register or lock"),
         (REGISTER, "queue", r"must define enqueue\(value\) and dequeue\(\)"),
-        (REGISTER, "set", "are for --model register, not set"),
+        (REGISTER, "set", "is for --model register, not set"),
         (REGISTER, "list-append/snapshot", "unknown model.*list-append/snapshot-isolation"),
         (REGISTER, "none.py:Model", "none.py: no such file"),
     ],
 )
-def test_functions_that_do_not_fit_are_an_error(source, model, message, choose):
+def test_client_functions_that_fit_no_single_workload_are_an_error(source, model, message, choose):
     with pytest.raises(ValueError, match=message):
         choose(source, model)

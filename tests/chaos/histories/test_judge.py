@@ -1,4 +1,4 @@
-"""A history that proves nothing is no pass, and a saved record gets the same verdict."""
+"""An inconclusive history does not pass, and a saved record gets the same verdict."""
 
 import json
 
@@ -20,7 +20,7 @@ def identifiers(count, **options):
     return operations("unique-ids", [("generate", None, n) for n in range(count)], **options)
 
 
-def test_enough_overlapping_operations_pass_and_are_named_as_checked():
+def test_a_history_with_enough_concurrent_operations_passes_and_is_listed_as_checked():
     result = conclude(PLAN, record(operations=identifiers(30)))
     assert result.violation is None
     assert "consistency (unique-ids)" in result.evidence.checked
@@ -53,7 +53,7 @@ def test_a_history_that_proves_nothing_fails(history, reason):
     assert reason in text
 
 
-def test_a_saved_record_is_judged_alike(tmp_path):
+def test_a_history_gets_the_same_verdict_after_its_record_is_saved_and_loaded(tmp_path):
     append, read = [["append", 1, 7]], [["r", 1, None]]
     steps = [("txn", append, append), ("txn", read, [["r", 1, [7, 8]]])]
     history = operations("list-append/read-committed", steps)
@@ -62,7 +62,7 @@ def test_a_saved_record_is_judged_alike(tmp_path):
     assert "nobody appended 8" in judged(history)[1]
 
 
-def test_the_verdict_and_the_top_of_the_page_draw_the_cycle(tmp_path):
+def test_terminal_and_html_report_draw_the_transaction_cycle(tmp_path):
     def transaction(key, other):
         append = ["append", key, 1]
         return "txn", [["r", other, None], append], [["r", other, []], append]
@@ -76,14 +76,14 @@ def test_the_verdict_and_the_top_of_the_page_draw_the_cycle(tmp_path):
     assert page.index("<pre>┌─▶ T1") < page.index("Timeline and logs of this run")
 
 
-def test_an_identifier_of_an_earlier_run_counts():
+def test_an_id_that_repeats_one_from_an_earlier_run_is_a_violation():
     earlier = (Operation(1, "", "generate", 0, None, -2, -50.0, "ok", 3, -1),)
     history = identifiers(30)
     history = OperationHistory(history.model, WEB, (), history.operations, earlier)
     assert "in an earlier run" in judged(history)[1]
 
 
-def test_the_pods_history_can_have_transactions():
+def test_a_history_logged_by_pods_can_contain_transactions():
     lines = [("invoke", None), ("ok", [7])]
     events = ({"process": 0, "type": t, "f": "txn", "value": [["r", 1, v]]} for t, v in lines)
     history = "\n".join(map(json.dumps, events))
@@ -100,11 +100,11 @@ def pods_history(*calls):
     return record(history="\n".join(map(json.dumps, events)))
 
 
-def test_a_pods_history_without_a_successful_read_is_not_judged():
+def test_a_history_logged_by_pods_is_not_judged_without_a_successful_read():
     blind = pods_history(("write", 1, "ok", 1), ("read", None, "info", None))
     assert "was not judged" in conclude(evolve(PLAN, model="register"), blind).violation.text
 
 
-def test_the_pods_identifiers_need_no_model():
+def test_ids_logged_by_pods_are_checked_for_uniqueness_without_a_model_option():
     twice = pods_history(*[("generate", None, "ok", 1)] * 2)
     assert conclude(PLAN, twice).violation.text.startswith("uniqueness")

@@ -102,7 +102,7 @@ def write(value): server.set("all", json.dumps([*read(), value]))
 
 
 @pytest.mark.system("redis-server")
-def test_writes_overlap_so_that_an_unlocked_update_loses_some_without_any_fault(tmp_path):
+def test_concurrent_writes_expose_an_unlocked_update_without_any_fault(tmp_path):
     (tmp_path / "client.py").write_text(UNLOCKED, "utf-8")
     words = f"chaos run -f redis.yaml --client {tmp_path}/client.py --masters 1 --nodes 1"
     done = command(f"{words} --repeats 0", SYSTEMS)

@@ -1,4 +1,4 @@
-"""A workload's clients find the bug of a store in memory, and accuse no correct store."""
+"""The workload clients find the bugs of in-memory stores, and pass a correct store."""
 
 import json
 from collections import Counter, defaultdict, deque
@@ -179,7 +179,7 @@ def clients_of(store, model, seed=0, connect=(), functions=None):
 
 
 async def run(clients, store, *, crashes=True, down_s=10):
-    """Make a run as the runner does, and return its audit, its observations and a dead member."""
+    """Drive one run as the runner does. Returns its audit, its findings and any dead member."""
     if crashes:
         await clients.overlap(keeps_lock=True)
         store.is_down = True
@@ -202,7 +202,7 @@ MODELS = ["register", "list-append", "lock", "queue", "unique-ids"]
 
 @pytest.mark.parametrize("seed", range(2))
 @pytest.mark.parametrize("model", MODELS)
-async def test_a_correct_store_is_valid_in_run_after_run(model, seed):
+async def test_a_correct_store_passes_in_consecutive_runs(model, seed):
     clients = clients_of(store := Store(), model, seed)
     assert await clients.begin(60) is None
     for _ in range(3):
@@ -214,7 +214,7 @@ async def test_a_correct_store_is_valid_in_run_after_run(model, seed):
 
 
 @pytest.mark.parametrize("model", [model for model in MODELS if model != "queue"])
-async def test_an_unlocked_read_and_write_fails_without_any_fault(model):
+async def test_an_unlocked_read_modify_write_fails_without_any_fault(model):
     clients = clients_of(store := Unlocked(), model)
     await clients.begin(60)
     audit, found, _ = await run(clients, store, crashes=False)
@@ -223,7 +223,7 @@ async def test_an_unlocked_read_and_write_fails_without_any_fault(model):
 
 
 @pytest.mark.parametrize("model", MODELS)
-async def test_what_a_crash_forgets_is_found_in_a_later_run_too(model):
+async def test_data_lost_in_a_crash_is_also_detected_in_the_second_run_of_a_series(model):
     clients = clients_of(store := Forgetful(), model)
     await clients.begin(60)
     assert (await run(clients, store, crashes=False))[0].anomaly is None
@@ -232,7 +232,7 @@ async def test_what_a_crash_forgets_is_found_in_a_later_run_too(model):
 
 
 class LosesOneKey(Store):
-    """Loses one key that it had before the outage, during which nothing takes effect."""
+    """Applies nothing during an outage, and loses one of its earlier keys."""
 
     def serves(self, address, function):
         if self.is_down:
@@ -279,7 +279,7 @@ async def test_a_key_that_can_no_longer_be_read_leaves_the_history_unknown():
     assert "final reads never succeeded" in (await run(clients, store))[0].doubt
 
 
-async def test_elements_that_each_client_has_fetched_ahead_are_not_lost():
+async def test_queue_elements_that_clients_prefetched_are_not_reported_as_lost():
     store, random = Store(), Random(0)
 
     class Prefetching(Copy):
@@ -303,7 +303,7 @@ async def test_elements_that_each_client_has_fetched_ahead_are_not_lost():
     assert (audit.anomaly, audit.doubt) == (None, "")
 
 
-async def test_a_lock_that_only_the_old_primary_granted_is_contested_on_the_new_one():
+async def test_clients_try_a_lock_from_the_old_primary_again_on_the_new_primary():
     clients = clients_of(store := Store(), "lock")
     await clients.begin(60)
     await clients.overlap(keeps_lock=True)
@@ -315,7 +315,7 @@ async def test_a_lock_that_only_the_old_primary_granted_is_contested_on_the_new_
     assert audit.anomaly.name == "mutual-exclusion"
 
 
-async def test_a_second_delivery_is_reported_and_passes():
+async def test_a_duplicate_queue_delivery_is_reported_but_does_not_fail():
     clients = clients_of(store := Redelivering(), "queue")
     await clients.begin(60)
     audit, found, _ = await run(clients, store)
@@ -334,7 +334,7 @@ async def test_bound_clients_reach_every_member_and_standbys_may_swap_roles(mode
     assert [await clients.write() for _ in range(12)] == [""] * 12
 
 
-async def test_a_standby_gets_the_final_reads_but_few_of_the_updates_that_rank_the_members():
+async def test_a_standby_gets_final_reads_but_few_updates_of_the_burst_that_finds_the_primary():
     clients = clients_of(store := WithStandbys(), "register", connect=("address",))
     await clients.begin(60)
     before = len(clients.history(0).operations)
@@ -354,7 +354,7 @@ async def test_a_member_that_no_longer_answers_has_not_recovered():
     assert failure == ("pod/default/store-2", Rejection("refused"))
 
 
-async def test_a_function_that_never_succeeds_is_named_before_the_faults():
+async def test_a_client_function_that_never_succeeds_is_reported_before_the_faults():
     class Forgets(Store):
         async def cas(self, key, old, new):
             await super().cas(key, old, new)
@@ -373,7 +373,9 @@ async def test_a_function_that_never_succeeds_is_named_before_the_faults():
         ("queue", "dequeue", False, "or None if there is none"),
     ],
 )
-async def test_a_result_of_the_wrong_kind_is_an_error(model, function, result, message):
+async def test_a_client_function_that_returns_the_wrong_type_is_an_error(
+    model, function, result, message
+):
     async def wrong(*arguments):
         return result
 
@@ -404,7 +406,7 @@ class Ticks(Ascending):
     ("name", "functions"), [("Ascending", {"generate": ()}), ("Ticks", {"tick": ("value",)})]
 )
 @pytest.mark.parametrize(("kind", "is_valid"), [(Store, True), (Forgetful, False)])
-async def test_a_users_class_judges_its_own_or_the_files_workload(
+async def test_a_custom_workload_class_checks_its_own_or_the_client_files_operations(
     name, functions, kind, is_valid, tmp_path
 ):
     (tmp_path / "own.py").write_text(OWN_MODEL, encoding="utf-8")

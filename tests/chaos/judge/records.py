@@ -39,7 +39,7 @@ def refused(members, rounds, fault=None):
 
 
 def down(seconds, failure=None, **fields):
-    """Return the traffic of a minute, in which the requests of these seconds failed."""
+    """Return one minute of traffic, in which the requests of the given seconds failed."""
     failed = dict.fromkeys(seconds, failure or Failure("timed out", 1))
     return {WEB: evolve(Traffic.of((), 60, 1, failed), **fields)}
 

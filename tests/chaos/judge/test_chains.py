@@ -50,12 +50,14 @@ def of_site(record):
         (kill("b", 10, 90), {0: "a"}, range(10, 90), None),
     ],
 )
-def test_one_replica_is_the_cause_only_if_a_fault_took_that_replica(hit, changes, seconds, cause):
+def test_single_replica_is_the_cause_only_if_a_fault_took_that_replica_down(
+    hit, changes, seconds, cause
+):
     record = record_of(application("a"), changes, [hit], traffic={SITE: failing(seconds)})
     assert of_site(record).cause == cause
 
 
-def test_a_pod_that_served_on_is_not_blamed_on_its_neighbour():
+def test_an_outage_gets_no_cause_if_the_fault_took_down_only_one_of_two_pods():
     record = record_of(application("ab"), {0: "ab"}, [kill("a", 10, 90)])
     found = of_site(evolve(record, traffic={SITE: failing(range(10, 90), endpoints=2)}))
     assert (found.cause, found.faults) == (None, tuple(record.hits))
@@ -64,7 +66,7 @@ def test_a_pod_that_served_on_is_not_blamed_on_its_neighbour():
 @pytest.mark.parametrize(
     ("changes", "needed"), [({0: "ab", 5: "Ab"}, [0, 2]), ({0: "ab", 5: "Ab", 9: "ab"}, [2])]
 )
-def test_an_outage_names_each_fault_that_it_needed_and_no_other(changes, needed):
+def test_an_outage_lists_exactly_the_faults_that_contributed_to_it(changes, needed):
     hits = [pod_kill("web-0", 5), kill("c", 10, 90), kill("b", 20, 90)]
     record = record_of(application(), changes, hits, traffic={SITE: failing(range(20, 40))})
     assert of_site(record).faults == tuple(hits[index] for index in needed)
@@ -81,7 +83,7 @@ def test_a_stopped_pod_is_the_cause_only_of_failures_near_its_deletion(seconds, 
 @pytest.mark.parametrize(
     ("is_stopping", "cause"), [(True, kinds.SingleReplica()), (False, kinds.SingleEndpoint(2))]
 )
-def test_a_pod_of_an_earlier_run_that_is_still_stopping_is_no_replica(is_stopping, cause):
+def test_a_terminating_pod_from_an_earlier_run_does_not_count_as_a_replica(is_stopping, cause):
     found = application("ab")
     if is_stopping:
         found.workloads[WEB].pods[1]["metadata"]["deletionTimestamp"] = "1970-01-01T00:00:00Z"
@@ -129,11 +131,11 @@ def site_and_stores(seconds, reason=ERROR, changes=None, stores=("db",), **field
         ),
     ],
 )
-def test_a_site_needs_the_store_whose_outage_its_failures_follow(record, cause):
+def test_a_site_depends_on_a_store_if_its_failures_begin_during_the_stores_outage(record, cause):
     assert of_site(record).cause == cause
 
 
-def test_a_row_without_a_cause_has_the_evidence_and_the_new_errors_of_the_log():
+def test_an_outage_without_a_cause_shows_its_failed_requests_and_new_log_errors():
     lines = [(1, "error 7 is harmless"), (20, "error 8 is harmless"), (21, "FATAL: no database")]
     logs = tuple((time_s, "web-0/main", line) for time_s, line in lines)
     record = site_and_stores(range(11, 90), stores=(), pod_logs=logs)
@@ -155,7 +157,7 @@ def test_a_row_without_a_cause_has_the_evidence_and_the_new_errors_of_the_log():
         ("LicenseExpiresSoon", False),
     ],
 )
-def test_only_a_report_that_keeps_a_pod_from_starting_is_an_obstacle(reason, is_obstacle):
+def test_only_events_that_keep_a_pod_from_starting_count_as_obstacles(reason, is_obstacle):
     signal = Signal(WEB, "pod/default/web-0", reason, "", 0, math.inf)
     assert bool(find_obstacles(Record(0), [signal])) == is_obstacle
 
@@ -169,7 +171,7 @@ def test_only_a_report_that_keeps_a_pod_from_starting_is_an_obstacle(reason, is_
         (Hit(1, 60, faults.Delay("pod/web-0", 5), ("pod/default/web-0",)), []),
     ],
 )
-def test_a_restart_by_a_probe_needs_more_time_only_in_a_start(hit, advice):
+def test_a_longer_probe_timeout_is_advised_only_for_a_container_that_is_starting(hit, advice):
     found = application("a", container={"livenessProbe": {"periodSeconds": 2}})
     objects = {"events": [event("Killing", KILLING, 30)]}
     traffic = {SITE: failing(range(30, 50), NO_ENDPOINT)}
@@ -177,7 +179,7 @@ def test_a_restart_by_a_probe_needs_more_time_only_in_a_start(hit, advice):
     assert [quote(each, found).advice for each in of_site(record).obstacles] == advice
 
 
-def test_a_remedy_is_marked_until_it_has_been_tried():
+def test_a_remedy_is_marked_untried_until_it_has_been_tried():
     record = record_of(application("a"), {0: "a"}, [kill("a", 10, 90)])
     result = conclude(PLAN, evolve(record, traffic={SITE: failing(range(10, 90))}))
     (row,) = chaos.worst_rows([result])
@@ -193,7 +195,7 @@ def test_a_liveness_probe_that_needs_the_store_gets_a_remedy(events, advice):
 
 
 @pytest.mark.parametrize(("last", "waits"), [("a", ()), ("", ("no replacement",))])
-def test_a_gap_between_two_pods_does_not_mean_that_nothing_replaces_the_first(last, waits):
+def test_a_pod_whose_replacement_comes_late_is_not_reported_as_never_replaced(last, waits):
     changes, traffic = {0: "a", 10: "", 20: last}, {SITE: failing(range(10, 20), NO_ENDPOINT)}
     record = record_of(application("a"), changes, [pod_kill("web-0", 10)], traffic=traffic)
     assert of_site(record).waits == waits

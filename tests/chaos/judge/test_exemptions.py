@@ -298,7 +298,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("name", "harmless", "bug", "failure"), CASES, ids=[c[0] for c in CASES])
-def test_an_exemption_is_printed_and_hides_no_bug(name, harmless, bug, failure):
+def test_each_exemption_is_printed_and_a_similar_real_bug_still_fails(name, harmless, bug, failure):
     result = conclude(*harmless)
     assert result.violation is None
     assert {each.exemption.name for each in exemptions_of([result])} == {name}
@@ -322,15 +322,17 @@ def test_each_exemption_is_listed_tested_and_documented():
         (faults.DnsError(POD), True, ["error"]),
     ],
 )
-def test_only_released_faults_may_miss_real_pods(fault, is_unsupported, failures):
+def test_only_faults_that_earlier_releases_accepted_may_fail_to_reach_real_pods(
+    fault, is_unsupported, failures
+):
     assert outcome(REAL, record(withheld=withheld(fault, is_unsupported))) == failures
 
 
-def test_a_duplicate_on_every_third_read_ends_no_run_as_a_pass():
+def test_final_reads_continue_while_every_third_read_has_a_duplicate():
     history = reads("aab", "ab", "ab", "aab", "ab")
     assert reads_left_s(PLAN.requests, history) > 0
 
 
-def test_an_unreadable_replica_hides_no_loss_of_another():
+def test_an_unreadable_replica_does_not_hide_lost_writes_on_another_replica():
     found = record(writes=reads(*["a !"] * 5))
     assert outcome(PLAN, found) == ["lost-writes", "unchecked-writes"]

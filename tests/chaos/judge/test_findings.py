@@ -1,4 +1,4 @@
-"""The judge's rules for reads, crashes, unknown outages and trouble with the machine."""
+"""Tests of the judge's rules for reads, crashes, unmeasured outages and host machine problems."""
 
 import math
 
@@ -54,7 +54,7 @@ def limited(outage_s):
         "one fails",
     ],
 )
-def test_the_reads_go_on_until_a_loss_has_settled_or_all_have_been_right(rounds, left_s):
+def test_final_reads_continue_until_a_loss_persists_or_the_reads_stay_correct(rounds, left_s):
     assert reads_left_s(REQUESTS, reads(*rounds)) == left_s
 
 
@@ -75,7 +75,7 @@ def test_each_ready_replica_must_have_each_write_once(rounds, before, invariant,
     assert text in found.text
 
 
-def test_lost_writes_lead_and_hide_no_other_finding():
+def test_lost_writes_are_listed_first_and_other_findings_are_kept():
     result = conclude(limited(1), record(writes=reads(*["a"] * 5), traffic=down(range(9))))
     assert [found.invariant for found in result.violations] == ["lost-writes", "max-outage"]
     assert "also max-outage, by service/default/web" in chaos.finding_of(result, "").details[0]
@@ -112,7 +112,7 @@ def test_a_fault_explains_one_exit_of_each_container_that_it_ends(injections, ex
     assert [crash.seen_s for crash in crashes] == crashes_s
 
 
-def test_a_crash_is_named_with_its_last_lines_in_every_output(tmp_path):
+def test_every_output_shows_a_crash_with_its_last_log_lines(tmp_path):
     result = conclude(PLAN, record(exits=(ended(5, lines=("panic: \x1b[2Jno peer",)), ended(7))))
     line = "crashed: web-0/main exited with code 2 at 5 s"
     assert chaos.run_notes(result) == [line]
@@ -131,10 +131,10 @@ def test_a_crash_is_named_with_its_last_lines_in_every_output(tmp_path):
     [
         (Failure("timed out", 20), False, None),
         (Failure("got status 500", 20, is_foreseen=False), False, "raise --rate"),
-        (Failure("timed out", 20), True, "had not come back"),
+        (Failure("timed out", 20), True, "still down"),
     ],
 )
-def test_an_outage_of_unknown_length_does_not_keep_a_limit(failure, is_cut_short, text):
+def test_an_outage_of_unknown_length_fails_the_outage_limit(failure, is_cut_short, text):
     traffic = down(range(10), failure, is_cut_short=is_cut_short)
     found = conclude(limited(5), record(traffic=traffic)).violations
     assert [text in each.text for each in found] == ([True] if text else [])
@@ -170,7 +170,9 @@ def unstarted(reason, message, code, line, phase):
         ("Error", "", 1, "table users: not found", "start", ""),
     ],
 )
-def test_the_machines_trouble_is_not_the_applications(reason, message, code, line, phase, blame):
+def test_a_problem_of_the_host_machine_is_not_blamed_on_the_application(
+    reason, message, code, line, phase, blame
+):
     found = unstarted(reason, message, code, line, phase)
     trouble = judge_run(PLAN, found).trouble
     text = describe_trouble(trouble) if trouble else ""
@@ -189,7 +191,9 @@ def test_the_machines_trouble_is_not_the_applications(reason, message, code, lin
         ("StartError", "error mounting proc: operation not permitted", 128, "", True),
     ],
 )
-def test_what_a_real_image_lacks_is_not_the_machines(reason, message, code, line, is_the_machines):
+def test_a_file_missing_from_a_real_image_is_not_blamed_on_the_host_machine(
+    reason, message, code, line, is_the_machines
+):
     found = evolve(unstarted(reason, message, code, line, "start"), real_nodes=frozenset({"n"}))
     (pod,) = found.objects["pods"]
     pod["spec"]["nodeName"] = "n"
@@ -233,7 +237,7 @@ def test_an_outage_is_not_blamed_on_pods_that_waited_for_a_processor(
     assert outcome(limited(limit_s), lossy)[0] == "lost-writes"
 
 
-def test_the_row_of_a_service_that_lost_writes_says_so():
+def test_the_verdict_row_of_a_service_mentions_its_lost_writes():
     result = conclude(PLAN, record(writes=reads(*["a"] * 5), traffic=down(())))
     (row,) = chaos.worst_rows([result])
     assert row.weakness.cause == "no request failed, but see lost-writes"

@@ -1,4 +1,4 @@
-"""What our own cluster or our own fault did is no weakness of the application."""
+"""Events that kube_actors or an injected fault caused are not blamed on the application."""
 
 from datetime import UTC, datetime
 
@@ -13,7 +13,7 @@ KILLING = "Container main failed liveness probe, will be restarted"
 
 
 def event(reason, message, first_s, last_s=None, pod="web-0"):
-    """The record's pause of web-0 lasts from 1 s to 9 s."""
+    """Return an Event about web-0, which the test record pauses from 1 s to 9 s."""
     first, last = (datetime.fromtimestamp(s, UTC).isoformat() for s in (first_s, last_s or first_s))
     return {
         "metadata": {"creationTimestamp": first},
@@ -36,7 +36,7 @@ def event(reason, message, first_s, last_s=None, pod="web-0"):
         (event("FailedMount", "no such secret", 3), False),
     ],
 )
-def test_only_our_notices_and_probes_of_a_paused_pod_are_left_out(found, is_ours):
+def test_only_simulator_notices_and_probe_failures_of_a_paused_pod_are_filtered_out(found, is_ours):
     kept = without_own_events(record(objects={"events": [found]}))["events"]
     assert kept == ([] if is_ours else [found])
 
@@ -51,7 +51,7 @@ def test_only_our_notices_and_probes_of_a_paused_pod_are_left_out(found, is_ours
         ([], [10], [10]),
     ],
 )
-def test_a_pause_explains_only_the_restart_by_a_probe_that_it_failed(events, exits_s, crashes_s):
+def test_a_pause_excuses_a_restart_only_if_it_made_the_probe_fail(events, exits_s, crashes_s):
     found = record(objects={"events": events}, exits=tuple(map(ended, exits_s)))
     assert [crash.seen_s for crash in judge_run(PLAN, found).crashes] == crashes_s
 
@@ -65,7 +65,7 @@ def test_a_pause_explains_only_the_restart_by_a_probe_that_it_failed(events, exi
         (faults.Partition([POD, "pod/default/db-0"]), True),
     ],
 )
-def test_a_restart_by_a_probe_is_a_crash_unless_a_fault_cut_off_the_pod_itself(fault, is_crash):
+def test_a_liveness_restart_counts_as_a_crash_unless_a_fault_cut_off_that_pod(fault, is_crash):
     objects = {"events": [event("Killing", KILLING, 8)]}
     found = record(objects=objects, exits=(ended(10),), injections=(injected(fault, 1, 9),))
     assert bool(judge_run(PLAN, found).crashes) == is_crash

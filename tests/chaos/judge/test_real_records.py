@@ -1,4 +1,4 @@
-"""On the records of real runs, names and log lines decide nothing, and no damage goes unseen."""
+"""On records of real runs, the verdict ignores names and logs, and detects corrupted reads."""
 
 import io
 import os
@@ -85,7 +85,7 @@ def run(restart):
     return evolve(plan, cluster={}), record
 
 
-def test_a_replica_that_only_lags_passes_and_is_named():
+def test_a_lagging_replica_passes_and_is_named_in_the_output():
     result = conclude(*run("catches up"))
     assert (result.violation, result.crashes) == (None, [])
     assert ("lagging-replica", "pod/default/shop-1") in [(e.name, s) for e, s in result.exempted]
@@ -97,7 +97,7 @@ def test_a_replica_that_stays_empty_fails():
     assert found.text.endswith("wrong on shop-1, right on shop-0, shop-2")
 
 
-def test_a_container_that_cannot_start_is_quoted():
+def test_the_log_of_a_container_that_cannot_start_is_quoted():
     found = conclude(*run("fails")).violation
     assert found.invariant == "recovery"
     quote = (
@@ -117,7 +117,7 @@ def test_a_saved_record_gets_the_same_verdict(restart, tmp_path):
 
 
 def renamed(value, old, new):
-    """Return a copy in which every string has another word."""
+    """Return a copy of the data with a word replaced in every string."""
 
     class Writer(pickle.Pickler):
         def persistent_id(self, obj):
@@ -194,7 +194,7 @@ def damage_containers(record, random):
 @pytest.mark.parametrize(
     "damage", [damage_reads, damage_early_read, damage_traffic, damage_containers]
 )
-def test_damage_to_a_passing_record_is_a_finding_or_a_printed_exemption(damage):
+def test_corrupting_the_reads_of_a_passing_record_gives_a_finding_or_an_exemption(damage):
     plan, record = run("catches up")
     # Without its lag and its failed requests, the run needs no exemption that could cover one.
     history = record.writes

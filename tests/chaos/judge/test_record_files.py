@@ -1,4 +1,4 @@
-"""A saved record comes back whole, without the values of Secrets."""
+"""A saved record loads unchanged, except that the values of Secrets are removed."""
 
 import gzip
 import json
@@ -34,13 +34,13 @@ NOTES = (
 )
 
 
-def test_the_samples_cover_every_kind_of_problem_and_note():
+def test_sample_records_cover_every_type_of_problem_and_note():
     assert set(map(type, PROBLEMS)) == set(get_args(records.Problem))
     assert set(map(type, NOTES)) == set(get_args(records.Note))
 
 
 @pytest.mark.parametrize("problem", PROBLEMS, ids=lambda problem: type(problem).__name__)
-def test_a_record_comes_back_equal(problem, tmp_path):
+def test_a_record_round_trips_through_its_file(problem, tmp_path):
     entry = faults.Entry(1, faults.Partition(["pod/a", "pod/b"]), 5)
     saved = record(
         schedule=faults.Schedule([entry]),
@@ -79,7 +79,7 @@ def test_the_values_of_secrets_are_not_saved(tmp_path):
     ],
     ids=["plain", "cut", "newer", "empty"],
 )
-def test_another_file_is_refused_with_the_reason(content, message, tmp_path):
+def test_a_file_that_is_not_a_valid_record_is_rejected_with_the_reason(content, message, tmp_path):
     (tmp_path / "run.json.gz").write_bytes(content)
     with pytest.raises(ValueError, match=message):
         read_record(tmp_path / "run.json.gz")

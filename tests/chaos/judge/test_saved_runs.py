@@ -19,7 +19,7 @@ def reasons(record):
     return {event["reason"] for event in record.objects["events"]}
 
 
-def test_a_locked_file_is_not_blamed_on_a_notice_of_our_cluster():
+def test_a_rollout_stuck_on_a_file_lock_is_not_blamed_on_a_simulator_notice():
     """The rollout of a server that locks a file on its claim, and requests CPU, without root."""
     record = saved("locked-file")
     assert "NotEnforced" in reasons(record)
@@ -32,7 +32,7 @@ def test_a_locked_file_is_not_blamed_on_a_notice_of_our_cluster():
     assert row.advice == "strategy: Recreate (untried)"
 
 
-def test_a_liveness_probe_that_restarts_a_frozen_container_is_no_weakness():
+def test_a_liveness_restart_of_a_paused_container_is_not_reported():
     """One of two healthy workers with a liveness probe is paused."""
     record = saved("paused-worker")
     assert "Killing" in reasons(record)
@@ -40,5 +40,5 @@ def test_a_liveness_probe_that_restarts_a_frozen_container_is_no_weakness():
     assert (result.diagnoses, result.crashes) == ((), [])
 
 
-def test_the_same_restart_without_the_pause_is_a_crash():
+def test_a_liveness_restart_without_a_pause_is_reported_as_a_crash():
     assert conclude(PLAN, evolve(saved("paused-worker"), injections=())).crashes

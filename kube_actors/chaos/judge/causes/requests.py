@@ -310,7 +310,7 @@ def _leaves_gap(workload: Workload) -> bool:
 
 
 def _hits_every_replica(hit: Hit) -> bool:
-    """Check whether a fault's selectors match all replicas, so that more replicas would not help."""
+    """Check whether a fault's selectors match all replicas, so that adding one cannot help."""
     texts = (*getattr(hit.fault, "targets", ()), *getattr(hit.fault, "peers", ()))
     selectors = [selector for text in texts for selector in parse_selectors(text)]
     return all(s.pattern.startswith("pod/") and not (s.count or s.is_name) for s in selectors)
