@@ -12,6 +12,13 @@ after the verdict.
 A false pass is a passing run in which a Service was down for longer than the limit. An outage is
 understated if the record's is longer than the verdict's, so that some limit would pass falsely.
 Both allow for the lag of endpoints and the intervals of sampling. It exits with 1 if there is one.
+That allowance is 0.5 s for the endpoints, one interval of the load, and the record's 0.25 s.
+
+The faults are kills, drains, rollouts, crashes, pauses and partitions of pods and nodes.
+
+``--first 4060 --cases 5`` has a known understated outage. When the last ready pods are killed, the
+Service falls back on terminating pods, here for less than the record's interval. One request
+succeeds that way, so the verdict has outages of 5 s and 13 s where the record has one of 20 s.
 """
 
 import argparse
