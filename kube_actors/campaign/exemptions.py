@@ -14,7 +14,7 @@ class Exemption(NamedTuple):
 
 
 class Exempted(NamedTuple):
-    """One use of an exemption. ``subject`` is what it was needed for, such as a field or a pod."""
+    """One use of an exemption. ``subject`` is what was exempted, such as a field or a pod."""
 
     exemption: Exemption
     subject: str

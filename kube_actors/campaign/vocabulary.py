@@ -103,7 +103,7 @@ def _problems(value: Any, schema: Mapping[str, Any], keys: Keys) -> Iterator[Pro
                 yield from _problems(item, fields.get(name, additional), (*keys, name))
             elif not additional and not schema.get("x-kubernetes-preserve-unknown-fields"):
                 known = list(fields)
-                if not keys:  # A check has keys of its own at the top level.
+                if not keys:  # At the top level, a check also has the keys ``count`` and ``for``.
                     known += ["count", "for"]
                 path = (*keys, name)
                 yield path, f"unknown field {_path(path)}{suggestion(name, known)}"

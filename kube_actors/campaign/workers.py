@@ -207,7 +207,8 @@ class StatefulPool(WorkerPool[T, R]):
                     worker.connection.send(None)
             deadline_s = time.monotonic() + DRAIN_S
             for worker in self._workers:
-                with suppress(EOFError, OSError):  # A large result would block its sender.
+                # Keep reading, or a worker would block while it sends a large result.
+                with suppress(EOFError, OSError):
                     while worker.process.is_alive() and time.monotonic() < deadline_s:
                         if worker.connection.poll(POLL_S):
                             worker.connection.recv_bytes()

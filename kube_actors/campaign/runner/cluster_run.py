@@ -177,10 +177,10 @@ class ClusterRun(ABC, Generic[R]):
         return evidence
 
     def checkpoint(self, point: int = 0) -> Any:
-        """Mark a point from which ``Forks`` may continue the run. Points come in ascending order.
+        """Mark a point from which ``Forks`` may fork the run. Points must be in ascending order.
 
         Returns:
-            In a fork, the request that it was made for. Otherwise None.
+            In a forked process, the request for which it was forked. Otherwise None.
         """
         if not (self._server and self._server.serves(point)):
             return None

@@ -182,7 +182,7 @@ class WriteHistory:
 
 @frozen
 class Silence:
-    """Why requests to a Service fail before any fault, and how many of its endpoints answer."""
+    """A Service whose requests fail before any fault: why, and how many endpoints do answer."""
 
     reason: str
     answering: int
@@ -192,7 +192,7 @@ class Silence:
 
 @frozen
 class NotReady:
-    """A workload lacks ready replicas. ``pod`` is one that is not ready."""
+    """A workload lacks ready replicas. ``pod`` is one of its unready pods, if any."""
 
     ready: int
     desired: int
@@ -242,9 +242,10 @@ Phase = Literal["start", "faults", "recovery"]
 
 @frozen
 class Stop:
-    """A problem with ``object`` that ended the run, at once or after it had ``waited_s``.
+    """The problem with ``object`` that ended a run early, after waiting ``waited_s`` if set.
 
-    ``faults`` describes those that were active or recent, and ``revision`` is the store's.
+    ``faults`` describes the active and recent faults. ``revision`` is the store's revision at that
+    time.
     """
 
     problem: Problem

@@ -35,7 +35,7 @@ def named_faults(result: Result) -> list[tuple[float, float, str]]:
 
 
 def faults_of(result: Result) -> str:
-    """Return the fault of a run of the sweep, or a seed with its first faults."""
+    """Describe a run by its faults: the sweep's one fault, or a seed's first few faults."""
     faults = [with_names(str(entry.fault), result) for entry in result.schedule.entries]
     if result.group or not faults:
         return run_title(result)

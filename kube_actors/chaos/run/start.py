@@ -98,7 +98,7 @@ class ApplicationRun(ClusterRun[Record]):
             self._placement = Placement(Rehearsal(seed, cluster.config.nodes, plan).execute())
 
     def execute(self) -> Record:
-        """Make the run, and remove its files."""
+        """Execute the run, and then remove its shared volume directories."""
         try:
             return super().execute()
         finally:

@@ -1,4 +1,4 @@
-"""The runs of one seed: the first, and those that repeat or minimize its failure."""
+"""Runs a chaos test with one seed, and repeats or minimizes the run if it fails."""
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager

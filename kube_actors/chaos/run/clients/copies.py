@@ -68,7 +68,7 @@ class Copy:
     ) -> dict[str, Any] | Rejection:
         """Call a function of the file, and return the driver's reply. Raises BrokenClient.
 
-        The file is loaded again for another ``address``, which its ``connect`` gets.
+        If ``address`` has changed, the file is reloaded, and its ``connect`` gets the new address.
         """
         request = json.dumps([function, arguments, reload, address], default=list)
         process = self._process or await self._tasks.start(self._run)

@@ -100,7 +100,7 @@ class Copy:
 
     def _call(self, module: ModuleType, name: str, *arguments: Any) -> Any:
         function: Any = getattr(module, name, None)
-        # Libraries have these names too.
+        # Ignore an optional function that was imported from a library, such as its ``connect``.
         if name in ("connect", "setup") and not self._is_own(getattr(function, "__module__", "")):
             return None
         if inspect.isfunction(function):

@@ -197,7 +197,7 @@ class WorkloadClients:
             self._steps -= 1
 
     def _free_client(self, tried: set[str]) -> _Client | None:
-        """Return the next idle client whose member is not among those ``tried``."""
+        """Return the next idle client whose member is not in ``tried``."""
         self._turn += 1
         first = self._turn % len(self._clients)
         in_turn = (*self._clients[first:], *self._clients[:first])
@@ -237,7 +237,8 @@ class WorkloadClients:
         async def take_turns(client: _Client, was_finishing: bool) -> None:
             if client.idle or client in self._keepers:
                 return
-            # Old connections stay with an old primary, and new connections find its successor.
+            # Reconnect half of the clients, so that both the old and the new primary get
+            # operations.
             is_free = not self._log.held_by(client.number)
             client.reconnects = self._log.is_disturbed and is_free and client.number % 2 == 1
             async with self._using(client):
@@ -271,7 +272,7 @@ class WorkloadClients:
             idle.set()
 
     async def _take_turn(self, client: _Client, *, until_update: bool = False) -> None:
-        """Make one operation. A lock that it takes is held for a moment, and then released."""
+        """Run one operation. If it acquires a lock, hold the lock briefly and then release it."""
         has_acquired = False
         for _ in range(_TURN_OPERATIONS_MAX):
             request = self._log.next_request(client.number)
