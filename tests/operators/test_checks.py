@@ -108,13 +108,13 @@ def test_unknown_kind_resource_or_field_in_a_check_is_reported(check: Any, messa
 @pytest.mark.parametrize(
     ("name", "text", "message"),
     [
-        ("e.yaml", "# nothing\n---\n", "e.yaml: there is no check in it"),
-        ("e.yaml", "kind: Pod\n---\n{}", "e.yaml, line 3: say cel, or a kind"),
+        ("e.yaml", "# nothing\n---\n", "e.yaml: the input contains no check"),
+        ("e.yaml", "kind: Pod\n---\n{}", "e.yaml, line 3: expected a check with `cel`"),
         ("e.yaml", "kind: Pod\ncount: no", "e.yaml, line 2: count: expected 0 or more, got false"),
         ("e.yaml", "kind: Pod\ncount: 1\ncount: 0", 'e.yaml, line 3: duplicate field "count"'),
         ("e.yaml", "kind: Pod\nmetadata: web", "e.yaml, line 2: metadata: expected an object"),
         ("e.yaml", "kind: Pod\nfor: 'jsonpath={.a['", "e.yaml, line 2: for: "),
-        ("e.yaml", "kind: Pod\nfor: delete", "e.yaml, line 2: for: .* say count: 0"),
+        ("e.yaml", "kind: Pod\nfor: delete", "e.yaml, line 2: for: .*count: 0"),
         ("e.YML", "\ncel: 1 +", "e.YML, line 2: "),
         ("e.PY", "\ndef check(", "e.PY, line 2: SyntaxError"),
         ("e.py", "\nimport nowhere", "e.py, line 2: ModuleNotFoundError"),
