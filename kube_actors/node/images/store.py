@@ -1,16 +1,14 @@
-"""Local image store with garbage collection, shared by all clusters on the machine.
+"""The local image store: images and their names, shared by all clusters on the machine.
 
 ``images/ID`` is created atomically; ``names/NAME`` is a symbolic link to it, and
-``images/ID/origins/NAME`` says where that name got it. An image is locked while in use, and is
-garbage-collected once it is neither named nor in use. When the disk is nearly full (the kubelet's
-default thresholds), unused pulled images are deleted before the next pull.
+``images/ID/origins/NAME`` says where that name got it. An image is locked while in use.
+``garbage_collection`` runs after each change of the names, and makes room before each pull.
 """
 
 import errno
 import hashlib
 import os
 import re
-import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
@@ -24,6 +22,12 @@ from attrs import asdict
 from kube_actors._base.frozen import frozen
 from kube_actors.node.images.catalogue import HUB, HUB_ALIAS, full_name
 from kube_actors.node.images.errors import refusing
+from kube_actors.node.images.garbage_collection import (
+    discard_unnamed,
+    evict_pulled,
+    is_nearly_full,
+    unnamed_images,
+)
 from kube_actors.node.images.resolution import Named, Origin, pick_stored
 from kube_actors.node.images.spellings import spellings
 from kube_actors.node.images.stored_image import PULLED_MARKER, StoredImage
@@ -33,7 +37,6 @@ from kube_actors.serialization import StrictConverter, make_private_directory, r
 with suppress(ImportError):  # Only real pods use images, and they need Linux.
     import fcntl
 
-_FULL, _ROOMY, _YOUNG_S = 0.85, 0.80, 120.0
 LOADED = Origin("load")
 _CONVERTER = StrictConverter()
 _ORIGINS = "origins"
@@ -69,7 +72,7 @@ class ImageStore:
     def held(self) -> list[HeldImage]:
         """Return the named images, each with the size of its unpacked layers.
 
-        Raises OSError if one is removed concurrently.
+        Raises OSError if an image is removed concurrently.
         """
         called: dict[str, list[str]] = {}
         for name, image in self.names().items():
@@ -97,7 +100,7 @@ class ImageStore:
             data = orjson.loads((place / _ORIGINS / link.name).read_bytes())
             origin = _CONVERTER.read(Origin, data)
         except (OSError, ValueError):
-            # Earlier releases tell only whether the image has ever been loaded.
+            # Earlier releases recorded only whether the image has ever been loaded.
             origin = Origin("registry") if (place / PULLED_MARKER).exists() else LOADED
         return Named(name, image_id, origin, named_ns)
 
@@ -106,17 +109,20 @@ class ImageStore:
         return list(filter(None, map(self._entry, names)))
 
     def open(self, name: str) -> StoredImage | None:
-        """Open the image that a name stands for. Close it."""
+        """Open the image with this name, or return None. The caller must close the image."""
         return self.open_id(entry.image_id) if (entry := self.lookup(name)) else None
 
     def open_id(self, image_id: str) -> StoredImage | None:
-        """Open an image, whether or not it still has a name. Close it."""
+        """Open an image by ID, even if it has no name any more. The caller must close it."""
         with suppress(OSError):
             return StoredImage(self._place(image_id).resolve())
         return None
 
     def amend(self, entry: Named, origin: Origin | None) -> None:
-        """Give an entry another origin, or remove it, unless it has changed. Raises BadImage."""
+        """Set an entry's origin, or remove the entry if ``origin`` is None. Raises BadImage.
+
+        Nothing happens if the entry has changed since it was read.
+        """
         if origin == entry.origin:
             return
         with refusing(), self._changing() as scratch:
@@ -139,7 +145,7 @@ class ImageStore:
         record.unlink(missing_ok=True)
 
     def _mark(self, image_id: str) -> None:
-        """Let a full disk take an image only if none of its names was loaded."""
+        """Mark an image as evictable, unless one of its names came from ``images load``."""
         mark = self._place(image_id) / PULLED_MARKER
         if any(each.origin.source == "load" for each in self._entries_of(image_id)):
             mark.unlink(missing_ok=True)
@@ -173,7 +179,7 @@ class ImageStore:
     ) -> None:
         """Store an image under ``names``, reading only layers not yet stored. Raises BadImage.
 
-        ``note`` is told the index of the layer that is being read, and how much of it has been.
+        ``note`` is called with the index of the current layer, and the bytes read from it.
         """
         place = self._place(image_id := f"sha256:{hashlib.sha256(config).hexdigest()}")
         # Lock by ID prefix: nodes fetch an image once, and a slow pull rarely blocks others.
@@ -187,7 +193,8 @@ class ImageStore:
             with self._changing():
                 if not place.exists():
                     (own / "new").rename(place)
-                # The origin of an earlier release's name rests on the marker, which may change now.
+                # Names from earlier releases derive their origin from the marker, which may change
+                # below. So record their origins first.
                 for each in self._entries_of(image_id):
                     self._record(each.name, image_id, each.origin, own)
                 if manifest_digest:
@@ -202,7 +209,8 @@ class ImageStore:
     def remove(self, name: str) -> list[str]:
         """Remove a name (untag), or all names of an ID. Returns the full names. Raises OSError.
 
-        Only a name without a registry may mean Podman's spelling, if the store lacks the usual one.
+        A name without a registry also matches Podman's name for a local build, if the store does
+        not have the usual full name.
         """
         with self._changing():
             known = self.names()
@@ -215,24 +223,19 @@ class ImageStore:
 
     def collect(self) -> None:
         """Remove the images that are neither named nor in use. Raises OSError."""
-        if self._nameless():
+        if unnamed_images(self.directory, self.names().values()):
             with self._alone("names") as scratch:
-                self._collect(scratch)
+                discard_unnamed(self.directory, scratch, self.names().values())
 
     def _make_room(self) -> None:
-        if _used_share(self.directory) < _FULL:
-            return
-        with self._alone("names") as scratch:
-            now, marks = scratch.stat().st_mtime, self.directory.glob(f"images/*/{PULLED_MARKER}")
-            for used_at, place in sorted((each.stat().st_mtime, each.parent) for each in marks):
-                if now - used_at < _YOUNG_S or _used_share(scratch) <= _ROOMY:
-                    break
-                with suppress(OSError), _unused(place):
-                    # Remove its names first, so it is still collected after a crash here.
-                    for name, image in self.names().items():
-                        if image == f"sha256:{place.name}":
-                            self._unname(name)
-                    remove_tree(place.rename(scratch / place.name))
+        if is_nearly_full(self.directory):
+            with self._alone("names") as scratch:
+                evict_pulled(self.directory, scratch, self._unname_image)
+
+    def _unname_image(self, image_id: str) -> None:
+        for name, found in self.names().items():
+            if found == image_id:
+                self._unname(name)
 
     def _link(self, name: str) -> Path:
         return self.directory / "names" / quote(full_name(name), safe="")
@@ -243,7 +246,7 @@ class ImageStore:
             try:
                 yield scratch
             finally:
-                self._collect(scratch)
+                discard_unnamed(self.directory, scratch, self.names().values())
 
     @contextmanager
     def _alone(self, name: str) -> Iterator[Path]:
@@ -260,18 +263,9 @@ class ImageStore:
             finally:
                 remove_tree(scratch)
 
-    def _nameless(self) -> list[Path]:
-        named = set(self.names().values())
-        return [e for e in self.directory.glob("images/*") if f"sha256:{e.name}" not in named]
-
-    def _collect(self, scratch: Path) -> None:
-        for place in self._nameless():
-            with suppress(OSError), _unused(place):
-                place.rename(scratch / place.name)
-
 
 def _meant(text: str, known: Mapping[str, str]) -> list[str]:
-    """Return the full names that ``text`` means among those ``known``, each with its ID."""
+    """Return the full names that a name or an ID prefix refers to. ``known`` maps names to IDs."""
     is_full = text.startswith((f"{HUB}/", f"{HUB_ALIAS}/"))
     for name in (full_name(text), *spellings(text)[: 1 if is_full else None]):
         if name in known:
@@ -281,16 +275,3 @@ def _meant(text: str, known: Mapping[str, str]) -> list[str]:
     prefix = "sha256:" + text.removeprefix("sha256:")
     found = {name: image_id for name, image_id in known.items() if image_id.startswith(prefix)}
     return list(found) if len(set(found.values())) == 1 else []
-
-
-@contextmanager
-def _unused(place: Path) -> Iterator[None]:
-    """Lock an image exclusively; raises OSError if it is in use."""
-    with (place / "config.json").open() as held:
-        fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        yield
-
-
-def _used_share(path: Path) -> float:
-    usage = shutil.disk_usage(path)
-    return 1 - usage.free / max(1, usage.total)

@@ -189,7 +189,7 @@ def test_the_command_takes_every_form_and_what_is_in_use_stays(
         assert images("list").count(used.id[:19]) == 2
         assert (images("remove", "z") + images("remove", "me/y:2")).count("removed") == 2
         assert (used.root / "a").exists()
-    assert "z: there is no such image: see `images list`" in images("remove", "z")
+    assert "z: there is no such image" in images("remove", "z")
     assert not used.root.exists()
 
 
@@ -313,7 +313,7 @@ def test_on_a_full_disk_pulled_images_make_room_the_longest_unused_first(
 ) -> None:
     host, others = f"127.0.0.1:{registry.server_port}/", [0.0]
     monkeypatch.setattr(
-        "kube_actors.node.images.store._used_share",
+        "kube_actors.node.images.garbage_collection._used_share",
         lambda _: others[0] + 0.03 * len(list(store.directory.glob("images/*"))),
     )
 
@@ -336,7 +336,7 @@ def test_on_a_full_disk_pulled_images_make_room_the_longest_unused_first(
         assert after_pull("b") == {"loaded", "used", "again", "old", "a", "b"}
         others[0] = 1.0
         assert after_pull("c") == {"loaded", "used", "again", "a", "b", "c"}
-        monkeypatch.setattr("kube_actors.node.images.store._YOUNG_S", 0)
+        monkeypatch.setattr("kube_actors.node.images.garbage_collection._YOUNG_S", 0)
         assert after_pull("d") == {"loaded", "used", "d"}
 
 
