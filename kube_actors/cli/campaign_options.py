@@ -27,18 +27,21 @@ Command = Callable[..., None]
 RUNS_MAX: Final = UNBOUNDED
 _JOBS_MAX: Final = 256
 _OPTIONS: Final[dict[str, tuple[str, dict[str, Any]]]] = {
-    "seed": ("Run this seed; with --runs, begin at it.", {"type": SEED, "multiple": True}),
+    "seed": (
+        "Run this seed; with --runs, this is the first seed.",
+        {"type": SEED, "multiple": True},
+    ),
     "runs": ("Run this many seeds.", {"type": click.IntRange(0, RUNS_MAX), "metavar": "N"}),
     "seeds": ("Run these seeds, both ends included.", {"metavar": "A..B"}),
     "time": ("Start no further run after this long, such as 5m.", {"type": Duration()}),
     "jobs": ("The number of parallel runs.", {"type": JOBS, "metavar": "N"}),
     "fault": ("Inject only these faults.", {"multiple": True, "metavar": "NAME"}),
-    "mutant": ("Run with this deliberate bug.", {"metavar": "NAME"}),
+    "mutant": ("Run with this deliberately injected bug.", {"metavar": "NAME"}),
     "report": (
         "Write report.html and junit.xml to this directory.",
         {"type": DIRECTORY},
     ),
-    "json": ("Print the result as JSON, and all else to stderr.", {"is_flag": True}),
+    "json": ("Print the result as JSON; all other output goes to stderr.", {"is_flag": True}),
 }
 
 
@@ -57,7 +60,10 @@ class CampaignOptions:
         self.time_s: float | None = given.get("time")
         self.jobs: int | None = given.get("jobs")
         if self.jobs and self.jobs > _JOBS_MAX:
-            echo(f"note: --jobs {self.jobs} makes {_JOBS_MAX} runs at once, the most", err=True)
+            echo(
+                f"note: --jobs {self.jobs} is above the limit; using {_JOBS_MAX} parallel runs",
+                err=True,
+            )
             self.jobs = _JOBS_MAX
         self.faults = tuple(" ".join(given.get("fault", ())).replace(",", " ").split())
         self.mutant: str | None = given.get("mutant")
@@ -178,7 +184,7 @@ def _choose_seeds(
         return tuple(dict.fromkeys(seed)) or None
     if len(seed) > 1:
         raise click.UsageError(
-            "--runs cannot be combined with several seeds: it counts from one --seed"
+            "--runs cannot be combined with several seeds: give one --seed as the first seed"
         )
     if not runs and not bare_is_count:
         raise click.UsageError("--runs 0 would check nothing: give at least 1")

@@ -22,56 +22,92 @@ _FILE: dict[str, Any] = {"type": InputPath()}
 _LIMIT = {"type": Duration(zero_okay=True)}
 _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "-f --filename": ("Manifests, a Helm chart or a kustomization.", _PATHS | {"required": True}),
-    "-n --namespace": ("The namespace of objects that name none.", {"default": "default"}),
-    "--values": ("A values file for the chart.", _MANY | _FILE),
-    "--set": ("A value for the chart.", _MANY | {"metavar": "KEY=VALUE"}),
+    "-n --namespace": (
+        "The namespace for objects that do not specify a namespace.",
+        {"default": "default"},
+    ),
+    "--values": ("A Helm values file for the chart.", _MANY | _FILE),
+    "--set": ("Set a Helm value for the chart.", _MANY | {"metavar": "KEY=VALUE"}),
     "--config": ("A cluster file, with zones, runtimes and images.", _FILE),
     "--runtime": (
-        "oci runs the real images, from Docker, Podman or their registries, on skipped time.",
+        "oci runs the real images, from Docker, Podman or their registries, and skips idle time.",
         {"type": click.Choice(["oci", "runc", "crun"])},
     ),
-    "--images": ("An image catalogue: the programs that the pods run.", _FILE),
+    "--images": (
+        "An image catalogue: a file that maps image names to the programs that pods run.",
+        _FILE,
+    ),
     "--masters": ("1, 3 or 5.", {"default": 3}),
     "--nodes": ("The number of nodes.", {"default": 3, "type": NODES}),
     "--protocol": (PROTOCOL_HELP, {"metavar": "NAME"}),
     "--protocol-option": (OPTION_HELP, _MANY | {"metavar": "NAME=VALUE"}),
-    "--real-time": ("Run real pods on the machine's clock.", {"is_flag": True}),
+    "--real-time": ("Run real pods in real time, without skipping idle time.", {"is_flag": True}),
     "--skip-idle/--no-skip-idle": (
-        "Run real pods, and jump over the time in which all wait [default: if --images needs it].",
+        "Run real pods, and skip the time in which all processes are idle [default: on if "
+        "--images needs real pods].",
         {"default": None},
     ),
     "--no-jumps": (
-        "Keep the set-up of skipped time, but wait in real time, to check a result.",
+        "Set everything up as for --skip-idle, but wait in real time. Use this to confirm a "
+        "result.",
         {"is_flag": True},
     ),
     "--pod-network": (
-        "For real pods, namespaces lets network faults reach their traffic [default: namespaces "
-        "on skipped time, else loopback]. Its addresses are private unless your files name "
-        "240.0.0.0/8; private and reserved insist on either kind.",
+        "The network of real pods. With namespaces, network faults affect the pods' "
+        "traffic, and pods get private (RFC 1918) addresses unless your files mention "
+        "240.0.0.0/8. private and reserved (240.0.0.0/8) are namespaces with that address "
+        "range [default: namespaces on skipped time, else loopback].",
         {"type": click.Choice(["loopback", "namespaces", "private", "reserved"])},
     ),
     "--probe": ("Send GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
-    "--exclude": ("Neither load nor judge this Service.", _MANY | {"metavar": "[NS/]SERVICE"}),
-    "--requests": ("A write and a read: fail if an acknowledged write is lost or doubled.", _FILE),
-    "--client": (
-        "Python functions for a set, registers, transactions, locks, a queue or unique IDs.",
+    "--exclude": (
+        "Send no requests to this Service, and do not check it.",
+        _MANY | {"metavar": "[NS/]SERVICE"},
+    ),
+    "--requests": (
+        "A file with a write request and a read request. Fail if an acknowledged write is "
+        "lost or duplicated.",
         _FILE,
     ),
-    "--rate": ("Requests a second to each Service [default: 10; real pods: 1].", {"type": Limit()}),
-    "--max-outage": ("Fail if a Service is down for longer, such as 30s.", _LIMIT),
-    "--max-errors": ("Fail if more of a Service's requests fail in a run.", {"metavar": "N|N%"}),
-    "--max-drain": ("Fail if a pod holds up a drain for longer.", _LIMIT),
-    "--max-stale": ("Fail if a read lacks an older value, or has one that vanishes.", _LIMIT),
-    "--always": ("Checks that hold after every change.", _PATHS),
-    "--expect": ("Checks that hold after recovery.", _PATHS),
+    "--client": (
+        "A Python file with client functions, which test a set, registers, transactions, "
+        "locks, a queue or unique IDs.",
+        _FILE,
+    ),
+    "--rate": (
+        "Requests per second to each Service [default: 10; real pods: 1].",
+        {"type": Limit()},
+    ),
+    "--max-outage": ("Fail if a Service is down for longer than this, such as 30s.", _LIMIT),
+    "--max-errors": (
+        "Fail if more than this number or percentage of a Service's requests fail in a run.",
+        {"metavar": "N|N%"},
+    ),
+    "--max-drain": ("Fail if a pod blocks a node drain for longer than this.", _LIMIT),
+    "--max-stale": (
+        "Fail if reads miss a written value for longer than this, or return a value that "
+        "later vanishes.",
+        _LIMIT,
+    ),
+    "--always": ("A file of checks that must hold after every change.", _PATHS),
+    "--expect": ("A file of checks that must hold after recovery.", _PATHS),
     "--model": (
-        "The checker of the client's operations or the pods' history, such as "
-        "list-append/serializable or file.py:Class [default: the first that fits].",
+        "The consistency model for checking the client's operations or the pods' history, "
+        "such as list-append/serializable or file.py:Class [default: the first that fits].",
         {},
     ),
-    "--schedule": ("A schedule or Chaos Mesh file, in place of generated faults.", _MANY | _FILE),
-    "--duration": ("The length of a seed's faults.", {"default": 120.0, "type": Duration()}),
-    "--recover": ("The time to start, and to recover.", {"default": 600.0, "type": Duration()}),
+    "--schedule": (
+        "Inject the faults of this schedule or Chaos Mesh file instead of generated faults.",
+        _MANY | _FILE,
+    ),
+    "--duration": (
+        "How long each seed's run injects faults.",
+        {"default": 120.0, "type": Duration()},
+    ),
+    "--recover": (
+        "How long the application may take to start, and to recover from faults.",
+        {"default": 600.0, "type": Duration()},
+    ),
 }
 
 
@@ -89,7 +125,7 @@ def plan_options(command: Callable[..., None]) -> Callable[..., None]:
 def plan_words(options: dict[str, Any], without: Collection[str] = ()) -> list[str]:
     """Return the arguments of the same plan, but for its faults and the flags ``without``."""
     chosen = options["chosen_flags"]
-    words = ["--no-skip-idle"] * (options["skip_idle"] is False)
+    words = ["--no-skip-idle"] if options["skip_idle"] is False else []
     for flag in (flags.split()[-1] for flags in _OPTIONS):
         name = flag[2:].replace("-", "_")
         if flag not in ("--schedule", *chosen, *without) and "/" not in flag and is_given(name):
@@ -110,9 +146,9 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     if faults and options["schedule"]:
         raise ValueError("--fault selects generated faults and cannot be used with --schedule")
     if options["client"] and options["requests"]:
-        raise ValueError("--client takes the place of --requests: give only one of them")
+        raise ValueError("--client and --requests cannot be combined: give only one of them")
     if options["max_stale"] is not None and not (options["client"] or options["requests"]):
-        raise ValueError("--max-stale judges reads, so it needs --client or --requests")
+        raise ValueError("--max-stale checks reads, so it needs --client or --requests")
     client = options["client"] and chaos.read_client(options["client"])
     check_model(options["model"] or "", client)
     if not 0.1 <= (options["rate"] or 1) <= _RATE_MAX:
@@ -153,7 +189,8 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     )
     if plan.workload and options["max_stale"] is not None:
         raise ValueError(
-            "--max-stale is for write and read; this workload's model judges its reads"
+            "--max-stale is for write and read functions only; remove it, because this "
+            "workload's model checks the reads"
         )
     return choose_pods(plan, options)
 
@@ -184,7 +221,7 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         network = network or "namespaces"
     needs = [need, runtime and f"--runtime {runtime} runs real containers"]
     needs += (f"the cluster file has the runtime {name}" for name in real)
-    needs += ["--client runs as a real process"] * bool(plan.client)
+    needs += ["--client runs as a real process"] if plan.client else []
     choice = pod_programs.choose_time(
         usages,
         pod_programs.THIS_MACHINE,
@@ -228,8 +265,8 @@ def _warn_of_scripted_hooks(plan: "Plan", scripted_images: set[str]) -> None:
         if scripted_images & {each.image for each in pod_programs.survey([hook], {})}:
             name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
             echo(
-                f"warning: the hook {name} is scripted, so whatever it would create is missing; "
-                "--runtime oci runs its image"
+                f"warning: the hook {name} is scripted and runs no program, so whatever it "
+                "would create is missing; --runtime oci runs its image"
             )
 
 
@@ -265,7 +302,7 @@ def _check_choice(
             "--pod-network needs --real-time or --skip-idle: simulated pods have their own network"
         )
     if options["no_jumps"] and "--skip-idle" not in choice.flags:
-        raise ValueError("--no-jumps checks a result of skipped time: add --skip-idle")
+        raise ValueError("--no-jumps only applies to skipped time: add --skip-idle")
 
 
 def require_simulated(result: "Result", options: dict[str, Any]) -> None:
@@ -291,7 +328,7 @@ def _read_manifests(options: dict[str, Any]) -> "tuple[list[Any], list[Chart]]":
 
     paths, values, settings = options["filename"], options["values"], options["set"]
     if (values or settings) and not any(map(find_chart, paths)):
-        raise ValueError("--values and --set configure a Helm chart, and -f names none")
+        raise ValueError("--values and --set configure a Helm chart, but no -f argument is a chart")
     if not any(map(is_rendered, paths)):
         return read_manifest(paths), []  # These remember their lines, for error messages.
     objects: list[Any] = []

@@ -57,22 +57,31 @@ class SetUpError(click.ClickException):
 @click.option(
     "--sweep/--no-sweep",
     default=None,
-    help="First try each single fault [default: unless --schedule, real time that is not "
-    "skipped, or --seeds with --duration and no limit].",
+    help="Sweep: first try each fault on its own [default: on, except with --schedule, in real "
+    "time, or with --seeds and --duration but no --max-* limit].",
 )
-@click.option("--sweep-only", is_flag=True, help="Run no combinations after the sweep.")
+@click.option(
+    "--sweep-only",
+    is_flag=True,
+    help="Run only the sweep of single faults, and no combinations of faults.",
+)
 @click.option(
     "--remedies/--no-remedies",
     default=None,
-    help="Apply the remedies and run again [default: unless --real-time].",
+    help="Apply the suggested fixes to the manifests and run again [default: on, except with "
+    "--real-time].",
 )
-@click.option("--shrink/--no-shrink", default=True, help="Minimize the faults of a failure.")
+@click.option(
+    "--shrink/--no-shrink",
+    default=True,
+    help="Reduce a failing run to the fewest faults that still fail.",
+)
 @click.option(
     "--repeats",
     type=click.IntRange(0, 100),
     metavar="N",
-    help="Repeat each failing run, and count its recurrences [default: on skipped time, the first "
-    "of each kind, once].",
+    help="Repeat each failing run N times, and count how often it fails again [default: on "
+    "skipped time, repeat the first failure of each kind once].",
 )
 @campaign_options(runs=1, fault="Inject only these faults or groups of faults.")
 def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
@@ -156,7 +165,7 @@ class _Test:
         if only and (
             plan.schedule
             or not self._is_on("sweep", True)
-            or len(campaign.seeds) * campaign.seeds_given > 1
+            or (campaign.seeds_given and len(campaign.seeds) > 1)
         ):
             raise ValueError(
                 "--sweep-only cannot be used with --schedule, --no-sweep or several seeds"
@@ -171,18 +180,19 @@ class _Test:
             runs = chaos.run_sweep(searching, seed, jobs=jobs, budget=budget, planned=planned)
             self._collect(runs, bar)
         if is_cut := budget.reached:
-            echo("warning: --time ended the sweep")
+            echo("warning: --time ended the sweep before every single fault was tried")
         is_broken = any(result.violation for result in self.results[:1])
         is_swept = len(self.results) > 1
         if only and not (is_swept or is_broken):
             raise ValueError(
-                "the sweep is empty: there is no pod, or --fault names none of its faults"
+                "the sweep is empty: the manifests create no pod, or --fault excludes all "
+                "single faults"
             )
         if not (only or is_broken or (is_swept and campaign.expired())):
             shrink = self._options["shrink"]
             seeds = campaign.seeds
             runs = chaos.run_seeds(searching, seeds, jobs=jobs, shrink=shrink, budget=budget)
-            total = len(seeds) * (campaign.seeds_given or not campaign.time_s)
+            total = len(seeds) if campaign.seeds_given or not campaign.time_s else 0
             self._collect(runs, ProgressBar(total, "seeds"))
         if plan.skip_idle:
             self._confirm(plan)
@@ -190,7 +200,9 @@ class _Test:
             chaos.require_checked(plan.limits, self.results)
             has_injected = any(result.injected for result in self.results)
             if plan.schedule is None and not (has_injected or campaign.interrupted):
-                raise ValueError("no fault was injected: raise --duration, or widen --fault")
+                raise ValueError(
+                    "no fault was injected: raise --duration, or allow more faults with --fault"
+                )
         if not is_broken:
             self.results[0].warnings += chaos.unused_faults(plan.faults, self.results)
         self.rows = chaos.worst_rows(self.results)

@@ -75,7 +75,9 @@ class ClusterOptions:
                 "--etcd-listen serves the embedded store: it cannot be combined with --store"
             )
         if options["scheduler_config"] and not options["scheduler"]:
-            raise click.UsageError("--scheduler-config needs the scheduler, which is switched off")
+            raise click.UsageError(
+                "--scheduler-config needs the scheduler, which is switched off: add --scheduler"
+            )
         self._manifests = [_read_manifest(path) for path in options["manifests"]]
         sweep_scratch()
         self._adopt_stored_size()

@@ -116,7 +116,7 @@ def demo(backend: str, manifest: Path | None) -> None:
 @flags.output
 @click.option("-w", "--watch", is_flag=True, help="Keep refreshing until Ctrl-C.")
 def status(kubeconfig: Kubeconfig, output: str, watch: bool) -> None:
-    """Show masters, store members, leader, term, commit and nodes of a running `up`."""
+    """Show the masters, store members, Raft state and nodes of a running cluster."""
     from kube_actors.cli.status import show_status, watch_status
 
     if watch and output == "json":

@@ -7,10 +7,11 @@ from kube_actors.cli.output import echo
 
 @click.command()
 def doctor() -> None:
-    """Try what this machine can do for real pods, and say how to get what it lacks.
+    """Check which features for real pods this machine has, and how to get the missing ones.
 
-    It also asks Docker and Podman, and copies an image from each into a temporary directory.
-    Simulated pods, virtual time and the lab need none of it. The exit code is 0 either way.
+    The command also checks Docker and Podman, and copies an image from each into a temporary
+    directory. Simulated pods, virtual time and the lab need none of these features. The exit code
+    is 0 even if features are missing.
     """
     from kube_actors.host import runs_processes
     from kube_actors.host.features import FEATURES

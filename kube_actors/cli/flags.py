@@ -65,23 +65,25 @@ etcd_listener = together(
     click.option(
         "--etcd-listen",
         metavar="https://HOST:PORT|unix:PATH",
-        help="Serve the store as etcd v3: over https to clients from `pki issue --etcd`, or "
-        "on a Unix socket to this user. `up` serves member 1 here, the others at the next "
-        "ports, or at PATH.2 and so on.",
+        help="Serve the store through the etcd v3 API: over https to clients with a certificate "
+        "from `pki issue --etcd`, or on a Unix socket to the current user. `up` serves "
+        "member 1 at this address, and the other members at the next ports, or at PATH.2 "
+        "and so on.",
     ),
     click.option(
         "--etcd-allow-subject",
         "etcd_subjects",
         multiple=True,
         metavar="NAME",
-        help="With https, also accept the cluster CA's certificate with this common name.",
+        help="With https, also accept a client certificate of the cluster CA that has this "
+        "common name.",
     ),
     click.option(
         "--etcd-insecure-admit-every-local-process",
         "etcd_insecure",
         is_flag=True,
-        help="Allow --etcd-listen HOST:PORT without TLS, on a loopback address: every process "
-        "of the machine, pods too, may then read and write everything, Secrets too.",
+        help="Allow --etcd-listen HOST:PORT without TLS, on a loopback address: every process on "
+        "the machine, including pods, can then read and write all data, including Secrets.",
     ),
 )
 """Adds the options of the etcd endpoint: its address and who may connect."""
@@ -190,7 +192,8 @@ def runtime(command: Any) -> Any:
             "runtime",
             runtimes,
             "process",
-            "Run containers as host processes, simulated, with runc or crun (oci), or by CRI.",
+            "How to run containers: as host processes, simulated, with runc or crun (oci), "
+            "or through a CRI socket.",
         ),
     ):
         option = click.option(
@@ -201,7 +204,7 @@ def runtime(command: Any) -> Any:
         "--local-images/--no-local-images",
         default=None,
         help="With --runtime oci, take images from your Docker or Podman, and pull with your "
-        "login [default: unless other machines can reach the cluster].",
+        "login [default: on, unless other machines can reach the cluster].",
     )(command)
     return click.option(
         "--images",
@@ -212,13 +215,15 @@ def runtime(command: Any) -> Any:
 
 joining = together(
     log,
-    click.option("--name", required=True, help="The name on this process's certificate."),
+    click.option(
+        "--name", required=True, help="This process's name, as on its certificate from `pki issue`."
+    ),
     click.option(
         "--join",
         multiple=True,
         required=True,
         metavar="NAME[@NUMBER]=HOST:PORT",
-        help="Each master and where the others reach it; the same for every process.",
+        help="The name and peer address of each master; give every process the same list.",
     ),
     click.option(
         "--pki",

@@ -51,13 +51,13 @@ async def wait_with_notices(
     async with anyio.create_task_group() as tasks:
 
         async def notice() -> None:
-            said = ""
+            last_notice = ""
             while True:
                 await anyio.sleep(NOTICE_S)
                 text = missing()
-                if text and text != said:
+                if text and text != last_notice:
                     echo(f"waiting: {text}", err=True)
-                    said = text
+                    last_notice = text
 
         tasks.start_soon(notice)
         await ready()

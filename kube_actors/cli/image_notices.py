@@ -57,7 +57,7 @@ def notice(failure: Failure, catalogue: Path | None, *, has_catalogue: bool) -> 
         origin = catalogue.parent if catalogue else Path()
         where = catalogue or "images.yaml, and pass --images images.yaml"
         is_process = "not in the image catalogue" in failure.message
-        offer = "to run the image itself, pass --runtime oci; " * is_process
+        offer = "to run the image itself, pass --runtime oci; " if is_process else ""
         yield f"{offer}to run a program of this machine in its place, add this line to {where}:"
         yield f"  {suggest_entry(failure.image, failure.container, origin)}"
 

@@ -51,7 +51,9 @@ def remove(name: str) -> None:
     try:
         removed = ImageStore().remove(name)
     except FileNotFoundError:
-        raise click.ClickException(f"{name}: there is no such image: see `images list`") from None
+        raise click.ClickException(
+            f"{name}: there is no such image: see `kube-actors images list`"
+        ) from None
     except OSError as error:
         raise click.ClickException(f"{name}: {error.strerror}") from None
     echo(*(f"removed {each}" for each in removed))

@@ -75,8 +75,8 @@ def run_master_process(*, backend: str, **given: Any) -> None:
             tasks.start_soon(serve, master)
             await master.removed.wait()
             echo(
-                f"{options.name} was removed from the cluster and ends; to come back it needs "
-                "a new number (`kube-actors store add`) and an empty --data-dir"
+                f"{options.name} was removed from the cluster and exits; to rejoin, it needs "
+                "a new member number (`kube-actors store add`) and an empty --data-dir"
             )
             await anyio.sleep(_LAST_REPLY_S)
             tasks.cancel_scope.cancel()

@@ -31,7 +31,7 @@ def pki_init(directory: Path) -> None:
         claim = claim_block(Random(os.urandom(8)).randrange(200))
         claim.close()
         PkiDirectory.create(directory, block=claim.block, now_s=time.time(), entropy=os.urandom)
-    echo(f"made the authority of a new cluster in {directory}: keep its keys secret")
+    echo(f"created the CA of a new cluster in {directory}: keep its keys secret")
     echo(f"pods and services will have addresses in 127.{claim.block}.0.0/16")
     echo(f"next: kube-actors pki issue {directory} m1 m2 m3")
     echo(f"      kube-actors pki issue {directory} --node n1")
@@ -63,7 +63,7 @@ def pki_issue(
     node: bool,
     etcd: bool,
 ) -> None:
-    """Issue the certificates of the processes NAME..., for both ends of mutual TLS."""
+    """Issue a certificate for each process NAME, valid as client and server in mutual TLS."""
     from kube_actors.cluster.processes import PkiDirectory, PkiError
 
     if etcd and (node or hosts):

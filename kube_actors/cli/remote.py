@@ -111,8 +111,9 @@ def _answered(
             kubeconfig.loaded = None
             route = f" through {without_password(config.proxy)}" if config.proxy else ""
             raise CannotReach(
-                f"{config.server} does not answer{route} ({error}): is `kube-actors up` running?"
-                " Of several masters, try another's kubeconfig"
+                f"{config.server} does not answer{route} ({error}): is `kube-actors up` "
+                "running? If the cluster has several masters, try another master's "
+                "kubeconfig"
             ) from None
         if response.status == 401:
             kubeconfig.loaded = None

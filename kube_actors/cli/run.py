@@ -108,7 +108,7 @@ class _Run:
     async def _run_in_cluster(self, cluster: Cluster, kubeconfig: Path) -> None:
         options = self._options
         if not options.is_given("isolation"):
-            remedy = "pass --isolation none to accept that, or --runtime simulated"
+            remedy = "pass --isolation none to run pods without namespaces, or --runtime simulated"
             require_isolation(cluster.config, remedy)
         if named := options["kubeconfig"]:
             check_kubeconfig(named)
@@ -129,8 +129,9 @@ class _Run:
             )
             if named and _content(kubeconfig) != written:
                 echo(
-                    f"kube-actors: the command changed a temporary kubeconfig; those changes are "
-                    f"not in {named}, which it can name with kubectl's --kubeconfig",
+                    "kube-actors: the command changed a temporary kubeconfig; those changes "
+                    f"are not in {named}. To change that file, pass it to kubectl with "
+                    "--kubeconfig",
                     err=True,
                 )
             forward, self._forward = self._forward, None  # A signal ends the wait.

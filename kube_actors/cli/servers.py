@@ -40,7 +40,8 @@ _CLUSTER_SECTIONS: Final = {
     "--stages",
     type=flags.EXISTING,
     multiple=True,
-    help="KWOK's Stages, a file or directory: for Nodes annotated kwok.x-k8s.io/node=fake.",
+    help="A file or directory of KWOK Stages, which drive the Nodes annotated "
+    "kwok.x-k8s.io/node=fake.",
 )
 @click.option(
     "--ip-family",
@@ -52,14 +53,15 @@ _CLUSTER_SECTIONS: Final = {
     type=click.Choice(["loopback", "namespaces", "private", "reserved", "auto"]),
     default="loopback",
     show_default=True,
-    help="Give pods loopback addresses, or their own network namespaces with nftables; "
-    "private: namespaces with RFC 1918 addresses; reserved: with addresses in 240.0.0.0/8; "
-    "auto: namespaces where this machine can.",
+    help="The pod network. loopback: pods get loopback addresses; namespaces: each pod gets a "
+    "network namespace, with nftables; private: namespaces with RFC 1918 addresses; "
+    "reserved: namespaces with addresses in 240.0.0.0/8; auto: namespaces if this machine "
+    "supports them.",
 )
 @click.option(
     "--data-dir",
     type=flags.DIRECTORY,
-    help="Keep the store here; without it everything is in memory.",
+    help="Keep the store in this directory [default: in memory].",
 )
 @click.option(
     "--listen",
@@ -98,8 +100,8 @@ _CLUSTER_SECTIONS: Final = {
     "--controllers",
     multiple=True,
     metavar="LIST",
-    help="The controllers to run, separated by commas: '*' all (default), '-*' none, "
-    "NAME that one, -NAME not that one.",
+    help="The controllers to run, separated by commas: '*' for all (default), '-*' for none, "
+    "NAME to add a controller, -NAME to leave it out.",
 )
 @click.option("--scheduler/--no-scheduler", default=True, help="Run the scheduler [default: on].")
 @flags.dashboard
@@ -107,28 +109,28 @@ _CLUSTER_SECTIONS: Final = {
 @click.option(
     "--store",
     metavar="etcd=URL[,URL]",
-    help="Keep everything in this etcd instead of the embedded store.",
+    help="Keep the cluster's state in this external etcd instead of the embedded store.",
 )
 @click.option(
     "--store-cacert",
     type=flags.EXISTING,
-    help="CA certificate of that etcd (PEM).",
+    help="CA certificate of the external etcd (PEM).",
 )
 @click.option(
     "--store-cert",
     type=flags.EXISTING,
-    help="Client certificate for that etcd (PEM).",
+    help="Client certificate for the external etcd (PEM).",
 )
 @click.option(
     "--store-key",
     type=flags.EXISTING,
-    help="Client key for that etcd (PEM).",
+    help="Client key for the external etcd (PEM).",
 )
 @click.option("--store-user", metavar="NAME", help="User name for etcd authentication.")
 @click.option(
     "--store-password-file",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="File with that user's password.",
+    help="File with the etcd user's password.",
 )
 @flags.quota
 @flags.api
@@ -168,8 +170,10 @@ def _options_of_up(**changes: dict[str, object]) -> list[click.Parameter]:
         log_level={"default": "error"},
         kubeconfig={"help": "Also add the cluster to this kubeconfig."},
         isolation={
-            "help": "Let pods run without namespaces: always (none), or where the machine has "
-            "none (auto) [default: refuse to].",
+            "help": (
+                "Let pods run without namespaces: always (none), or only if the machine "
+                "lacks namespaces (auto) [default: namespaces are required]."
+            ),
             "show_default": False,
         },
     ),
@@ -183,7 +187,7 @@ def _options_of_up(**changes: dict[str, object]) -> list[click.Parameter]:
 @click.option(
     "--skip-idle",
     is_flag=True,
-    help="Jump over the time in which the cluster, its pods and COMMAND all wait.",
+    help="Skip the time in which the cluster, its pods and COMMAND are all idle.",
 )
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
 def run(**options: Any) -> None:
@@ -230,7 +234,8 @@ def run(**options: Any) -> None:
 @click.option(
     "--learner",
     is_flag=True,
-    help="Join as a learner until `store promote`, instead of voting once caught up.",
+    help="Stay a non-voting learner until `store promote`, instead of becoming a voter after "
+    "catching up.",
 )
 def master(**options: Any) -> None:
     """Run one master in this process; 1, 3 or 5 such processes make a cluster.
@@ -248,7 +253,8 @@ def master(**options: Any) -> None:
 @click.option(
     "--data-dir",
     type=flags.DIRECTORY,
-    help="Directory for pods' files; without it they are deleted when the node exits.",
+    help="Directory for the pods' files [default: a temporary directory, deleted when the node "
+    "exits].",
 )
 @flags.runtime
 def node(**options: Any) -> None:
@@ -259,21 +265,25 @@ def node(**options: Any) -> None:
 
 
 @click.command()
-@click.option("--members", type=int, help="1, 3 or 5 [default: as many as --data-dir holds, or 1].")
+@click.option(
+    "--members",
+    type=int,
+    help="Number of members: 1, 3 or 5 [default: as many as --data-dir holds, or 1].",
+)
 @click.option(
     "--listen",
     "--etcd-listen",
     "listen",
     metavar="https://HOST:PORT|unix:PATH",
-    help="Member 1's address; the others take the next ports, or PATH.2 and so on. https is for "
-    "clients with a certificate, a Unix socket for this user [default: unix:DATA_DIR/etcd.sock or "
-    "unix:.kube-actors/etcd.sock].",
+    help="Member 1's address; the other members take the next ports, or PATH.2 and so on. https "
+    "admits clients with a certificate, and a Unix socket admits the current user [default: "
+    "unix:DATA_DIR/etcd.sock or unix:.kube-actors/etcd.sock].",
 )
 @click.option(
     "--advertise-host",
     default="",
     metavar="HOST",
-    help="With https, the host that clients connect to, if it is not that of --listen.",
+    help="With https, the host that clients connect to, if it differs from the host in --listen.",
 )
 @click.option(
     "--etcd-insecure-admit-every-local-process",
@@ -285,7 +295,7 @@ def node(**options: Any) -> None:
 @click.option(
     "--data-dir",
     type=flags.DIRECTORY,
-    help="Keep the data here; without it everything is in memory.",
+    help="Keep the data in this directory [default: in memory].",
 )
 @flags.quota
 @flags.log

@@ -33,8 +33,8 @@ def snapshot() -> None:
 @click.option(
     "--data-dir",
     type=DIRECTORY,
-    help="Read this directory of a stopped cluster, a member or several masters, as after the "
-    "loss of a majority.",
+    help="Save from this data directory instead of a running cluster, for example after the loss "
+    "of a majority. It may belong to a stopped cluster, one member or several masters.",
 )
 def save(kubeconfig: Kubeconfig, target: str, data_dir: Path | None) -> None:
     """Save the store of a running cluster to FILE, atomically and verified; - is stdout."""
@@ -109,7 +109,8 @@ def _warn_if_behind(file: Path, saved: "SavedSnapshot") -> None:
 def status(file: Path) -> None:
     """Verify FILE and summarize its contents.
 
-    Of two snapshots of one cluster, the later has the higher term, or in one term the higher index.
+    Of two snapshots of one cluster, the later snapshot has the higher term; if the terms are equal,
+    it has the higher index.
     """
     saved = _read(file)
     echo(f"revision      {saved.revision}")
@@ -133,7 +134,10 @@ def status(file: Path) -> None:
 @click.option("--masters", default=3, show_default=True, help="Number of masters: 1, 3 or 5.")
 @click.option("--token", default="", help="Distinguishes clusters restored from the same file.")
 @click.option(
-    "--bump-revision", default=0, metavar="N", help="Raise the revision by N over that in FILE."
+    "--bump-revision",
+    default=0,
+    metavar="N",
+    help="Make the restored revision N higher than the revision in FILE.",
 )
 @click.option(
     "--mark-compacted",
@@ -144,7 +148,8 @@ def status(file: Path) -> None:
     "--one",
     "alone",
     is_flag=True,
-    help="Make the directory of one `master` process; repeat it, with the same options, for each.",
+    help="Create the data directory of a single `master` process. Repeat the command with the "
+    "same options for each master.",
 )
 def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
     """Create a new cluster's data directory from FILE; start it with `up --data-dir`.

@@ -48,7 +48,7 @@ def render_pods(listed: dict[str, Any]) -> list[str]:
     ]
     if not problems:
         return []
-    among = "the first " * bool(listed["metadata"].get("continue"))
+    among = "the first " if listed["metadata"].get("continue") else ""
     head = f"{len(problems)} of {among}{len(listed['items'])} pods are not ready"
     return [head, *problems[:UNREADY_MAX]]
 
@@ -76,7 +76,10 @@ def _fetch_status(kubeconfig: Kubeconfig) -> tuple[dict[str, Any], ClusterStatus
     try:
         return answer, ClusterStatus.read(answer)
     except Malformed as error:
-        raise CannotReach(f"the status cannot be read, run the same release: {error}") from None
+        raise CannotReach(
+            "the cluster's status cannot be read; use the same release of kube-actors as "
+            f"the cluster: {error}"
+        ) from None
 
 
 def render_status(status: ClusterStatus) -> list[str]:

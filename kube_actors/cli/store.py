@@ -19,10 +19,10 @@ def store() -> None:
     """
 
 
-def _ask(kubeconfig: Kubeconfig, verb: str, **asked: Any) -> dict[str, Any]:
+def _ask(kubeconfig: Kubeconfig, verb: str, **fields: Any) -> dict[str, Any]:
     from kube_actors.cli.remote import request_json
 
-    return request_json(kubeconfig, f"store/{verb}", asked)
+    return request_json(kubeconfig, f"store/{verb}", fields)
 
 
 @store.command()
@@ -41,7 +41,7 @@ def members(kubeconfig: Kubeconfig) -> None:
 @kubeconfig_option
 @click.argument("name")
 def add(kubeconfig: Kubeconfig, name: str) -> None:
-    """Add the master NAME, the name on its certificate, as a learner; then start its process."""
+    """Add the master NAME (as on its certificate) as a learner. Start its process afterwards."""
     (one,) = _ask(kubeconfig, "add", name=name)["members"]
     echo(f"{name} is member {one['id']}, a learner: start it with")
     echo(
@@ -55,7 +55,9 @@ def add(kubeconfig: Kubeconfig, name: str) -> None:
 @kubeconfig_option
 @click.argument("member", type=int)
 @click.option(
-    "--yes", is_flag=True, help="Skip the confirmation, even if the group would be degraded."
+    "--yes",
+    is_flag=True,
+    help="Do not ask for confirmation, even if the store could then tolerate no further failure.",
 )
 def remove(kubeconfig: Kubeconfig, member: int, yes: bool) -> None:
     """Permanently remove MEMBER (its number in `members`); its process then exits."""
@@ -91,17 +93,27 @@ def promote(kubeconfig: Kubeconfig, member: int) -> None:
 @store.command()
 @kubeconfig_option
 @click.argument("member", type=int)
-@click.option("--name", default="", help="Its process's name.")
-@click.option("--peer-url", "peer_urls", multiple=True, help="Where other members reach it.")
-@click.option("--client-url", "client_urls", multiple=True, help="Where it serves etcd's API.")
+@click.option("--name", default="", help="The name of the member's process.")
+@click.option(
+    "--peer-url",
+    "peer_urls",
+    multiple=True,
+    help="A URL at which the other members reach this member.",
+)
+@click.option(
+    "--client-url",
+    "client_urls",
+    multiple=True,
+    help="A URL at which this member serves the etcd API.",
+)
 def update(
     kubeconfig: Kubeconfig, member: int, name: str, peer_urls: tuple[str, ...], client_urls: Any
 ) -> None:
     """Change the name or URLs of MEMBER; omitted values stay as they are."""
     if not (name or peer_urls or client_urls):
         raise click.UsageError("nothing to update: give --name, --peer-url or --client-url")
-    said = {"name": name, "peerUrls": list(peer_urls), "clientUrls": list(client_urls)}
-    _ask(kubeconfig, "update", member=member, **said)
+    changes = {"name": name, "peerUrls": list(peer_urls), "clientUrls": list(client_urls)}
+    _ask(kubeconfig, "update", member=member, **changes)
     echo(f"member {member} was updated")
 
 
@@ -160,11 +172,13 @@ def move_leader(kubeconfig: Kubeconfig, member: int) -> None:
 )
 @kubeconfig_option
 def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
-    """Rebuild a member from its peers: its log is set aside once they can do without it.
+    """Rebuild a store member from its peers.
 
-    DIR is the directory of a member that is not running: DATA_DIR/store/3 of an `up`,
-    DATA_DIR/store of a `master`. It is rebuilt at its next start. `store/3` is a member of a
-    running `up`.
+    The member's old log is set aside as soon as the peers no longer need it.
+
+    DIR is the directory of a stopped member, which is rebuilt at its next start: for example
+    DATA_DIR/store/3 for `up`, or DATA_DIR/store for `master`. To rebuild a member of a running
+    `up`, give its name instead, such as `store/3`.
     """
     from kube_actors.cluster import check_not_in_rebuild
     from kube_actors.store import DiskError, prepare_rebuild
@@ -182,8 +196,8 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
     fate = "is kept until its peers can do without it" if has_log else "was put aside"
     whose = f" of member {number}" if number else ""
     echo(
-        f"{target}: the log{whose} {fate}; start it, and it gets everything from its peers "
-        "under a new number, if they have a majority"
+        f"{target}: the log{whose} {fate}. Start the member: if its peers have a majority, "
+        "it gets a new member number and all data from them"
     )
 
 

@@ -2,10 +2,11 @@
 
 Calls that differ between Linux, macOS and Windows have one portable form here, and descriptors that
 are registered here are closed in a forked child. ``time_skipping`` lets processes skip their idle
-time. This package imports no other of the project.
+time. This package imports no other package of the project.
 
-It covers syncs, locks, limits and children's exit codes, and has the init process of ``run`` with
-the redirection of its connections. ``features`` finds out what the machine allows.
+The package covers file syncs, file locks, resource limits and the exit codes of child processes. It
+also has the init process of ``kube-actors run``, which redirects a command's connections to pods.
+``features`` finds out what the machine allows.
 """
 
 from typing import TYPE_CHECKING

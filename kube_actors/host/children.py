@@ -16,7 +16,7 @@ from typing import Final
 LOST_STATUS: Final = 255
 """The exit code of a process whose status was lost, as in containerd and asyncio."""
 _MARK: Final = "kube-actors-exit-code:"
-# The environment is read again because Python adds LC_CTYPE to it.
+# The script reads the original environment from /proc, because Python adds LC_CTYPE to its own.
 _RESET_SIGNALS: Final = """
 import _signal as signal, posix, sys
 for number in signal.valid_signals():
@@ -31,9 +31,10 @@ posix.execve(sys.argv[1], sys.argv[1:], dict(each.split(b"=", 1) for each in ent
 def with_default_signals(argv: Sequence[str]) -> Sequence[str]:
     """Wrap a command line, if necessary, so that it inherits no ignored or blocked signal.
 
-    For Linux only. The program is a path, and the calling thread must start it.
+    For Linux only. ``argv[0]`` must be a path, and the calling thread must start the command.
     """
-    inherited = signal.valid_signals() - {signal.SIGPIPE, signal.SIGXFSZ}  # Popen resets those.
+    # Popen resets SIGPIPE and SIGXFSZ itself.
+    inherited = signal.valid_signals() - {signal.SIGPIPE, signal.SIGXFSZ}
     is_ignoring = any(signal.getsignal(number) == signal.SIG_IGN for number in inherited)
     if is_ignoring or signal.pthread_sigmask(signal.SIG_BLOCK, ()):
         return [sys.executable, "-I", "-S", "-c", _RESET_SIGNALS, *argv]
@@ -41,10 +42,11 @@ def with_default_signals(argv: Sequence[str]) -> Sequence[str]:
 
 
 class ReportingCommand:
-    """A command line below a shell, which appends the command's exit code to its output.
+    """A command wrapped in a shell that appends the command's exit code to its output.
 
-    There is no shell on Windows, where no status is lost, or for a missing program, so that its
-    start raises OSError as usual. Unless ``always``, there is none while SIGCHLD has its default.
+    The shell is left out on Windows, where no exit status is lost, and for a missing program, so
+    that starting the program raises OSError as usual. Unless ``always`` is set, the shell is also
+    left out while SIGCHLD has its default action.
     """
 
     def __init__(self, argv: Sequence[str], *, always: bool = True) -> None:
@@ -57,7 +59,7 @@ class ReportingCommand:
         self.argv = [*shell, *argv] if self.has_shell else argv
 
     def result(self, returncode: int, stdout: bytes) -> tuple[int, bytes]:
-        """Convert the exit code and output of ``argv`` to those of the command."""
+        """Extract the command's own exit code and output from the result of running ``argv``."""
         if not self.has_shell:
             return returncode, stdout
         output, mark, rest = stdout.rpartition(_MARK.encode())
@@ -76,7 +78,7 @@ def run_child(
 ) -> "subprocess.CompletedProcess[bytes]":
     """Run a program to its end, and return its true exit code and its output.
 
-    Raises OSError, or ``subprocess.TimeoutExpired`` after killing it.
+    Raises OSError, or ``subprocess.TimeoutExpired`` after killing the program.
     """
     command, pipe = ReportingCommand(argv), subprocess.PIPE
     group = 0 if command.has_shell and timeout_s is not None else None

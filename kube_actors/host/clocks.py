@@ -30,7 +30,8 @@ def real_time() -> float:
     The time-machine library patches every clock function of the interpreter, so this asks the C
     library. Failing that, it reads the modification time of a new temporary file. Raises OSError.
     """
-    with suppress(TypeError, AttributeError, OSError):  # Windows has no such handle.
+    # Windows cannot open the C library in this way.
+    with suppress(TypeError, AttributeError, OSError):
         read_time = ctypes.CDLL(None).time
         read_time.restype = ctypes.c_long
         return float(read_time(None))

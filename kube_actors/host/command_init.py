@@ -28,7 +28,7 @@ _PR_SET_CHILD_SUBREAPER = 36
 def init_command(
     command: Sequence[str], signals: int, holder: int | None, routes: Mapping[str, int]
 ) -> list[str]:
-    """Return the command line that runs ``command`` below this script.
+    """Return the command line that runs ``command`` as a child of this script.
 
     ``signals`` is the descriptor of a pipe, in which each byte is a signal to forward. ``holder``
     and ``routes`` are for ``redirect.Supervisor``. The script must inherit both descriptors.
@@ -44,8 +44,8 @@ def exit_code(returncode: int) -> int:
 def _forward_signals(pipe: int, pid: int) -> None:
     with suppress(ProcessLookupError):
         while received := os.read(pipe, 1):
-            # If it is pending here too, it went to the whole process group, as Ctrl-C does. A
-            # second copy would interrupt the command's cleanup.
+            # If the signal is pending here too, it went to the whole process group, as Ctrl-C does.
+            # A second copy would interrupt the command's cleanup.
             to_group = signal.sigtimedwait([received[0]], 0) is not None
             if not to_group or os.getpgid(pid) != os.getpgid(0):
                 os.kill(pid, received[0])
@@ -60,7 +60,7 @@ def _children() -> Iterator[int]:
 
 
 def _end_descendants() -> None:
-    """End this process's children, and then theirs, which it adopts."""
+    """End all descendants: first the children, and then the orphans that this process adopts."""
     number, signalled, foreign = signal.SIGTERM, set[int](), set[int]()
     signal.alarm(GRACE_S)
     with suppress(ChildProcessError):

@@ -91,7 +91,7 @@ def rename_open(descriptor: int, source: Path, target: Path) -> None:
     if os.name != "nt":
         os.replace(source, target)
         return
-    # Windows renames no open file. The null device keeps the descriptor's number meanwhile.
+    # Windows cannot rename an open file. The null device keeps the descriptor's number meanwhile.
     _reopen(descriptor, os.devnull)
     os.replace(source, target)
     _reopen(descriptor, target)

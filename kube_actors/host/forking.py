@@ -87,7 +87,8 @@ def _release_inherited() -> None:
     _sockets.clear()
     if not inherited:
         return
-    # The numbers stay taken: objects that own them would otherwise close the child's next files.
+    # Keep the descriptor numbers in use: the objects that own them would otherwise close files that
+    # the child opens later.
     null = os.open(os.devnull, os.O_RDWR)
     for descriptor in inherited:
         with suppress(OSError):

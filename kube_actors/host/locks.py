@@ -46,7 +46,7 @@ def unlock_file(descriptor: int) -> None:
     """Release the lock and close its file."""
     with _mutex:
         if _held.pop(descriptor, None) and fcntl is not None:
-            # A child that was forked an instant ago may still share the open file.
+            # Unlock explicitly: a child that was just forked may still share the open file.
             with suppress(OSError):
                 fcntl.flock(descriptor, fcntl.LOCK_UN)
         close_descriptor(descriptor)

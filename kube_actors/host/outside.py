@@ -1,7 +1,8 @@
 """Starts programs as the real user, although this process has entered a user namespace.
 
-In there, Podman would take itself for root, and sudo and keyrings would not work. So a process that
-was forked before the entry stays outside, and starts them on request.
+Inside the namespace, Podman would believe that it runs as root, and sudo and keyrings would not
+work. So an agent process, forked before entering the namespace, stays outside and starts programs
+on request.
 """
 
 import marshal
@@ -22,24 +23,24 @@ _agents: Final[list[socket.socket]] = []
 
 
 class Child(Protocol):
-    """A running program. Leaving it as a context manager waits for its end."""
+    """A running program. Used as a context manager, it waits for the program's exit."""
 
     def __enter__(self) -> Self: ...
 
     def __exit__(self, *exception: Any) -> None: ...
 
     def wait(self) -> int:
-        """Return the exit code, or the negative number of the signal that ended it."""
+        """Wait for the program, and return its exit code, or -N if the signal N ended it."""
 
     def kill(self) -> None:
-        """End it at once."""
+        """Kill the program with SIGKILL."""
 
 
 class _OutsideChild:
     def __init__(self, order: object, descriptors: Sequence[int]) -> None:
         self._link, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._code: int | None = None
-        # In a file, since an environment may exceed the size of a message.
+        # Pass the request in a file, since an environment may exceed the size limit of a message.
         with theirs, tempfile.TemporaryFile() as file:
             marshal.dump(order, file)  # type: ignore[arg-type]
             file.flush()
@@ -54,7 +55,7 @@ class _OutsideChild:
 
     def wait(self) -> int:
         if self._code is None:
-            # Only peeked at, so that several threads can wait.
+            # Peek at the exit code without consuming it, so that several threads can wait.
             self._code = int(self._link.recv(16, socket.MSG_PEEK) or LOST_STATUS)
         return self._code
 
@@ -69,7 +70,7 @@ def start_outside(
     streams: tuple[int, int, int] = (0, 1, 2),
     pass_fds: Sequence[int] = (),
 ) -> Child:
-    """Start a program with these standard streams and further descriptors. Raises OSError."""
+    """Start a program outside the user namespace, with the given descriptors. Raises OSError."""
     if not _agents:
         stdin, stdout, stderr = (None if at == each else each for at, each in enumerate(streams))
         return subprocess.Popen(
@@ -80,12 +81,12 @@ def start_outside(
 
 
 def use_agent(channel: socket.socket) -> None:
-    """Send further requests of this process and its forks to ``serve`` at the other end."""
+    """Let the agent behind ``channel`` start programs for this process and its forks."""
     _agents[:] = [channel]
 
 
 def serve(channel: socket.socket) -> NoReturn:
-    """Start programs until nobody has the channel's other end. It blocks all signals."""
+    """Run the agent: start programs on request until the channel is closed. Blocks all signals."""
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     while received := socket.recv_fds(channel, 1, _DESCRIPTORS_MAX)[1]:

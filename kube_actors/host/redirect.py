@@ -51,10 +51,11 @@ def call(function: str, *arguments: object) -> int:
 
 
 def install_filter() -> int:
-    """Suspend the ``connect`` calls of this thread and of all that it starts from now on.
+    """Install a seccomp filter that suspends ``connect`` in this thread and its descendants.
 
-    Returns the descriptor from which a ``Supervisor`` must read them. The filter cannot be removed.
-    Without root it disables set-user-ID programs. Raises OSError with the reason.
+    Returns the descriptor from which a ``Supervisor`` must read the suspended calls. The filter
+    cannot be removed. Without root it disables set-user-ID programs. Raises OSError with the
+    reason.
     """
     machine = os.uname().machine
     if machine not in _MACHINES or struct.calcsize("P") != 8:
@@ -106,7 +107,7 @@ class Supervisor:
             self._host_namespace = _namespace_of(probe)
 
     def run(self) -> None:
-        """Answer calls until no process has the filter."""
+        """Answer ``connect`` calls until every process with the filter has exited."""
         poller = select.poll()
         poller.register(self._listener, select.POLLIN)
         while poller.poll()[0][1] & select.POLLIN:
@@ -126,7 +127,7 @@ class Supervisor:
             try:
                 self._replace(request, thread, descriptor, namespace)
             except OSError:
-                # Going on would send the packets to the host's gateway.
+                # Letting the call continue would send the packets to the host's gateway.
                 error, flags = -errno.ENETUNREACH, 0
         call("ioctl", self._listener, _NOTIF_SEND, struct.pack("QqiI", request, 0, error, flags))
 
@@ -196,23 +197,23 @@ def _copy_options(old: socket.socket, new: socket.socket) -> None:
 
 
 def redirect_this_thread(holder: socket.socket, routes: Mapping[str, int]) -> None:
-    """Redirect the connections of the calling thread, and of all that it starts from now on.
+    """Redirect the connections of the calling thread and of its future threads and processes.
 
-    The supervisor is a child process, which exits when they all have. A thread could not do its
-    work, because C code may call ``connect`` while it holds the GIL. Raises OSError.
+    The supervisor is a child process, which exits after all of those. It cannot be a thread,
+    because C code may call ``connect`` while it holds the GIL. Raises OSError.
     """
     ours, theirs = socket.socketpair()
     with ours, theirs:
         ours.setblocking(True)
         theirs.setblocking(True)
         argv = [sys.executable, "-I", "-S", __file__, json.dumps(routes)]
-        # It keeps no pipe of ours open, for whose end a reader would wait.
+        # The supervisor must not keep our pipes open: their readers would wait for it to exit.
         actions = [(os.POSIX_SPAWN_DUP2, theirs.fileno(), number) for number in (0, 1, 2)]
         pid = os.posix_spawn(argv[0], argv, os.environ, file_actions=actions)
         theirs.close()
         if (greeting := ours.recv(1024)) != b"ready":
             raise OSError(f"the supervisor did not start: {greeting!r}")
-        with suppress(OSError):  # Only a kernel with Yama needs this, and knows it.
+        with suppress(OSError):  # Only kernels with Yama need and support this call.
             call("prctl", _PR_SET_PTRACER, pid, 0, 0, 0)
         listener = install_filter()
         socket.send_fds(ours, [b"."], [listener, holder.fileno()])
@@ -220,7 +221,8 @@ def redirect_this_thread(holder: socket.socket, routes: Mapping[str, int]) -> No
 
 
 def _main() -> None:
-    os.setsid()  # Not by posix_spawn: builds for an old glibc, such as conda's, lack that option.
+    # Not through posix_spawn: builds for an old glibc, such as conda's, lack its setsid option.
+    os.setsid()
     os.closerange(3, 1024)
     os.chdir("/")
     parent = socket.socket(fileno=0)

@@ -1,4 +1,4 @@
-"""The files with which a program of this machine resolves names as a pod does."""
+"""The files that make a program of this machine resolve host names as a pod does."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -6,10 +6,11 @@ from pathlib import Path
 
 
 def resolver_files(server: str, searches: Sequence[str]) -> dict[str, bytes]:
-    """Return the content of each file by the path that it must cover."""
+    """Return the content of each resolver file, keyed by the path to mount it over."""
     resolv_conf = f"nameserver {server}\nsearch {' '.join(searches)}\noptions ndots:5\n"
     files = {"/etc/resolv.conf": resolv_conf.encode()}
-    with suppress(OSError):  # The machine may ask a daemon of its own.
+    # The machine's own configuration may send lookups to a local daemon instead.
+    with suppress(OSError):
         lines = Path("/etc/nsswitch.conf").read_bytes().splitlines()
         kept = (line for line in lines if not line.startswith(b"hosts:"))
         files["/etc/nsswitch.conf"] = b"\n".join((*kept, b"hosts: files dns", b""))

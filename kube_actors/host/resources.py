@@ -35,7 +35,7 @@ def is_readable(descriptor: int, timeout_s: float = 0) -> bool:
     """Wait until a descriptor has data, or its peer or process has ended; False on a timeout."""
     if not hasattr(select, "poll"):
         return bool(select.select([descriptor], [], [], timeout_s)[0])
-    poller = select.poll()  # Unlike ``select``, it takes descriptors above 1023.
+    poller = select.poll()  # Unlike ``select``, ``poll`` accepts descriptors above 1023.
     poller.register(descriptor, select.POLLIN)
     return bool(poller.poll(timeout_s * 1000))
 

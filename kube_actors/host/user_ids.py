@@ -33,7 +33,10 @@ def has_other_ids() -> bool:
 
 
 def has_subordinate_ids() -> bool:
-    """Check for other IDs whose files the real user could not delete outside this namespace."""
+    """Check whether this user namespace has subordinate IDs.
+
+    Outside the namespace, the real user cannot delete the files of those IDs.
+    """
     return has_other_ids() and not is_real_root()
 
 
@@ -51,9 +54,10 @@ def user_name() -> str:
 
 
 def parse_ranges(text: str, owners: tuple[str, ...]) -> list[Range]:
-    """Return the ranges of these owners in the text of subuid(5), with each ID only once.
+    """Parse the ID ranges of ``owners`` from the text of subuid(5), with each ID only once.
 
-    Stored files depend on the order: that of the text, and then the rest of overlapping ranges.
+    The order must not change, because the owners of stored files depend on it: the ranges come as
+    in the text, followed by the remainders of overlapping ranges.
     """
     ranges: list[Range] = []
     overlapping: list[Range] = []
@@ -68,7 +72,7 @@ def parse_ranges(text: str, owners: tuple[str, ...]) -> list[Range]:
 
 
 def _without(whole: Range, taken: list[Range]) -> list[Range]:
-    """Return the parts of a range that none of the ``taken`` ranges has."""
+    """Return the parts of an ID range that overlap none of the ``taken`` ranges."""
     parts, start, end = [], whole[0], sum(whole)
     for first, count in (*sorted(taken), (end, 0)):
         if start < min(first, end):
@@ -84,21 +88,23 @@ def granted_ranges(kind: str) -> list[Range]:
         text = Path(f"/etc/sub{kind}").read_text(errors="replace")
     ranges = parse_ranges(text, (name, str(os.geteuid())))
     if not ranges and shutil.which("getsubids"):
-        lines = run_child(["getsubids", *["-g"] * (kind == "gid"), name]).stdout.splitlines()
+        lines = run_child(
+            ["getsubids", *(["-g"] if kind == "gid" else []), name]
+        ).stdout.splitlines()
         text = "\n".join(b":".join(line.split()[1:]).decode(errors="replace") for line in lines)
         ranges = parse_ranges(text, (name,))
     return ranges
 
 
 def mapping_command() -> str:
-    """Return a command below which a program has all of this user's subordinate IDs."""
+    """Return a command prefix that runs a program with all of this user's subordinate IDs."""
     if max(len(granted_ranges("uid")), len(granted_ranges("gid"))) > 1:
         return "podman unshare"  # The option --map-auto takes only the first range.
     return "unshare --map-auto --map-root-user"
 
 
 def login_group() -> str | None:
-    """Return this user's primary group if the process has another, as after ``newgrp``."""
+    """Return the user's primary group if the process has another group, as after ``newgrp``."""
     import grp
     import pwd
 
@@ -110,9 +116,9 @@ def login_group() -> str | None:
 
 
 def map_subordinate_ids(pid: int) -> str:
-    """Make this user root in a process's new user namespace, and the granted IDs its users from 1.
+    """Write the ID maps of a process's new user namespace. Return why that failed, or "".
 
-    Returns why that failed, or "".
+    This user becomes root, and the user's subordinate IDs become the IDs from 1 on.
     """
     for kind, own in (("uid", os.geteuid()), ("gid", os.getegid())):
         numbers, inside = [0, own, 1], 1

@@ -1,7 +1,8 @@
 """Moves a command's process into a user namespace with subordinate IDs, as rootless Podman does.
 
-The whole process enters it, because the tracer of skipped time must be in the pods' namespace, and
-cannot trace a process outside its own. So this is for commands, and never for an embedded cluster.
+The whole process enters the namespace, because the tracer of skipped time must be in the pods'
+namespace, and cannot trace a process outside its own namespace. So this module is for CLI commands,
+and never for an embedded cluster.
 """
 
 import atexit
@@ -35,7 +36,9 @@ _real_ids: Final[list[int]] = []
 
 
 def enter_user_namespace(clean_up: Callable[[], object]) -> str:
-    """Become root of a namespace with this user's subordinate IDs. Returns why not, or "".
+    """Become root of a new user namespace with this user's subordinate IDs.
+
+    Returns why that is not possible, or "" on success.
 
     If this process is killed, ``clean_up`` runs in that namespace, where it can still delete the
     files of those IDs. Raises OSError if the namespace was entered, and cannot be used.
@@ -78,7 +81,7 @@ def as_real_user(argv: Sequence[str]) -> list[str]:
 
 
 class NamespaceRoot(NamedTuple):
-    """The words that run a command as root of a user namespace, and that root's IDs outside it."""
+    """A command prefix that makes a program root of a user namespace, and root's IDs outside."""
 
     words: tuple[str, ...]
     uid: int
@@ -86,10 +89,11 @@ class NamespaceRoot(NamedTuple):
 
 
 def as_namespace_root() -> NamespaceRoot | None:
-    """Say how ``start_outside`` can give a program mounts of its own, with no set-user-ID help.
+    """Return how ``start_outside`` can give a program its own mounts, without set-user-ID helpers.
 
-    A namespace of which this process is root already keeps its subordinate IDs; a new one has none.
-    Returns None for the machine's root, and without ``unshare``.
+    If this process is already root of a user namespace, that namespace is used with its subordinate
+    IDs; a new namespace has none. Returns None for the machine's root user, and if ``unshare`` is
+    not installed.
     """
     uid, gid = _real_ids or (os.geteuid(), os.getegid())
     words: tuple[str, ...] = ("unshare", "--mount", "--map-root-user")
@@ -105,31 +109,31 @@ def _outer_id(kind: str) -> int:
 
 
 def _keep_only(kept: int) -> None:
-    """Let go of all other descriptors, so that no pipe's reader waits for this process."""
+    """Release every descriptor except ``kept``, so that no pipe's reader waits for this process."""
     null = os.open(os.devnull, os.O_RDWR)
     for descriptor in map(int, os.listdir("/proc/self/fd")):
         if descriptor not in (kept, null):
-            # Not closed: Python objects still own these numbers.
+            # Replace the descriptor instead of closing it: a Python object still owns its number.
             os.dup2(null, descriptor, inheritable=descriptor <= 2)
 
 
 def _clean_up_after_kill(clean_up: Callable[[], object]) -> None:
-    heard, told = os.pipe()
+    read_end, write_end = os.pipe()
     if not os.fork():
         try:
             signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
             os.setsid()
-            _keep_only(heard)
-            if not os.read(heard, 1):
+            _keep_only(read_end)
+            if not os.read(read_end, 1):
                 select.select([], [], [], _DYING_S)
                 clean_up()
         finally:
             os._exit(0)
-    os.close(heard)
+    os.close(read_end)
 
     def dismiss(owner: int) -> None:
         if os.getpid() == owner:
             with suppress(OSError):
-                os.write(told, b"!")
+                os.write(write_end, b"!")
 
     atexit.register(dismiss, os.getpid())

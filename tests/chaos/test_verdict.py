@@ -221,7 +221,7 @@ def test_a_failure_of_the_sweep_replays_and_its_patch_cures_it(tmp_path, monkeyp
     ("flags", "message"),
     [
         ("--max-errors lots", "a count or a share"),
-        ("--set a=b", "names none"),
+        ("--set a=b", "no -f argument is a chart"),
         ("--config real.yaml", "needs --real-time"),
         ("--sweep-only --fault loss", "the sweep is empty"),
         pytest.param(

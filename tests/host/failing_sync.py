@@ -1,4 +1,4 @@
-"""Makes the call fail with which this platform syncs the log."""
+"""Replaces the system call that syncs the log on this platform, so that tests can make it fail."""
 
 import fcntl
 import os

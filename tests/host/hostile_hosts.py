@@ -122,7 +122,7 @@ class ReapsAllChildren(Host):
 
 
 class FewDescriptors(Host):
-    """Those that are left have numbers which ``select`` rejects."""
+    """A host with few free descriptors, whose numbers are too high for ``select``."""
 
     async def before_start(self, tasks, cleanup):
         resource.setrlimit(resource.RLIMIT_NOFILE, (1024 + 128,) * 2)
@@ -131,7 +131,7 @@ class FewDescriptors(Host):
 
 
 class ChangedProcessState(Host):
-    """Its working directory is deleted, and its environment, umask and socket timeout change."""
+    """A host that deletes its working directory and changes its environment, umask and timeouts."""
 
     async def before_start(self, tasks, cleanup):
         os.mkdir("gone")
@@ -158,7 +158,7 @@ class EagerTasks(Host):
 
 
 class Debugger(Host):
-    """It traces calls, and at a breakpoint prints the cluster and holds up the loop."""
+    """A host that traces calls, and at a breakpoint prints the cluster and blocks the loop."""
 
     async def after_start(self, cluster):
         stops = []
@@ -181,7 +181,7 @@ class Debugger(Host):
 
 
 class OtherLoops(Host):
-    """The scenario is not in the main thread, and a cluster on the other library runs beside it."""
+    """A host that runs the scenario in a thread, beside a cluster on the other async library."""
 
     def run(self, backend):
         [other] = set(self.backends) - {backend}

@@ -169,7 +169,7 @@ def test_up_serves_commands_until_ctrl_c_and_its_data_opens_again() -> None:
     )
 
 
-def test_demo() -> None:
+def test_the_demo_passes() -> None:
     output = cli("demo")
     assert "Every step passed" in output
     assert ("Pods are coroutines" in output) != IS_LINUX

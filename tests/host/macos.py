@@ -65,7 +65,7 @@ def _is_own(frame) -> bool:
 
 
 def _is_for_own(frame) -> bool:
-    """Check who asked for a call, which may have come through Python's own modules."""
+    """Check whether this project's code made a call, directly or through the standard library."""
     while frame is not None and "importlib" not in (file := frame.f_code.co_filename):
         if file != __file__ and ("/site-packages/" in file or not file.startswith(_STANDARD)):
             return _is_own(frame)
@@ -168,7 +168,7 @@ def _audit(event, arguments, find=_CHECKS.get) -> None:
 
 
 class _Guarded:
-    """A function of ``os`` that raises no audit event. Like the real one, it is never bound."""
+    """Wraps an ``os`` function that raises no audit event. Like a builtin, it is never bound."""
 
     def __init__(self, name: str) -> None:
         self.__name__, self._real = name, getattr(os, name)
@@ -187,7 +187,7 @@ def _usage_in_bytes(real, who):
 
 
 def imitate() -> None:
-    """Turn this process into one on a Mac with Apple silicon, for good."""
+    """Make this process look like a process on a Mac with Apple silicon. This cannot be undone."""
 
     def control(descriptor, command, *rest):
         if command == F_GETPATH:

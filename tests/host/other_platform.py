@@ -1,7 +1,7 @@
 """Run a program as far as possible as macOS or Windows would: ``python -m … NAME CODE``.
 
-For Windows, what its Python lacks is removed. The libraries that choose their implementation by
-``sys.platform`` are imported before.
+For Windows, the names that Python lacks there are removed. The libraries that choose their
+implementation by ``sys.platform`` are imported first.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""No failure of a child looks like a success, whatever the process does with SIGCHLD."""
+"""A failed child process is never reported as a success, however SIGCHLD is handled."""
 
 import signal
 import subprocess
@@ -22,12 +22,12 @@ def ignored_sigchld():
 @pytest.mark.parametrize(
     ("script", "code"), [("exit 0", 0), ("exit 3", 3), ("kill -9 $$", 137), ("kill -9 $PPID", 255)]
 )
-def test_a_program_gives_its_exit_code_and_its_output(script, code):
+def test_run_child_returns_the_exit_code_and_the_output(script, code):
     done = run_child(["sh", "-c", f"cat; {script}"], stdin=b"no newline")
     assert (done.returncode, done.stdout) == (code, b"no newline")
 
 
-def test_a_missing_or_slow_program_raises():
+def test_run_child_raises_for_a_missing_program_or_a_timeout():
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # Or a failed Popen warns that it still runs.
     with pytest.raises(FileNotFoundError):
         run_child(["/no/such/program"])
@@ -45,7 +45,7 @@ async def test_a_failed_network_tool_raises():
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.linux("real pods")
-async def test_a_pod_fails_with_the_cause_if_the_kernel_keeps_no_status(monkeypatch):
+async def test_a_pod_fails_and_names_the_cause_if_its_exit_status_is_lost(monkeypatch):
     monkeypatch.setattr(group, "pidfd_exit_status", lambda _: None)
     async with Cluster(masters=1, nodes=1, isolation="none") as cluster:
         await cluster.client.apply(

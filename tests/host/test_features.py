@@ -1,4 +1,4 @@
-"""What a machine lacks is named, with its cost and its remedy."""
+"""A missing Linux feature is reported with its consequence and its remedy."""
 
 import os
 import subprocess
@@ -13,7 +13,7 @@ from tests.namespaces import offline, without_namespaces
 from tests.powerless import powerless
 
 
-def test_subordinate_ids_are_those_of_the_name_and_of_the_number_without_overlaps():
+def test_subordinate_id_ranges_match_by_user_name_or_uid_and_do_not_overlap():
     text = "bob:1:9\nann:100:50\n# ann:1:1\n7:200:10\nann:149:9\nann:x:1\nann:300:0\nann\n"
     assert parse_ranges(text, ("ann", "7")) == [(100, 50), (200, 10), (150, 8)]
 
@@ -26,8 +26,10 @@ def test_subordinate_ids_are_those_of_the_name_and_of_the_number_without_overlap
         ("kernel.unprivileged_userns_clone", "1", "--privileged"),
     ],
 )
-def test_the_remedy_is_for_the_setting_that_forbids(monkeypatch, setting, value, remedy):
-    monkeypatch.setattr(namespaces, "sysctl", lambda name: value * (name == setting))
+def test_the_remedy_names_the_sysctl_that_forbids_user_namespaces(
+    monkeypatch, setting, value, remedy
+):
+    monkeypatch.setattr(namespaces, "sysctl", lambda name: value if name == setting else "")
     monkeypatch.setattr(namespaces, "in_container", lambda: True)
     assert namespaces._denied("mount: denied").remedy.endswith(remedy)
 
@@ -38,7 +40,7 @@ def doctor(prefix):
 
 
 @pytest.mark.system("runc")
-def test_the_doctor_finds_what_works_and_says_how_to_mend_the_rest():
+def test_doctor_reports_working_features_and_a_remedy_for_each_missing_feature():
     if os.geteuid() == 0:
         wanted = {f"yes  {each.name}" for each in FEATURES if each.name != "cgroups"}
         assert wanted <= set(doctor(()).splitlines())
@@ -61,7 +63,7 @@ CHAOS = "chaos run --skip-idle --masters 1 --nodes 1 --recover 20s -f"
 
 @pytest.mark.system("runc")
 @pytest.mark.parametrize(
-    ("words", "code", "said"),
+    ("words", "code", "expected"),
     [
         ("doctor", 0, "no   network namespaces: Operation not permitted"),
         ("run -- true", 2, "pods cannot have their own namespaces here (mount"),
@@ -72,7 +74,9 @@ CHAOS = "chaos run --skip-idle --masters 1 --nodes 1 --recover 20s -f"
         (f"{CHAOS} broken.yaml", 1, "no fault: FAILED"),
     ],
 )
-def test_powerless_namespaces_are_never_a_finding_and_hide_none(tmp_path, words, code, said):
+def test_denied_namespaces_are_a_setup_error_and_hide_no_real_failure(
+    tmp_path, words, code, expected
+):
     volume = "{name: v, emptyDir: {}}", "cd /volume && sleep 999", "{name: v, mountPath: /volume}"
     (tmp_path / "volume.yaml").write_text(POD % volume)
     (tmp_path / "broken.yaml").write_text(POD % ("", "exit 1", ""))
@@ -82,12 +86,16 @@ def test_powerless_namespaces_are_never_a_finding_and_hide_none(tmp_path, words,
         [*command, *words.split()], cwd=tmp_path, capture_output=True, text=True, check=False
     )
     output = done.stdout + done.stderr
-    assert (done.returncode, said in output, "Traceback" in output) == (code, True, False), output
+    assert (done.returncode, expected in output, "Traceback" in output) == (code, True, False), (
+        output
+    )
 
 
 @pytest.mark.linux("subordinate IDs")
 @pytest.mark.parametrize(("tracer", "remedy"), [(0, "sandbox"), (7, "unshare --map-auto")])
-def test_ids_that_only_a_tracer_keeps_away_need_unshare(monkeypatch, tracer, remedy):
+def test_unshare_is_advised_if_a_tracer_prevents_mapping_subordinate_ids(
+    monkeypatch, tracer, remedy
+):
     monkeypatch.setattr(namespaces, "has_other_ids", lambda: False)
     monkeypatch.setattr(namespaces, "find_program", str)
     monkeypatch.setattr(namespaces, "granted_ranges", lambda kind: [(1, 1)])

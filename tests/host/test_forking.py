@@ -1,4 +1,4 @@
-"""A forked child neither hangs on its parent's cluster, nor keeps or destroys any of it."""
+"""A forked child does not hang on its parent's cluster, hold its resources, or shut it down."""
 
 from pathlib import Path
 
@@ -28,7 +28,7 @@ def listens(address):
 
 with BlockingCluster(**SMALL) as cluster:
     if not (child := os.fork()):
-        in_a_loop = lambda *asked: asyncio.run(cluster.cluster.client.get(*asked))
+        in_a_loop = lambda *arguments: asyncio.run(cluster.cluster.client.get(*arguments))
         for get in (cluster.get, in_a_loop):
             try:
                 get("namespaces", "default")
@@ -80,13 +80,17 @@ def run(program: str, *arguments: object) -> tuple[list[str], str]:
     return done.stdout.splitlines(), done.stderr
 
 
-def test_a_child_of_a_blocking_cluster_is_rejected_and_holds_nothing(tmp_path: Path) -> None:
+def test_a_forked_child_cannot_use_a_blocking_cluster_and_holds_no_resources(
+    tmp_path: Path,
+) -> None:
     lines = ["True", "True", "Namespace", "7 Namespace", "b''", "True"]
     assert run(BLOCKING, tmp_path) == (lines, "")
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
-def test_a_child_never_runs_or_ends_the_inherited_cluster(backend: str, tmp_path: Path) -> None:
+def test_a_forked_child_never_runs_or_stops_the_inherited_cluster(
+    backend: str, tmp_path: Path
+) -> None:
     lines, errors = run(IN_THE_LOOP, tmp_path, backend)
     assert lines == ["7", "1", "Namespace True"]
     assert errors.count("end the child with os._exit()") == 1

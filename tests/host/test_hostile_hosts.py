@@ -24,7 +24,7 @@ def fork_server():
 
 
 @pytest.mark.parametrize(("host", "backend"), TABLE)
-def test_a_cluster_works_in_a_hostile_host(fork_server, host, backend, tmp_path):
+def test_an_embedded_cluster_works_in_a_hostile_host_process(fork_server, host, backend, tmp_path):
     print(host, backend, tmp_path, file=fork_server.stdin, flush=True)
     code, errors = int(fork_server.stdout.readline()), (tmp_path / "stderr").read_text("utf-8")
     assert (code, errors) == (0, ""), errors

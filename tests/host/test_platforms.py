@@ -152,7 +152,7 @@ def test_only_an_unsupported_full_sync_is_replaced_by_fsync(
     else:
         with pytest.raises(OSError, match="no"):
             sync_data(7)
-    assert synced == [7] * falls_back
+    assert synced == ([7] if falls_back else [])
 
 
 def test_a_file_is_allocated_and_written_without_positional_calls(

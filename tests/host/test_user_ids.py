@@ -40,7 +40,7 @@ def outer_ranges(maps):
     return sorted(line.split()[1:] for line in maps.strip().splitlines())
 
 
-def test_several_ranges_are_mapped_as_by_the_command_that_we_advise(run):
+def test_several_id_ranges_are_mapped_as_by_the_advised_unshare_command(run):
     advice = "from kube_actors.host.user_ids import mapping_command; print(mapping_command())"
     command = run(SEVERAL, sys.executable, "-c", advice).split()
     expected = outer_ranges(run(SEVERAL, "env", "-u", "CONTAINER_HOST", *command, *MAPS))
@@ -48,12 +48,12 @@ def test_several_ranges_are_mapped_as_by_the_command_that_we_advise(run):
     assert outer_ranges(run(SEVERAL, sys.executable, "-c", ENTER)) == expected
 
 
-def test_a_range_that_overlaps_another_is_mapped_in_full(run):
+def test_overlapping_id_ranges_are_mapped_in_full(run):
     numbers = run("700000:1000 700000:65536", sys.executable, "-c", ENTER).split()
     assert sum(map(int, numbers[2::3])) == 2 * (1 + 65536)
 
 
-def test_the_remedy_after_newgrp_works(run):
+def test_the_advised_remedy_lets_ids_be_mapped_after_newgrp(run):
     check = f"{sys.executable} -c '{REMEDY}'"
     advice = run(SEVERAL, "sg", "second", "-c", check)
     group = re.search(r"run `newgrp (\w+)`", advice)[1]

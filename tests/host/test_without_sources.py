@@ -58,19 +58,19 @@ def cli(site: Path, line: str, *more: str, code: int = 0) -> str:
     return done.stdout + done.stderr
 
 
-def test_run_starts_real_pods(site: Path) -> None:
+def test_run_starts_real_pods_from_a_bytecode_only_install(site: Path) -> None:
     cli(site, "examples web")
     output = cli(site, "run --isolation auto -f examples/web --", sys.executable, "-c", READ_LOG)
     assert "listening on" in output
     assert "can't open file" not in output  # A helper that is missing may only cause a fallback.
 
 
-def test_a_python_operator_starts(site: Path) -> None:
+def test_a_python_operator_starts_from_a_bytecode_only_install(site: Path) -> None:
     (site / "exits.py").write_text("raise SystemExit('the operator ran')")
     (site / "step.yaml").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}")
     line = "test --python exits.py --step step.yaml --seeds 0 --schedules 1 --jobs 1 --settle 5"
     assert "the operator ran" in cli(site, line, code=2)
 
 
-def test_a_compiled_example_is_not_copied(site: Path) -> None:
+def test_an_example_without_its_source_is_not_copied(site: Path) -> None:
     assert "lacks the sources" in cli(site, "examples operators", code=1)

@@ -181,7 +181,7 @@ class SeparateProcesses(Layout):
         assert insist(lambda: self.administer("store", "promote", "4")) == "member 4 votes\n"
         removed = insist(lambda: self.administer("store", "remove", "--yes", "3"))
         assert removed == "member 3 was removed, 3 are left\n"
-        self.processes["m3"].wait_line("m3 was removed from the cluster and ends")
+        self.processes["m3"].wait_line("m3 was removed from the cluster and exits")
         assert self.processes["m3"].wait() == 0
         self.masters = ["m1", "m2", "m4"]
         self.kubeconfig = self.directory / "m4" / "kubeconfig"

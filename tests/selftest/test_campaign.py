@@ -133,7 +133,7 @@ def test_ctrl_c_prints_what_was_found_so_far() -> None:
     out, err = process.communicate(timeout=120)
     assert process.returncode == 130
     assert "seed 5: crash" in first_line
-    assert "stopped: what was found so far" in err
+    assert "results so far" in err
     assert f"kube-actors sim replay 5 --scenario broken --import {BROKEN}" in out
     assert " of 99996 seeds, 1 with findings" in out
 

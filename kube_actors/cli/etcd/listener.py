@@ -57,7 +57,7 @@ async def serve_cluster(
     if listen.secure and listen.host not in names:
         raise click.UsageError(
             f"--etcd-listen https://{listen.host}: the serving certificate is for "
-            f"{', '.join(sorted(names - {''}))}"
+            f"{', '.join(sorted(names - {''}))}; use one of these hosts"
         )
     keys, masters = cluster.keys, cluster.config.masters
     cluster_id = cluster_number(keys.authority)
@@ -100,12 +100,13 @@ async def serve_master(tasks: TaskGroup, master: "MasterProcess", listen: EtcdLi
         if listen.host not in pki.hosts(name):
             raise click.UsageError(
                 f"--etcd-listen https://{listen.host}: the certificate of {name} is for "
-                f"{', '.join(pki.hosts(name))}"
+                f"{', '.join(pki.hosts(name))}; use one of these hosts"
             )
         if not pki.etcd_authority.exists():
             raise click.UsageError(
-                f"--etcd-listen: no {pki.etcd_authority}, the CA of etcd clients: "
-                f"`kube-actors pki issue {pki.path} --etcd root` makes it and a first client"
+                f"--etcd-listen: the CA of etcd clients, {pki.etcd_authority}, does not "
+                "exist; create it and a first client certificate with `kube-actors pki "
+                f"issue {pki.path} --etcd root`"
             )
         chain, key = pki.path / f"{name}.crt", pki.path / f"{name}.key"
         tls = client_certificates(chain, key, pki, listen.subjects)

@@ -57,12 +57,14 @@ configuration_options = together(
     click.option(
         "--config",
         type=InputPath(),
-        help=f"A YAML file of these options [default without an operator: {DEFAULT_FILE}].",
+        help="Read these options from a YAML file [default if no operator is given: "
+        f"{DEFAULT_FILE}].",
     ),
     click.option(
         "--discover",
         is_flag=True,
-        help="Find the missing options in this repository [default without an operator or file].",
+        help="Work out the missing options from the repository in the current directory "
+        "[default: on if neither an operator nor a file is given].",
     ),
     click.option("--save-config", is_flag=True, help=f"Write the options to {DEFAULT_FILE}."),
     click.option("--dry-run", is_flag=True, help="Print the complete command, and run nothing."),
@@ -305,7 +307,7 @@ def _give_up(ctx: click.Context, error: Exception) -> NoReturn:
         lines += ["", "Or record the inputs from your end-to-end test, or from a shell:"]
         lines.append("  kube-actors test --record -- COMMAND")
     if _given(ctx).get("sandbox"):
-        lines += ["", "If it needs this machine's servers or sockets, add --no-sandbox."]
+        lines += ["", "If the operator needs this machine's servers or sockets, add --no-sandbox."]
     echo(*lines, err=True)
     if "save-config" in _given(ctx):
         _save(ctx, text)
@@ -377,7 +379,9 @@ def _word(value: Any) -> str:
     if not isinstance(value, str | int | float):
         raise click.BadParameter("expected a string or a number")
     if "\xa0" in str(value):
-        raise click.BadParameter("it has a no-break space, U+00A0: use an ordinary one")
+        raise click.BadParameter(
+            "the value contains a no-break space, U+00A0: replace it with an ordinary space"
+        )
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
@@ -403,7 +407,10 @@ def _save(ctx: click.Context, text: str) -> None:
         write_output(DEFAULT_FILE, text, FileKind.unchanged(ctx.meta.get(_SAVED, b"")))
         ctx.meta[_SAVED] = text.encode()
     except FileExistsError:
-        ctx.fail(f"--save-config: {DEFAULT_FILE} has changed meanwhile and is kept: run this again")
+        ctx.fail(
+            f"--save-config: {DEFAULT_FILE} has changed while this command ran, so it was "
+            "not overwritten: run the command again"
+        )
     except OSError as error:
         ctx.fail(f"--save-config: {DEFAULT_FILE} cannot be written: {error.strerror}")
     echo(f"saved to {DEFAULT_FILE}", err=True)

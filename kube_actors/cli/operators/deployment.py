@@ -18,8 +18,9 @@ deployment_options = together(
         "sources",
         multiple=True,
         type=Manifest(dir_okay=True),
-        help="The operator's Helm chart, kustomization or manifests. It is installed, and the "
-        "operator gets its Deployment's environment, arguments, volumes, account and webhooks.",
+        help="The operator's Helm chart, kustomization or manifests. They are installed, and the "
+        "operator gets its Deployment's environment, arguments, volumes, account and "
+        "webhooks.",
     ),
     click.option(
         "--values", multiple=True, type=InputPath(), help="With --from: a Helm values file."
@@ -39,7 +40,8 @@ deployment_options = together(
         "certificates",
         multiple=True,
         metavar="/PATH",
-        help="With --from: put the webhooks' certificate here, or their key if the name has `key`.",
+        help="With --from: put the webhooks' TLS certificate at this path, or their private key "
+        "if the file name contains `key`.",
     ),
     click.option(
         "--no-args", is_flag=True, help="With --from: do not pass the container's arguments."
@@ -47,7 +49,8 @@ deployment_options = together(
     click.option(
         "--host-network",
         is_flag=True,
-        help="With --from and --operator: let the operator reach more than the API server.",
+        help="With --from and --operator: let the operator use this machine's network, and not "
+        "only reach the API server.",
     ),
 )
 """Adds ``--from`` (the operator's Helm chart or manifests) and related options to a command."""

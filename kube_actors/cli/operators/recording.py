@@ -30,8 +30,8 @@ _OPTION = click.option(
     is_flag=False,
     flag_value="sh",
     metavar="[-- COMMAND]",
-    help="Run COMMAND, or a shell, against the operator. Save what it writes and waits for "
-    f"in {_STEM}.yaml, and test that scenario.",
+    help="Run COMMAND, or a shell, in a cluster with the operator. Save the command's writes and "
+    f"waits as a scenario in {_STEM}.yaml, and test that scenario.",
 )
 
 

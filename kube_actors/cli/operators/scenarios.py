@@ -19,7 +19,8 @@ scenario_options = together(
     click.option(
         "--example",
         type=Manifest(),
-        help="A custom resource. Scenarios are generated from it and its CRD, and explored.",
+        help="A file with a sample custom resource. Test scenarios are generated from the sample "
+        "and its CRD, and run with faults.",
     ),
     click.option(
         "--scenario",
@@ -51,7 +52,8 @@ def make_search(
     point, _ = map(options.pop, ("place", "explore"))
     if point or (campaign.seeds_given and campaign.seeds):
         raise click.UsageError(
-            "--example chooses its own runs: for --seeds, --seed or --point, give it as a --step"
+            "--example chooses its own runs: to use --seeds, --seed or --point, pass the "
+            "file with --step instead"
         )
     limit: dict[str, Any] = {"time_s": campaign.time_s} if campaign.time_s else {}
     search = partial(

@@ -59,29 +59,35 @@ _SEEDS = 20
 @click.option(
     "--operator-image",
     is_flag=True,
-    help="Run the operator's own image, as --from deploys it [default with --runtime, if there is "
-    "no source].",
+    help="Run the operator's own image, as --from deploys it [default: on with --runtime, if the "
+    "operator's source is not found].",
 )
 @click.option(
     "--interpreter",
     metavar="PATH",
-    help="With --python: the operator's Python or virtual environment [default: this one].",
+    help="With --python: the operator's interpreter or virtual environment [default: the Python "
+    "that runs kube-actors].",
 )
 @click.option("--workdir", metavar="PATH", help="With --python: the operator's working directory.")
 @click.option(
     "--copy",
     multiple=True,
     metavar="SOURCE:/PATH",
-    help="Give the operator a file or directory at this path, as its image does.",
+    help="Give the operator the file or directory SOURCE at /PATH, like COPY in a Dockerfile.",
 )
 @click.option("--build", metavar="COMMAND", help="Run this command once, to build the operator.")
 @click.option(
     "--sandbox/--no-sandbox",
     default=None,
-    help="Keep the operator from your processes, your network and changes to your files "
-    "[default: on if it was discovered].",
+    help="Isolate the operator from your processes and network, and keep it from changing your "
+    "files [default: on if the operator was discovered].",
 )
-@click.option("--env", multiple=True, metavar="NAME=VALUE", help="Set a variable for the operator.")
+@click.option(
+    "--env",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Set an environment variable for the operator.",
+)
 @click.argument("arguments", nargs=-1)
 @deployment_options
 @scenario_options
@@ -90,13 +96,14 @@ _SEEDS = 20
     "--setup",
     multiple=True,
     type=Manifest(dir_okay=True),
-    help="Manifests, a chart or a kustomization to apply first; their custom objects are step 1.",
+    help="Manifests, a chart or a kustomization to apply first. Custom resources among them "
+    "become the first step of the test.",
 )
 @click.option(
     "--step",
     "steps",
     multiple=True,
-    help="A further step: a manifest, a scenario file, 'delete KIND/NAME', 'wait 5m' or "
+    help="Add a step to the test: a manifest, a scenario file, 'delete KIND/NAME', 'wait 5m' or "
     "'wait KIND/NAME CONDITION'.",
 )
 @click.option(
@@ -109,7 +116,12 @@ _SEEDS = 20
     "--explore", is_flag=True, help="Try every fault at every injection point, one at a time."
 )
 @click.option(
-    "--point", "--place", "place", multiple=True, type=_COUNT, help="Rerun this run of --explore."
+    "--point",
+    "--place",
+    "place",
+    multiple=True,
+    type=_COUNT,
+    help="Repeat only the run of --explore at this injection point.",
 )
 @click.option(
     "--inject",
@@ -118,19 +130,24 @@ _SEEDS = 20
     help="Make one run with these faults, e.g. 'conflict,step=1,verb=update,resource=pods'.",
 )
 @click.option(
-    "--schedules", type=_COUNT, help="Fault-free schedules to compare, to find races [default: 5]."
+    "--schedules",
+    type=_COUNT,
+    help="The number of fault-free runs with different timing that are compared to find "
+    "races [default: 5].",
 )
 @click.option(
     "--accepted",
     type=click.Path(dir_okay=False),
     help="A file with the ids of known findings, which do not fail the test.",
 )
-@click.option("--update-accepted", is_flag=True, help="Add the new findings to --accepted.")
+@click.option(
+    "--update-accepted", is_flag=True, help="Add the ids of new findings to the --accepted file."
+)
 @click.option(
     "--no-cache",
     is_flag=True,
     envvar="KUBE_ACTORS_NO_CACHE",
-    help="Neither use nor keep the fault-free runs and the progress of earlier commands.",
+    help="Do not read or write the cache of fault-free runs and search progress.",
 )
 @click.option("--strict", is_flag=True, help="Fail on warnings too.")
 @click.option(
@@ -144,14 +161,18 @@ _SEEDS = 20
     bare_is_count=True,
     seeds="Run these seeds, both ends included; a bare number is a count.",
     time="Start no further run after this long [default with --example: 5m].",
-    jobs="Parallel runs [default: the cores; for a command, up to four for each].",
+    jobs="The number of parallel runs [default: one per core; with --operator, up to four per "
+    "core].",
     fault="Inject only these faults; see --list.",
 )
 @click.option(
-    "--without", multiple=True, metavar="ORACLE", help="Disable these oracles; see --list."
+    "--without", multiple=True, metavar="ORACLE", help="Disable these oracles (checks); see --list."
 )
 @click.option(
-    "--ignore", multiple=True, metavar="FIELD", help="Field to ignore, e.g. 'widgets.status.tries'."
+    "--ignore",
+    multiple=True,
+    metavar="FIELD",
+    help="Ignore this field when comparing states, e.g. 'widgets.status.tries'.",
 )
 @click.option(
     "--account",
@@ -172,11 +193,15 @@ _SEEDS = 20
 @click.option(
     "--skip-idle/--no-skip-idle",
     default=None,
-    help="With --operator: jump over the time in which everything waits [default: on].",
+    help="With --operator: skip the time in which all processes are idle [default: on].",
 )
 @click.option("--list", "listing", is_flag=True, help="List the faults and oracles.")
 def test(
-    operator: str | None, python: str | None, listing: bool, campaign: CampaignOptions, **said: Any
+    operator: str | None,
+    python: str | None,
+    listing: bool,
+    campaign: CampaignOptions,
+    **options: Any,
 ) -> None:
     """Test an operator: with injected faults it must reach the same final state as without.
 
@@ -197,16 +222,19 @@ def test(
         invariants = (f"oracle {name:<17} {text}" for name, text in operators.INVARIANTS.items())
         echo(*faults, *invariants)
         return
-    pace, shown = said.pop("pace"), SearchOutput(click.get_current_context(), campaign.deadline_s)
-    said |= {"faults": campaign.faults, "jobs": campaign.jobs}
-    if (is_image := said["operator_image"]) and (operator, python) != (None, None):
+    pace = options.pop("pace")
+    shown = SearchOutput(click.get_current_context(), campaign.deadline_s)
+    options |= {"faults": campaign.faults, "jobs": campaign.jobs}
+    if (is_image := options["operator_image"]) and (operator, python) != (None, None):
         raise click.UsageError("--operator-image replaces --operator and --python: give only one")
     if not is_image and ((operator is None) == (python is None) or (python and pace != 1)):
         raise click.UsageError(
-            "give either --operator COMMAND, perhaps with --pace, or --python FILE"
+            "give either --operator COMMAND or --python FILE; --pace works only with --operator"
         )
-    search = make_search(said, campaign) or partial(operators.search, **_search(said, campaign))
-    accepted, update, no_cache = map(said.pop, ("accepted", "update_accepted", "no_cache"))
+    search = make_search(options, campaign) or partial(
+        operators.search, **_search(options, campaign)
+    )
+    accepted, update, no_cache = map(options.pop, ("accepted", "update_accepted", "no_cache"))
     if update and not accepted:
         raise click.UsageError("--update-accepted needs --accepted FILE")
     search = partial(
@@ -215,10 +243,11 @@ def test(
     try:
         if update:
             operators.add_accepted(accepted, [])
-        who = make_runner(operator, python, pace, said)
-        said["deployment"] = make_deployment(said)
-        draft = said.pop("save_stand_ins")
-        test = operators.OperatorTest(who, **{k: v for k, v in said.items() if v not in (None, ())})
+        runner = make_runner(operator, python, pace, options)
+        options["deployment"] = make_deployment(options)
+        draft = options.pop("save_stand_ins")
+        given = {name: value for name, value in options.items() if value not in (None, ())}
+        test = operators.OperatorTest(runner, **given)
         fetch_images_of(test)
         if draft:
             save_stand_ins(test, draft)
@@ -246,19 +275,26 @@ def test(
 
 def _with_advice(error: str) -> str:
     lacks_crd = "the server doesn't have a resource type" in error
-    return f"{error}: if the manifests lack its CRD, give that with --setup" if lacks_crd else error
+    return (
+        f"{error}: if the manifests lack this resource's CRD, pass the CRD with --setup"
+        if lacks_crd
+        else error
+    )
 
 
-def _search(said: dict[str, Any], campaign: CampaignOptions) -> dict[str, Any]:
-    place, explore = said.pop("place"), said.pop("explore")
-    is_directed = place or explore or said["inject"]
+def _search(options: dict[str, Any], campaign: CampaignOptions) -> dict[str, Any]:
+    place, explore = options.pop("place"), options.pop("explore")
+    is_directed = place or explore or options["inject"]
     seeds = () if is_directed and not campaign.seeds_given else campaign.seeds
-    if said["inject"] and (place or explore or len(seeds) > 1):
-        raise click.UsageError("--inject makes one run: of the search options it takes one --seed")
+    if options["inject"] and (place or explore or len(seeds) > 1):
+        raise click.UsageError(
+            "--inject makes one run, so it cannot be combined with --explore, --point or "
+            "several seeds"
+        )
     return {
         "seeds": seeds,
         "expired": campaign.expired,
         "explore": place or explore,
-        "findings_max": said.pop("findings"),
-        **{name: said.pop(name) for name in ("budget", "jobs", "inject", "strict")},
+        "findings_max": options.pop("findings"),
+        **{name: options.pop(name) for name in ("budget", "jobs", "inject", "strict")},
     }

@@ -16,11 +16,13 @@ stand_in_options = together(
     click.option(
         "--runtime",
         type=click.Choice(["oci", "runc", "crun"]),
-        help="oci runs the pods' real images, from Docker, Podman or their registries, on skipped "
-        "time [default: pods are simulated].",
+        help="oci runs the pods' real images, from Docker, Podman or their registries, and skips "
+        "idle time [default: pods are simulated].",
     ),
     click.option(
-        "--stand-ins", type=InputPath(), help="Scripted responses to its HTTP and exec calls."
+        "--stand-ins",
+        type=InputPath(),
+        help="A file of scripted responses to the operator's HTTP and exec calls.",
     ),
     click.option(
         "--save-stand-ins",
@@ -28,7 +30,10 @@ stand_in_options = together(
         help="Make one run, and write a --stand-ins file with the calls that had no response.",
     ),
     click.option(
-        "--images", type=InputPath(), help="An image catalogue: programs that its pods run."
+        "--images",
+        type=InputPath(),
+        help="An image catalogue: a file that maps image names to the programs that the "
+        "operator's pods run.",
     ),
 )
 """Adds ``--stand-ins`` and its related options to a command."""
@@ -39,7 +44,7 @@ def suggest_stand_ins(fault_free: "Record", *, has_stand_ins: bool) -> None:
     from kube_actors.operators.judge import outside_calls
 
     is_simulated = fault_free.images is None
-    advice = "--runtime oci runs the pods' real images, and " * is_simulated
+    advice = "--runtime oci runs the pods' real images, and " if is_simulated else ""
     advice += "--save-stand-ins FILE drafts responses"
     if fault_free.refusals:
         echo(f"it could not reach {fault_free.refusals[0][1]}: {advice}", err=True)
@@ -74,7 +79,9 @@ def save_stand_ins(test: "OperatorTest", path: Path) -> None:
     try:
         check_output(path, replaces)
     except FileExistsError:
-        raise ValueError(f"{path} exists: to add to it, give it with --stand-ins too") from None
+        raise ValueError(
+            f"{path} exists: to add rules to this file, also pass it with --stand-ins"
+        ) from None
     text, added = draft_stand_ins(test)
     show_progress("", err=True)
     if not added:

@@ -47,9 +47,9 @@ def trace(
             Trace, request_json(kubeconfig, "trace", REQUESTS.write(AskedTrace(after, stop)))
         )
         if first and not answer.end and not stop:
-            echo("recording; nothing has been asked yet", err=True)
+            echo("recording; no request has arrived yet", err=True)
         if answer.missed:
-            echo(f"{answer.missed} lines are not kept any more", err=True)
+            echo(f"{answer.missed} older lines were dropped from the trace buffer", err=True)
         for line in answer.lines:
             if any(
                 fnmatchcase(each, client) for each in (line.user, line.user_agent, line.address)
@@ -72,12 +72,12 @@ def _trace_actors(
 
     after, patterns = 0, (address, f"{address}/*")
     while True:
-        asked = REQUESTS.write(AskedMessages(after, stop, as_json))
-        answer = request_json(kubeconfig, "messages", asked)
+        request_body = REQUESTS.write(AskedMessages(after, stop, as_json))
+        answer = request_json(kubeconfig, "messages", request_body)
         if not (answer["end"] or stop or follow):
             echo("recording; run this again, or use --follow", err=True)
         if answer["missed"]:
-            echo(f"{answer['missed']} messages are not kept any more", err=True)
+            echo(f"{answer['missed']} older messages were dropped from the trace buffer", err=True)
         for line in answer["messages"]:
             source, target = line["source"], line["target"]
             if any(fnmatchcase(end, each) for end in (source, target) for each in patterns):

@@ -78,10 +78,11 @@ def _skipping(machine: Machine, pod_network: PodNetworkName | None, why: str) ->
     if pod_network in (None, "auto"):
         obstacle = machine.network_obstacle()
         pod_network = "loopback" if obstacle else "namespaces"
-        notes += [f"network faults do not reach the pods' traffic: {obstacle}"] * bool(obstacle)
+        if obstacle:
+            notes.append(f"network faults do not reach the pods' traffic: {obstacle}")
     assert pod_network is not None
     network = "the loopback network" if pod_network == "loopback" else "the namespace network"
-    because = f", because {why}" * bool(why)
+    because = f", because {why}" if why else ""
     flags = ("--skip-idle", "--pod-network", pod_network)
     if obstacle := machine.skipping_obstacle():
         notes += [f"idle time cannot be skipped: {obstacle}"]

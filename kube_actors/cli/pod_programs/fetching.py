@@ -119,7 +119,7 @@ def _fetch(
 
 def _advice(error: str, policies: set[str]) -> str:
     if is_disk_full(error):
-        return "make room, or set KUBE_ACTORS_IMAGES to a directory on another disk"
+        return "free disk space, or set KUBE_ACTORS_IMAGES to a directory on another disk"
     middle = "load it" if "Never" in policies else "log in to its registry"
     return f"build it, {middle}, or give it an entry in --images"
 

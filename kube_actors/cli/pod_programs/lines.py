@@ -21,7 +21,8 @@ def _fate(usage: Usage, choice: Choice, suggest: Callable[[Usage], str]) -> str:
         return f"runs {usage.runs}, on skipped time"
     if usage.kind != "unknown":
         if choice.time != "virtual" or usage.kind == "python":
-            return f"runs {usage.runs}{f'; {_OFFER}' * (usage.kind in ('server', 'tool'))}"
+            offer = f"; {_OFFER}" if usage.kind in ("server", "tool") else ""
+            return f"runs {usage.runs}{offer}"
         if usage.kind == "program":
             return f"scripted; --skip-idle runs {usage.runs}"
         return f"scripted; {_OFFER}, and --skip-idle runs {usage.runs}"

@@ -49,7 +49,8 @@ class Suggester:
         stage = self._stages[file]
         entry = derive_entry(stage, self._context(file, stage), self._origin)
         remarks = [f"from {os.path.relpath(file)}"]
-        remarks += ["install what its RUN steps do"] * stage.has_steps
+        if stage.has_steps:
+            remarks.append("install what its RUN steps do")
         remarks += [f"build what it copies to {path}" for path in dict.fromkeys(stage.built)]
         if not (stage.entrypoint or stage.command or "base" in entry or usage.has_commands):
             remarks += [f"add the entrypoint of {stage.base}"]
@@ -109,12 +110,12 @@ def _fit(usage: Usage, file: Path, stage: Stage) -> int:
     name = _last_name(usage.image)
     words = re.findall(r"[a-z0-9]+", name.lower())
     runs = {"".join(words[a:b]) for b in range(len(words) + 1) for a in range(b)}
-    said = re.findall(r"\b[0-9]{2,5}\b", " ".join((*stage.entrypoint, *stage.command)))
+    command_ports = re.findall(r"\b[0-9]{2,5}\b", " ".join((*stage.entrypoint, *stage.command)))
     return (
         3 * len(labels & runs)
-        + 2 * bool(labels & set(map(_letters, usage.names)) - {""})
+        + (2 if labels & set(map(_letters, usage.names)) - {""} else 0)
         + (usage.kind == "server" and _last_name(stage.base) == name)
-        + bool(usage.ports & {*stage.ports, *map(int, said)})
+        + bool(usage.ports & {*stage.ports, *map(int, command_ports)})
     )
 
 
@@ -152,4 +153,4 @@ def _line(name: str, entry: Any, comment: str) -> str:
     text = yaml.safe_dump(
         {name: entry}, default_flow_style=True, sort_keys=False, width=sys.maxsize
     )
-    return text.strip()[1:-1] + f"  # {comment}" * bool(comment)
+    return text.strip()[1:-1] + (f"  # {comment}" if comment else "")

@@ -60,14 +60,18 @@ class _ModelChoice(click.Choice):  # type: ignore[type-arg]
     type=click.Choice(["auto", "edn", "json", "log"]),
     default="auto",
     show_default=True,
-    help="Jepsen's EDN or its log, or JSON lines with the same fields.",
+    help="The history's format: Jepsen's EDN, Jepsen's log, or JSON lines with the same fields.",
 )
 @click.option(
     "--keyed/--not-keyed",
     default=None,
     help="Whether values are [key value] pairs; detected by default.",
 )
-@click.option("--strict-cas", is_flag=True, help="Assume that a failed cas saw a different value.")
+@click.option(
+    "--strict-cas",
+    is_flag=True,
+    help="Assume that a failed compare-and-set (cas) saw a value other than the expected value.",
+)
 @click.option(
     "--initial",
     metavar="VALUE",
@@ -88,7 +92,7 @@ class _ModelChoice(click.Choice):  # type: ignore[type-arg]
     default=2048.0,
     show_default=True,
     metavar="MIB",
-    help="Stop with the result unknown when this process uses this much memory.",
+    help="Stop, and report the result as unknown, when this process uses this much memory.",
 )
 def check(
     history: Path,
@@ -143,7 +147,10 @@ class _Check(threading.Thread):
         super().__init__(name="sim check", daemon=True)
         self._history, self._model, self._expired = history, model, expired
         self._name, self._form, self._keyed = name, form, keyed
-        self.result = UNDECIDED_EXIT, "unknown: --timeout or --memory ended while reading the file"
+        self.result = (
+            UNDECIDED_EXIT,
+            "unknown: the --timeout or --memory limit was reached while reading the file",
+        )
         self.error: Exception | None = None
 
     def run(self) -> None:
@@ -190,7 +197,10 @@ class _Check(threading.Thread):
         from kube_actors.checkers import consistency
         from kube_actors.serialization import InputError
 
-        self.result = UNDECIDED_EXIT, "unknown: --timeout or --memory ended during the check"
+        self.result = (
+            UNDECIDED_EXIT,
+            "unknown: the --timeout or --memory limit was reached during the check",
+        )
         calls = consistency.pair_events(events)
         if not (done := sum(call.outcome == "ok" for call in calls)):
             raise InputError(self._history, _NOTHING_COMPLETED)

@@ -28,13 +28,16 @@ from kube_actors.cli.sim.options import FOUND_EXIT
     metavar="N",
     help="Inject each mutant and run up to N seeds of its scenario, until an invariant fails.",
 )
-@click.option("--json", "as_json", is_flag=True, help="One JSON document instead of lines.")
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print one JSON document instead of lines of text."
+)
 def mutants(names: tuple[str, ...], target: str | None, seeds: int | None, as_json: bool) -> None:
     """List the injectable bugs (mutants); with --seeds, search for each and print the score.
 
-    Each is injected only in this process, and removed afterwards. A harmless one must survive.
+    A mutant is injected only in this process, and removed afterwards. A mutant that is marked as
+    harmless must not violate any invariant.
 
-    Exits with 1 if one was not found, or a harmless one was.
+    Exits with 1 if a bug was not found, or if a harmless mutant was reported as a bug.
     """
     with as_usage_error(selftest.UnknownMutant):
         chosen = selftest.find_mutants(names, target)

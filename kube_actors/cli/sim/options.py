@@ -37,7 +37,7 @@ seed_options = together(
         "only",
         multiple=True,
         metavar="NAME",
-        help="Inject only these faults, as `sim run` did.",
+        help="Inject only these faults; give the same --fault as in the `sim run` that you repeat.",
     ),
 )
 """Adds the parameters that name one run."""
@@ -129,8 +129,8 @@ def read_schedule(path: Path | None, scenario: "selftest.Scenario") -> Schedule 
         raise click.UsageError(str(error)) from None
     if schedule.entries and not hasattr(scenario, "catalogue_faults"):
         raise click.UsageError(
-            f"{path}: the scenario {scenario.name} takes no catalogue faults; "
-            "`sim replay SEED --faults` prints a schedule in its own verbs"
+            f"{path}: the scenario {scenario.name} takes no catalogue faults; run `sim "
+            "replay SEED --faults` to see a schedule in the scenario's own format"
         )
     if not schedule.all_entries:
         # Not an error: `sim shrink` writes this for a seed that fails without any fault.

@@ -43,7 +43,7 @@ class Progress:
         """
         self.bar.clear()
         if campaign.interrupted:
-            echo("stopped: what was found so far", err=True)
+            echo("stopped: these are the results so far", err=True)
         elif len(campaign.found) >= self.findings_max and campaign.seeds < self.total:
             text = f"stopped at {len(campaign.found)} findings: raise --findings-max to continue"
             echo(text, err=True)

@@ -31,13 +31,13 @@ from kube_actors.cli.sim.options import (
     "--report",
     type=FILE,
     metavar="FILE.html",
-    help="Write an HTML report here.",
+    help="Write an HTML report to this path.",
 )
 @click.option(
     "--trace",
     type=FILE,
     metavar="FILE.json",
-    help="Write a Perfetto trace here.",
+    help="Write a Perfetto trace to this file.",
 )
 @click.option(
     "--faults", is_flag=True, help="Print the fault schedule, to edit and pass to --schedule."
@@ -75,7 +75,7 @@ def replay(
         err=faults,
     )
     for text in outcome.withheld:
-        echo(f"withheld at {text}", err=faults)
+        echo(f"fault withheld at {text}", err=faults)
     if recording is not None:
         command = selftest.replay_command(
             outcome, str(schedule or ""), modules, mutant or "", only, protocol

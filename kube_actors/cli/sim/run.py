@@ -25,7 +25,7 @@ from kube_actors.cli.sim.reports import findings_of, write_pages
 @campaign_options(
     runs=100,
     without=(),
-    fault="Inject only these faults or groups of `chaos list`.",
+    fault="Inject only these faults or groups of faults; see `chaos list`.",
     mutant="Inject this mutant (see `sim mutants`); the scenario then defaults to the mutant's.",
 )
 @click.option(
@@ -60,7 +60,8 @@ from kube_actors.cli.sim.reports import findings_of, write_pages
 @click.option(
     "--seek-rare",
     is_flag=True,
-    help="Keep the number of runs, but favour scenarios that reach rarely covered events.",
+    help="Favour the scenarios that reach rarely covered events; the number of runs stays the "
+    "same.",
 )
 @protocol_option
 @import_option

@@ -28,7 +28,7 @@ from kube_actors.cli.sim.options import (
 @click.option(
     "--schedule", type=InputPath(), help="Start from this fault schedule instead of the seed's own."
 )
-@click.option("--out", type=FILE, help="Write the shrunk schedule here.")
+@click.option("--out", type=FILE, help="Write the shrunk schedule to this file.")
 @click.option(
     "--time",
     "time_s",

@@ -12,7 +12,9 @@ from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 def top(kubeconfig: Kubeconfig) -> None:
     """Watch masters, nodes and pods of a running `up`, browse history, and inject faults."""
     if find_spec("textual") is None:
-        raise click.ClickException("top needs the extra kube-actors[tui]; or try status --watch")
+        raise click.ClickException(
+            "top needs the extra kube-actors[tui]: install it, or use `kube-actors status --watch`"
+        )
     from kube_actors.cli.remote import request_json
     from kube_actors.cli.top.screen import Top
 

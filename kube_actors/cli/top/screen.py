@@ -126,7 +126,7 @@ class Top(App[None]):
 
     def _draw(self, status: ClusterStatus) -> None:
         lines = render_status(status)
-        moment = f"revision {self._revision}{' (the past)' * bool(self._past)}"
+        moment = f"revision {self._revision}{' (the past)' if self._past else ''}"
         self._head.update(printable(" · ".join((*lines[: lines.index("")], moment))))
         objects = (each for each in self._rows.items() if each[1]["kind"] != "Event")
         first = sorted(
@@ -180,7 +180,9 @@ def _masters(status: ClusterStatus) -> Rows:
             "name": f"master/{number}",
             "well": member.answers and not member.read_only,
             "state": member_role(number, member, store),
-            "why": f"term {member.term}, lag {commit - (member.commit or 0)}" * member.answers,
+            "why": (
+                f"term {member.term}, lag {commit - (member.commit or 0)}" if member.answers else ""
+            ),
         }
         for number, member in store.members.items()
     }

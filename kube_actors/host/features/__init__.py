@@ -1,7 +1,8 @@
-"""The features that this machine offers an ordinary process, found out by trying them.
+"""Detects which Linux features this machine offers an ordinary process, by trying them.
 
-Each ``Feature`` is tried in a small process of its own, until it has worked once. A lack
-has a reason and the command that mends it. ``kube-actors doctor`` prints them all.
+Each ``Feature`` is tried in a small process of its own, and only a success is cached. A missing
+feature is described by a ``Lack``: a reason, and a command that fixes it. ``kube-actors doctor``
+prints all features.
 """
 
 from kube_actors.host.features.cgroups import (

@@ -19,7 +19,7 @@ def find_parents(top: Path = CGROUP_ROOT) -> tuple[Path, ...]:
     """
     try:
         if (top / "cgroup.controllers").exists():
-            parents = (top,) * _can_delegate(top)
+            parents = (top,) if _can_delegate(top) else ()
         else:
             lines = (
                 line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()
@@ -44,7 +44,7 @@ def _can_delegate(top: Path) -> bool:
 
 
 def has_controllers(listed: Path) -> bool:
-    """Check whether a cgroup's list of controllers has all that limits need. Raises OSError."""
+    """Check whether a cgroup has all the controllers that resource limits need. Raises OSError."""
     return set(CONTROLLERS).issubset(listed.read_text().split())
 
 

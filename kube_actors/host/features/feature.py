@@ -1,4 +1,4 @@
-"""A feature of the machine, and its lack."""
+"""An optional feature of the machine, and the reason and remedy if it is missing."""
 
 import os
 import shutil
@@ -13,7 +13,7 @@ _CONTAINER_MARKS: Final = ("/.dockerenv", "/run/.containerenv")
 
 
 class Lack(NamedTuple):
-    """Why a feature does not work, and what to do about it; a command, if one helps."""
+    """Why a feature does not work, and the remedy, which is a shell command where possible."""
 
     reason: str
     remedy: str
@@ -23,11 +23,11 @@ class Lack(NamedTuple):
 
 
 class Feature:
-    """Something that needs Linux, and may still be missing there.
+    """A Linux feature, such as network namespaces or FUSE, that a machine may lack.
 
     Attributes:
-        name: What it is called.
-        cost: What does not work without it.
+        name: The feature's name in messages.
+        cost: What does not work without the feature.
     """
 
     def __init__(self, name: str, cost: str, attempt: Callable[[], Lack | None]) -> None:
@@ -35,7 +35,10 @@ class Feature:
         self._attempt, self._works = attempt, False
 
     def lack(self) -> Lack | None:
-        """Try it, blocking, unless it has worked before. A lack may have been mended meanwhile."""
+        """Try the feature, and return why it does not work, or None. Blocks.
+
+        Only a success is cached, because the user may fix a failure meanwhile.
+        """
         if sys.platform != "linux":
             return Lack("it needs Linux", "use WSL or a virtual machine")
         lack = None if self._works else self._attempt()
@@ -43,12 +46,12 @@ class Feature:
         return lack
 
     def obstacle(self) -> str:
-        """Return the lack as a part of a message, or ""."""
+        """Return the reason and the remedy for use in a message; "" if the feature works."""
         return str(self.lack() or "")
 
 
 def find_program(name: str) -> str | None:
-    """Return the path of a program, also where only root's $PATH would have it."""
+    """Find a program on $PATH or in the system directories, such as /usr/sbin."""
     return shutil.which(name, path=f"{os.environ.get('PATH', os.defpath)}:{_SYSTEM_PATH}")
 
 
@@ -58,12 +61,12 @@ def install(*packages: str) -> str:
 
 
 def sysctl(name: str) -> str:
-    """Return a setting of the kernel, or "" if it has none of this name."""
+    """Return the value of a sysctl, or "" if the kernel does not have it."""
     with suppress(OSError):
         return Path("/proc/sys", *name.split(".")).read_text().strip()
     return ""
 
 
 def in_container() -> bool:
-    """Check for the marks that Docker, Podman and a kubelet leave."""
+    """Check whether this process runs in a container of Docker, Podman or Kubernetes."""
     return any(map(os.path.exists, _CONTAINER_MARKS)) or "KUBERNETES_SERVICE_HOST" in os.environ

@@ -1,4 +1,4 @@
-"""The features that pods are made of: namespaces, a network, several users, and volumes."""
+"""Checks for the features that real pods need: namespaces, nftables, subordinate IDs and FUSE."""
 
 import os
 import subprocess
@@ -45,7 +45,10 @@ _FIRST_ID, _IDS = 100_000, 65_536
 
 
 def _try(*arguments: str, meanwhile: Callable[[int], str] | None = None) -> str:
-    """Run ``trial.py``, and return what failed. ``meanwhile`` gets its PID when it waits."""
+    """Run ``trial.py``, and return what failed, or "".
+
+    If the script pauses, ``meanwhile`` is called with its process ID.
+    """
     command = [sys.executable, "-I", "-S", str(Path(__file__).with_stem("trial")), *arguments]
     pipe = subprocess.PIPE
     try:
@@ -75,7 +78,7 @@ def _denied(problem: str) -> Lack | None:
 
 
 def missing_packages(tools: Iterable[str] = NETWORK_TOOLS) -> list[str]:
-    """Return the packages of those ``NETWORK_TOOLS`` that are not installed."""
+    """Return the packages to install for the ``tools`` that are missing on this machine."""
     return list(dict.fromkeys(NETWORK_TOOLS[name] for name in tools if not find_program(name)))
 
 
@@ -104,7 +107,7 @@ def _subordinate_ids() -> Lack | None:
         return None
     if lack := NAMESPACES.lack():
         return lack
-    remedies = [install("uidmap")] * (not find_program("newuidmap"))
+    remedies = [] if find_program("newuidmap") else [install("uidmap")]
     reason = "newuidmap is not installed"
     if not (granted_ranges("uid") and granted_ranges("gid")):
         reason, free = f"{user_name()} has none in /etc/subuid and /etc/subgid", _free_range()

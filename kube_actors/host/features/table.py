@@ -1,4 +1,4 @@
-"""All features, and those that are no namespaces: ptrace, loop devices and an OCI runtime."""
+"""The table of all features, and the checks for ptrace, loop devices and an OCI runtime."""
 
 import os
 from typing import Final

@@ -79,7 +79,7 @@ def _nftables(ip: str, nft: str) -> None:
 
 
 def _other_ids() -> None:
-    """Wait until the parent has mapped the IDs, and become one of them."""
+    """Wait until the parent has mapped the subordinate IDs, and switch to a subordinate ID."""
     _call("unshare", _USER)
     os.write(1, b"\n")
     os.read(0, 1)

@@ -1,9 +1,10 @@
-"""Skipped time: processes run on the machine's clock while any works, and jump while all wait.
+"""Skipped time: the clock runs normally while any process works, and jumps ahead while all wait.
 
-``skipped_time`` starts a tracer, which follows this process and its descendants with ptrace. It
-adds an offset to the clocks in their vDSO, reads from /proc until when each thread waits, and ends
-the waits and fires the timers that a jump has made due. What it does not understand holds the
-clock. It needs Linux on x86-64, and no root.
+``skipped_time`` starts a tracer, which follows this process (the root) and its descendants with
+ptrace. The tracer adds an offset to the clocks in their vDSO, which gives the shared clock. It
+reads each thread's deadline from /proc, and ends the waits and fires the timers that a jump has
+made due. Any wait that the tracer does not understand holds the clock, that is, prevents jumps. The
+package needs Linux on x86-64, but no root privileges.
 """
 
 from kube_actors.host.time_skipping.session import (

@@ -12,7 +12,7 @@ _BASELINE_NS: Final = 20_000_000
 
 
 class MachineCounter:
-    """Measures the counter against the clock, from now until the first conversion.
+    """The CPU's cycle counter. Its rate is measured between construction and the first conversion.
 
     Raises OSError if this machine allows no executable memory.
     """
@@ -29,18 +29,18 @@ class MachineCounter:
         self._first = self._sample()
 
     def cycles(self, duration_ns: int) -> int:
-        """Return how far the counter advances in that time."""
+        """Return how many cycles the counter advances in ``duration_ns``."""
         return duration_ns * self._rate >> 32 if duration_ns else 0
 
     def _sample(self) -> tuple[int, int]:
-        """Return a time and the count at that time, from the quickest of some attempts."""
+        """Read the clock and the counter together; of several attempts, return the quickest."""
         attempts = [(time.monotonic_ns(), self.read(), time.monotonic_ns()) for _ in range(8)]
         before_ns, count, after_ns = min(attempts, key=lambda each: each[2] - each[0])
         return (before_ns + after_ns) // 2, count
 
     @cached_property
     def _rate(self) -> int:
-        """The cycles in 2**32 nanoseconds."""
+        """The number of cycles in 2**32 nanoseconds."""
         first_ns, first_count = self._first
         time.sleep(max(0, first_ns + _BASELINE_NS - time.monotonic_ns()) / 1e9)
         now_ns, count = self._sample()

@@ -2,11 +2,12 @@
 
 With PR_SET_TSC, the instructions RDTSC and RDTSCP raise SIGSEGV, and the tracer supplies their
 results. Threads inherit that setting, and keep it across ``exec``. A program's counter gains the
-time that is skipped after its start. So until its first jump the machine's counter is right too,
-and a program that reads often is allowed to use it.
+time that is skipped after its start. So until the first jump after its start, a program that reads
+the counter often may read the machine's counter directly.
 
 If the reading thread blocks or ignores SIGSEGV, the kernel unblocks the signal and resets its
-action before the tracer hears of it. The tracer therefore records that action, and restores both.
+action before the tracer is notified. The tracer therefore records the action, and restores the
+action and the signal mask.
 """
 
 import glob
@@ -52,9 +53,9 @@ class _Program:
     Attributes:
         start_ns: The time that had been skipped when the program started.
         is_free: Whether some of its threads may read the machine's counter.
-        trapped: Those of its threads that certainly do not, while it is free.
-        own_traps: The threads that have asked for the SIGSEGV themselves.
-        filters: The number of seccomp filters that it started with.
+        trapped: While ``is_free``, the threads whose reads are known to raise SIGSEGV.
+        own_traps: The threads that have enabled the trap themselves, with PR_SET_TSC.
+        filters: The number of seccomp filters that the program started with.
     """
 
     def __init__(self, start_ns: int, action: bytes, filters: bytes) -> None:
@@ -66,15 +67,18 @@ class _Program:
 
     @property
     def handler(self) -> int:
-        """The address of its handler for SIGSEGV, or SIG_DFL or SIG_IGN."""
+        """The address of the program's SIGSEGV handler, or SIG_DFL or SIG_IGN."""
         return int(_ACTION.unpack(self.action)[0])
 
 
 class CycleCounters:
-    """The counters of all processes but the root. Methods raise OSError and ThreadEnded.
+    """The cycle counters of all traced processes except the root.
+
+    Methods raise OSError and ThreadEnded.
 
     Attributes:
-        slowed_ns: For each note on a program that reads often, how long it has done so.
+        slowed_ns: Maps each warning about a program that reads the counter often to the time that
+            the program has spent doing so.
     """
 
     def __init__(self, call: Caller) -> None:
@@ -83,7 +87,7 @@ class CycleCounters:
         self.slowed_ns: Counter[str] = Counter()
 
     def born(self, thread: Thread, parent: int) -> None:
-        """Take over a process that has stopped at its birth."""
+        """Start emulating the cycle counter for a new process, at its first ptrace stop."""
         process, pid, registers = thread.process, thread.number, ptrace.Registers(thread.number)
         syscall_at = registers.words[ptrace.RIP] - ptrace.SYSCALL_SIZE
         if inherited := self._programs.get(parent):
@@ -91,12 +95,13 @@ class CycleCounters:
         else:
             program = _Program(process.shared.skipped_ns, _DEFAULT_ACTION, _filters(thread))
         self._programs[pid] = program
-        if not process.is_shifted:  # The tracer could not tell its reads from other faults.
+        # The tracer could not distinguish this process's counter reads from real faults.
+        if not process.is_shifted:
             if registers.words[ptrace.CS] != _CODE_32_BIT:
                 ptrace.inject(pid, syscall_at, Syscall.PRCTL, SET_TSC, _ALLOWED)
         elif inherited:
             program.is_free = inherited.is_free
-            if _was_reset(thread, program):  # The flag CLONE_CLEAR_SIGHAND does that.
+            if _was_reset(thread, program):  # The flag CLONE_CLEAR_SIGHAND resets the action.
                 program.action = _DEFAULT_ACTION
         else:
             address = registers.words[ptrace.RSP] - ptrace.BELOW_RED_ZONE
@@ -105,7 +110,7 @@ class CycleCounters:
             program.is_free = not _set_mode(process, pid, _TRAPPED)
 
     def executed(self, thread: Thread) -> None:
-        """Start again for a process that has stopped in ``exec``."""
+        """Reset the counter's state for a process that has stopped in ``exec``."""
         process = thread.process
         if not (before := self._programs.get(process.pid)):
             return
@@ -125,7 +130,7 @@ class CycleCounters:
         self._programs.pop(process.pid, None)
 
     def answer(self, thread: Thread, registers: ptrace.Registers) -> None:
-        """Follow a ``sigaction`` for SIGSEGV, or answer a ``prctl`` about the counter."""
+        """Record a ``sigaction`` for SIGSEGV, or emulate a ``prctl`` about the cycle counter."""
         clocks = thread.process.clocks
         if not (program := self._programs.get(thread.process.pid)):
             return
@@ -144,7 +149,7 @@ class CycleCounters:
             registers.finish(0)
 
     def absorbs(self, thread: Thread, threads: Collection[Thread]) -> bool:
-        """Handle the SIGSEGV at which a thread has stopped. Return False if it is to be sent."""
+        """Handle a thread's SIGSEGV. Return False if the program must receive the signal."""
         process = thread.process
         if not (process.is_shifted and (program := self._programs.get(process.pid))):
             return False
@@ -160,21 +165,26 @@ class CycleCounters:
         if len(threads) > 1:
             _stop_running(each for each in threads if each is not thread)
             if _was_reset(thread, program):
-                # Another thread's read may have done that. A fault recurs until the action is back.
+                # Another thread's counter read may have reset the action. Drop the signal: a real
+                # fault recurs until the action is restored.
                 program.retries += 1
                 return code > 0 and program.retries < _RETRIES_MAX
         if _ACTION.unpack(program.action)[1] & _SA_RESETHAND:
             program.action = _DEFAULT_ACTION
         if len(threads) == 1 or code <= 0:
             return False
-        # No other thread may read the counter until this one has entered its handler.
+        # No other thread may read the counter until this thread has entered its handler.
         ptrace.request(ptrace.SINGLESTEP, thread.number, signal.SIGSEGV)
         if not os.WIFSTOPPED(status := ptrace.wait_for(thread.number)):
             raise ptrace.ThreadEnded(thread.number, status)
-        return os.WSTOPSIG(status) != signal.SIGSEGV  # The kernel sends another if it has no stack.
+        # The kernel sends a second SIGSEGV if the handler has no stack.
+        return os.WSTOPSIG(status) != signal.SIGSEGV
 
     def prepare_jump(self, process: Process, threads: Collection[Thread]) -> str:
-        """Make the sleeping threads of a process trap again. Return what holds the clock, or ""."""
+        """Make a process's counter reads raise SIGSEGV again, before the clock jumps.
+
+        Returns why the clock must not jump yet, or "".
+        """
         program = self._programs.get(process.pid)
         if not (program and program.is_free and process.is_shifted):
             return ""
@@ -190,7 +200,7 @@ class CycleCounters:
             program.trapped.add(thread.number)
         program.is_free, program.reads = False, 0
         program.trapped.clear()
-        return WORKS  # Its threads have to be read again.
+        return WORKS  # The threads' states have to be read again.
 
     def _read(
         self, thread: Thread, program: _Program, registers: ptrace.Registers, *, is_rdtscp: bool
@@ -221,7 +231,8 @@ class CycleCounters:
     def _free_unreadable(self, pid: int) -> None:
         """Give the machine's counter to a new program whose memory the tracer cannot use.
 
-        Its first system call is borrowed for that. Only the dynamic loader reads before, by RDTSC.
+        The tracer runs ``prctl`` in place of the program's first system call, and then repeats that
+        call. Until then only the dynamic loader reads the counter, with RDTSC.
         """
         ptrace.run_to_boundary(pid)
         saved = ptrace.run_to_boundary(pid, lambda: self._supply(ptrace.Registers(pid), 0, _RDTSC))
@@ -242,13 +253,16 @@ def _set_mode(process: Process, thread: int, mode: int) -> bool:
 
 
 def _filters(thread: Thread) -> bytes:
-    """Count its seccomp filters. One that the program has added might kill it for a ``prctl``."""
+    """Count a thread's seccomp filters.
+
+    A filter that the program has added might kill the program for an injected ``prctl``.
+    """
     status = read_file(f"/proc/{thread.number}/status")
     return status.partition(b"Seccomp_filters:")[2].partition(b"\n")[0]
 
 
 def _stop_running(threads: Iterable[Thread]) -> None:
-    """Interrupt those of the threads that run, and give them a moment to stop."""
+    """Interrupt the threads that are running, and wait up to a second for them to stop."""
     running = [thread for thread in threads if thread.is_running()]
     for thread in running:
         ptrace.resume(ptrace.INTERRUPT, thread.number, 0)
@@ -265,10 +279,10 @@ def _was_reset(thread: Thread, program: _Program) -> bool:
 
 
 def _restore_signal(thread: Thread, program: _Program, *, is_alone: bool) -> None:
-    """Undo what the kernel has done to SIGSEGV at a read.
+    """Restore the action and mask of SIGSEGV, which the kernel may reset at a counter read.
 
-    A handler that has been reset shows that the signal was blocked. Without a handler, nothing
-    does, and the signal is taken to be blocked if those of the other faults are.
+    If the handler was reset, the signal had been blocked. Without a handler there is no such
+    evidence, so SIGSEGV is assumed to have been blocked if SIGILL, SIGBUS and SIGFPE are.
     """
     mask, clocks = ptrace.signal_mask(thread.number), thread.process.clocks
     was_blocked = mask & _OTHER_FAULTS == _OTHER_FAULTS
@@ -285,6 +299,6 @@ def _restore_signal(thread: Thread, program: _Program, *, is_alone: bool) -> Non
 
 @cache
 def _processor_id(processor: int) -> int:
-    """Return what Linux has RDTSCP report: the NUMA node and the processor."""
+    """Return the value that RDTSCP reports on Linux: the NUMA node and the processor."""
     nodes = glob.glob("node[0-9]*", root_dir=f"/sys/devices/system/cpu/cpu{processor}")
     return (int(nodes[0].removeprefix("node")) if nodes else 0) << 12 | processor

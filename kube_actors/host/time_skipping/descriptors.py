@@ -1,7 +1,7 @@
-"""Finds the sockets and other descriptors of traced processes that must hold the clock.
+"""Finds the sockets and other descriptors of traced processes that forbid a jump of the clock.
 
-A connection that leads outside holds it, since that peer lives on the machine's clock. So do bytes
-that wait for a timer of the kernel, and requests in an io_uring.
+A connection to an untraced peer forbids jumps, since that peer runs on the machine's clock. So do
+bytes that wait for a kernel timer, and pending requests in an io_uring.
 """
 
 import os
@@ -18,8 +18,9 @@ from kube_actors.host.time_skipping.waits import WORKS
 KERNEL: Final = "a TCP connection waits for a timer of the kernel"
 _RING, _TIMERFD = "anon_inode:[io_uring]", "anon_inode:[timerfd]"
 _SO_PEERCRED, _SO_NETNS_COOKIE = 17, 71
-# How long a connection can go unnoticed if it replaced a file, and no filter reported its connect.
-# Linux before 6.2 does not count descriptors, so there all are read each time.
+# How long a new connection can go unnoticed, if it took the place of a closed file and the seccomp
+# filter did not report its connect. Linux before 6.2 does not report the number of descriptors, so
+# there all descriptors are read each time.
 _ROOT_SCAN_NS, _SCAN_NS = 2 * SECOND, 30 * SECOND
 _BACKLOG: Final = slice(11 * 9, 12 * 9 - 1)
 """The twelfth column of /proc/net/softnet_stat."""
@@ -27,7 +28,7 @@ _INTERNET: Final = (socket.AF_INET, socket.AF_INET6)
 
 
 def _network_of(opened: socket.SocketType) -> bytes:
-    """Identify a socket's network namespace. Before Linux 5.14 all look like the machine's."""
+    """Identify a socket's network namespace. Before Linux 5.14, all namespaces look the same."""
     try:
         return opened.getsockopt(socket.SOL_SOCKET, _SO_NETNS_COOKIE, 8)
     except OSError:
@@ -54,16 +55,16 @@ class _Socket:
         return timers is not None and (timers.holds or timers.due_ns != NEVER)
 
     def standing(self) -> tuple[object, ...]:
-        """Return all that decides whether it has to be watched."""
+        """Return the fields that decide whether the socket has to be watched."""
         return self.port, self.peer, self.awaits_kernel
 
 
 class Descriptors:
-    """The sockets of all processes.
+    """Tracks the sockets of all traced processes.
 
     Args:
         root: The process that asked for skipped time, whose timers stay in the kernel.
-        foreign: The descriptors that it had before.
+        foreign: The descriptors that the root had before tracing began.
         traced: Every process ID that has been traced.
     """
 
@@ -94,7 +95,10 @@ class Descriptors:
     def links_changed(
         self, processes: Iterable[Process], now_ns: int, *, is_cut: bool | None
     ) -> None:
-        """Follow a change of what the network delivers. None leaves ``is_cut`` as it is."""
+        """Update the TCP timers after a network fault has begun or ended.
+
+        ``is_cut`` says whether some link drops all packets; None keeps the previous value.
+        """
         for process in processes:
             with suppress(OSError):
                 self._scan(process, now_ns)
@@ -139,12 +143,12 @@ class Descriptors:
         return False
 
     def _has_backlog(self) -> bool:
-        """Check for packets that a busy kernel has left to a thread of its own to deliver."""
+        """Check for packets that a busy kernel has queued for later delivery."""
         rows = os.pread(self._softnet, 1 << 16, 0).splitlines() if self._softnet >= 0 else []
         return any(row[_BACKLOG].strip(b"0") for row in rows)
 
     def _refresh(self, process: Process, now_ns: int) -> None:
-        """Read the connections of a process that has run, and look for new ones if need be."""
+        """Read the connections of a process that has run, and scan for new sockets if necessary."""
         count, scanned_ns = self._scans.get(process.pid, (0, 0))
         period_ns = _ROOT_SCAN_NS if process.pid == self._root else _SCAN_NS
         is_recent = count and now_ns < scanned_ns + period_ns and not process.has_connected
@@ -154,7 +158,7 @@ class Descriptors:
             process.has_connected = False
 
     def _read_connections(self, process: Process, now_ns: int) -> bool:
-        """Return False if one of them is no longer where it was."""
+        """Read a process's known connections. Return False if any descriptor has been closed."""
         for name, number in self._held[process.pid].items():
             if (known := self._sockets[name]).connection:
                 known.process, known.descriptor = process, number
@@ -198,12 +202,13 @@ class Descriptors:
         if f"socket:[{os.fstat(borrowed).st_ino}]" != name:
             os.close(borrowed)
             raise FileNotFoundError("the socket is closed")
-        opened = socket.SocketType(*known.kind, borrowed)  # Its subclass is slow to create.
+        # socket.socket, the subclass, is slow to create.
+        opened = socket.SocketType(*known.kind, borrowed)
         known.kind = (opened.family, opened.type, opened.proto)
         return opened
 
     def _read(self, name: str, known: _Socket, now_ns: int) -> bool:
-        """Return False if the socket has been closed."""
+        """Update what is known about a socket. Return False if the socket has been closed."""
         try:
             with closing(self._open(name, known)) as opened:
                 if known.connection and known.connection.is_at_rest(opened):
@@ -218,7 +223,8 @@ class Descriptors:
                 else:
                     known.is_settled = True
         except OSError:
-            known.process.has_run = known.process.has_connected = True  # A scan will drop it.
+            # The next scan will drop the socket.
+            known.process.has_run = known.process.has_connected = True
             return False
         self._is_stale |= known.standing() != before
         return True
@@ -251,10 +257,10 @@ class Descriptors:
                 host, _ = known.peer = opened.getpeername()[:2]
                 known.is_peer_local = host == address or host.removeprefix("::ffff:")[:4] == "127."
         elif state == tcp.SYN_SENT and known.connection:
-            known.connection.holds = True  # No fault reaches the machine's network.
+            known.connection.holds = True  # Injected faults do not affect the machine's network.
 
     def _take_stock(self) -> None:
-        """Find the sockets that lead outside, and those that wait for the kernel."""
+        """Find the sockets with an untraced peer, and the sockets that wait for a kernel timer."""
         self._is_stale, self._outside, self._notable = False, {}, {}
         ports = {known.port for known in self._sockets.values()} - {0}
         for name, known in self._sockets.items():

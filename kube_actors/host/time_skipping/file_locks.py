@@ -1,8 +1,8 @@
 """Finds the traced process that holds the file lock for which a thread waits.
 
-If there is none, the holder is outside and lives on the machine's clock, so the clock must not
-jump. The search reads each descriptor's ``fdinfo``, because /proc/locks names only the process
-that took a lock, and that process may have passed its descriptor on.
+If no traced process holds the lock, the holder runs on the machine's clock, so the clock must not
+jump. The search reads each descriptor's ``fdinfo``, because /proc/locks names only the process that
+took a lock, and that process may have passed its descriptor on.
 """
 
 import fcntl
@@ -54,14 +54,17 @@ class LockRequest(NamedTuple):
         )
 
     def _is_owner(self, holder: Process, descriptor: int) -> bool:
-        """A POSIX lock belongs to a process, and the other kinds belong to an open file."""
+        """Check whether ``holder`` is the requester itself, whose own locks do not block it.
+
+        A POSIX lock belongs to a process, and the other kinds belong to an open file.
+        """
         if self.kind == _POSIX:
             return holder is self.process
         return self.process.shares_file(self.descriptor, holder.pid, descriptor)
 
 
 def lock_request(process: Process, call: int, arguments: tuple[int, ...]) -> LockRequest | None:
-    """Decode a call of ``flock`` or ``fcntl``; None if it is no wait for a lock. Raises OSError."""
+    """Decode a ``flock`` or ``fcntl`` call; None if it does not wait for a lock. Raises OSError."""
     descriptor, command = arguments[0] & 0xFFFFFFFF, arguments[1] & 0xFFFFFFFF
     kind = _FLOCK if call == Syscall.FLOCK else _KIND_BY_COMMAND.get(command)
     if kind is None:
@@ -89,7 +92,10 @@ def _find_holder(request: LockRequest, processes: Iterable[Process]) -> tuple[Pr
 
 
 class FileLocks:
-    """Checks the holders before each jump: a lock can change hands without waking a waiter."""
+    """Checks who holds the awaited file locks, before each jump of the clock.
+
+    The check is repeated because a lock can change hands without waking a waiter.
+    """
 
     def __init__(self, processes: Collection[Process]) -> None:
         self._processes = processes

@@ -1,8 +1,8 @@
-"""The times of files, which the kernel stamps by the machine's clock.
+"""Corrects file timestamps, which the kernel takes from the machine's clock.
 
-A program that compares them with its own clock, as a check of a heartbeat file does, must not see
-them age by a jump before they were written. So the results of ``stat`` get the time that had been
-skipped when each stamp was made.
+A program may compare a timestamp with its own clock, for example to check a heartbeat file. Jumps
+that happened before the write must not make the file look older. So the tracer adds to each
+timestamp in a ``stat`` result the time that had been skipped when the timestamp was made.
 """
 
 import struct
@@ -50,13 +50,13 @@ class FileTimes:
             time.sleep(0.0002)
 
     def shared(self, stamp_ns: int) -> int:
-        """Return a file's time on the shared clock."""
+        """Convert a file's timestamp from the machine's clock to the shared clock."""
         if stamp_ns in self._named or stamp_ns > time.time_ns():
             return stamp_ns
         return stamp_ns + self._skipped_ns[bisect_right(self._jumped_ns, stamp_ns)]
 
     def note_named(self, process: Process, registers: ptrace.Registers) -> None:
-        """Remember the times that a call of ``utimensat`` names: they are on the shared clock."""
+        """Remember the timestamps that ``utimensat`` sets: they are already on the shared clock."""
         address = registers.arguments[2]
         for seconds, rest_ns in _STAMP.iter_unpack(
             process.clocks.read(address, 32) if address else b""
@@ -67,7 +67,7 @@ class FileTimes:
             del self._named[next(iter(self._named))]
 
     def correct(self, process: Process, registers: ptrace.Registers) -> None:
-        """Rewrite the result of one of ``STATS``, which is returning. Raises OSError."""
+        """Correct the timestamps in the result of a call in ``STATS``. Raises OSError."""
         call = registers.words[ptrace.ORIG_RAX]
         if call not in _RESULTS or registers.words[ptrace.RAX]:
             return

@@ -1,6 +1,7 @@
 """The servers of FUSE file systems. They are the tracer's children, and are not traced.
 
-The tracer may wait for a file system, and would deadlock with a server that has stopped for it.
+The tracer may wait for a file system, and would deadlock if that file system's server were in a
+ptrace stop.
 """
 
 import os
@@ -11,13 +12,13 @@ from kube_actors.host.time_skipping.processes import field, read_file
 
 
 class FileServers:
-    """Starts the servers, and tells them of ``sync`` and ``syncfs``, which the kernel does not."""
+    """Starts FUSE servers, and notifies them of ``sync`` and ``syncfs``, as the kernel does not."""
 
     def __init__(self) -> None:
         self._sources: dict[int, bytes] = {}
 
     def start(self, argv: list[str], source: str, stdin: int) -> None:
-        """Start the server of the mounts whose source is ``source``. It closes ``stdin``."""
+        """Start the FUSE server for the mounts of ``source``, and close ``stdin`` in the tracer."""
         with suppress(OSError):
             pid = os.posix_spawn(argv[0], argv, {}, file_actions=[(os.POSIX_SPAWN_DUP2, stdin, 0)])
             self._sources[pid] = source.encode()
@@ -28,7 +29,10 @@ class FileServers:
         self._sources.pop(pid, None)
 
     def synced(self, thread: int, descriptor: int | None) -> None:
-        """Send SIGURG to a descriptor's server, or else to those of all of a thread's mounts.
+        """Notify FUSE servers of a sync, with SIGURG.
+
+        The signal goes to the server of ``descriptor``, or if that is None, to the servers of all
+        of the thread's mounts.
 
         Raises OSError.
         """

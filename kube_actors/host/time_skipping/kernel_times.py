@@ -28,14 +28,14 @@ _MMSGHDR_SIZE, _TIMEX_STATUS, _TIMEX_TIME, _STA_NANO = 64, 40, 72, 0x2000
 
 
 def may_get_stamps(process: Process, registers: ptrace.Registers) -> bool:
-    """Check whether a ``recvmsg`` or ``recvmmsg`` that is beginning has room for a timestamp."""
+    """Check whether a starting ``recvmsg`` or ``recvmmsg`` has buffer space for a timestamp."""
     if registers.words[ptrace.ORIG_RAX] == Syscall.RECVMMSG:
         return True
     return all(_CONTROL.unpack(process.clocks.read(registers.arguments[1], _CONTROL.size)))
 
 
 def correct_result(process: Process, registers: ptrace.Registers, history: FileTimes) -> None:
-    """Put the times of a call that is returning on the process's clock. Raises OSError."""
+    """Convert the times in a system call's result to the process's clock. Raises OSError."""
     call, result = registers.words[ptrace.ORIG_RAX], registers.words[ptrace.RAX]
     arguments, clocks = registers.arguments, process.clocks
     if result < 0:

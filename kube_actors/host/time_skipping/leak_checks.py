@@ -1,8 +1,9 @@
 """Lets LeakSanitizer, which is part of AddressSanitizer, inspect the threads of its program.
 
-It starts a helper process in the program's memory, which stops each thread with ptrace and reads
-its registers. A thread can have only one tracer, so ours carries out those requests. It does so
-only among processes that share their memory, which gives the helper no new rights.
+LeakSanitizer starts a helper process that shares the program's memory. The helper stops each thread
+with ptrace and reads its registers. A thread can have only one tracer, so our tracer emulates the
+helper's requests. It does so only among processes that share their memory, which gives the helper
+no new rights.
 """
 
 import ctypes
@@ -23,11 +24,11 @@ _STOPPED: Final = struct.pack("<i", signal.SIGSTOP << 8 | 0x7F)
 
 
 class LeakChecks:
-    """The threads that helpers have attached to. Methods raise OSError.
+    """Tracks the threads that LeakSanitizer's helpers have attached to. Methods raise OSError.
 
     Attributes:
         helpers: For each such thread, the process ID of its helper.
-        stopped: Those of the threads that have stopped, and must not be resumed.
+        stopped: The attached threads that have stopped, and must not be resumed.
     """
 
     def __init__(self, threads: Collection[Thread]) -> None:
@@ -36,7 +37,7 @@ class LeakChecks:
         self.stopped: set[int] = set()
 
     def answer(self, helper: Process, registers: ptrace.Registers) -> None:
-        """Carry out a ``ptrace`` or a ``wait4``, or leave it to the kernel."""
+        """Emulate a helper's ``ptrace`` or ``wait4`` call, or leave the call to the kernel."""
         first, second, third, fourth, *_ = registers.arguments
         is_wait = registers.words[ptrace.ORIG_RAX] == Syscall.WAIT4
         if not (number := self._find(helper, (first if is_wait else second) & 0xFFFFFFFF)):
@@ -64,7 +65,7 @@ class LeakChecks:
             registers.finish(0)
 
     def forget(self, number: int) -> None:
-        """Drop a thread that has ended. If it was a helper, its threads go on."""
+        """Forget a thread that has ended. If it was a helper, resume the threads it stopped."""
         for attached, helper in list(self.helpers.items()):
             if number in (attached, helper):
                 self._detach(attached)
@@ -76,7 +77,7 @@ class LeakChecks:
             ptrace.resume(ptrace.CONT, number, 0)
 
     def _find(self, helper: Process, inner_id: int) -> int:
-        """Return our ID of the thread that has ``inner_id`` in its PID namespace, or 0."""
+        """Translate a thread ID in the helper's PID namespace to the tracer's; 0 if not found."""
         for thread in self._threads if helper.shares_memory else ():
             if thread.process is not helper and helper.has_memory_of(thread.number):
                 ids = thread.status().partition(b"\nNSpid:")[2].partition(b"\n")[0].split()

@@ -21,7 +21,7 @@ _PAIR: Final = struct.Struct("<qq")
 
 
 def read_file(path: str) -> bytes:
-    """Return the start of a file in /proc, which is the whole of most. Raises OSError."""
+    """Read a file in /proc with one call, which is enough for most of them. Raises OSError."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
         return os.read(descriptor, 16384)
@@ -38,13 +38,13 @@ def field(text: bytes, name: bytes) -> bytes:
 
 
 def packed(time_ns: int, unit_ns: int = 1) -> bytes:
-    """Return a ``timespec``, or with a unit of 1,000 a ``timeval``."""
+    """Encode nanoseconds as a ``timespec``, or as a ``timeval`` if ``unit_ns`` is 1,000."""
     seconds, rest_ns = divmod(max(0, time_ns), SECOND)
     return _PAIR.pack(seconds, rest_ns // unit_ns)
 
 
 def unpacked(data: bytes, unit_ns: int = 1) -> int:
-    """Undo ``packed``. Raises ValueError if the kernel would reject it."""
+    """Decode a ``timespec`` or ``timeval``. Raises ValueError if the kernel would reject it."""
     seconds, fraction = _PAIR.unpack(data)
     if seconds < 0 or not 0 <= fraction * unit_ns < SECOND:
         raise ValueError("the time is out of range")
@@ -66,11 +66,12 @@ class Process:
     """A traced process. Its methods raise OSError once it has ended.
 
     Attributes:
-        cpu_ns: Its CPU time when its threads were last read, or -1 if they must be read again.
+        cpu_ns: The process's CPU time when its threads were last read, or -1 if they must be read
+            again.
         counted_ns: The CPU time that readings of its threads have shown, in all.
-        uncounted_ns: The rest of its CPU time when all were last read, or None.
-        has_run: Whether it has run since its descriptors were last read.
-        has_connected: Whether it has called ``connect`` since then.
+        uncounted_ns: The CPU time beyond ``counted_ns`` when all threads were last read, or None.
+        has_run: Whether the process has run since its descriptors were last read.
+        has_connected: Whether the process has called ``connect`` since then.
         shares_memory: Whether its clocks are its parent's, as between ``vfork`` and ``exec``.
     """
 
@@ -87,7 +88,7 @@ class Process:
         self._pidfd = ptrace.checked(ptrace.libc.syscall(Syscall.PIDFD_OPEN, pid, 0))
 
     def shift_clocks(self, parent: "Process | None" = None) -> None:
-        """Put it on the shared clock, at its birth or after ``exec``, which keeps its skew."""
+        """Put the process on the shared clock, when it starts or after ``exec``; its skew stays."""
         kept, self._pending = self._pending or self.adjustment, None
         self._release_memory()
         inherited = parent.clocks if parent and parent.is_shifted else None
@@ -98,7 +99,7 @@ class Process:
             self.clocks.adjust(kept)
 
     def adjust(self, offset_s: float, rate: float) -> float:
-        """Set its skew and drift, and return the factor by which that stretches its waits."""
+        """Set the process's clock skew and drift; return the factor by which its waits stretch."""
         before = self.adjustment
         changed = before.changed(self.shared.skipped_ns, offset_s, rate)
         if self.shares_memory:
@@ -109,7 +110,7 @@ class Process:
 
     @property
     def name(self) -> str:
-        """The name of its program."""
+        """The name of the process's program."""
         try:
             return read_file(f"/proc/{self.pid}/comm").decode(errors="replace").strip()
         except OSError:
@@ -117,7 +118,7 @@ class Process:
 
     @property
     def adjustment(self) -> Adjustment:
-        """Its skew and drift."""
+        """The skew and drift of the process's clocks."""
         return self.clocks.adjustment if self.is_shifted else Adjustment()
 
     def reading(self, clock: int, *, is_wall: bool) -> int:
@@ -126,34 +127,34 @@ class Process:
         return self.adjustment.read(shared_ns, is_wall=is_wall)
 
     def after(self, duration_ns: int) -> int:
-        """Return the time at which its clock will have advanced by ``duration_ns``."""
+        """Return the shared time at which the process's clock will have advanced by a duration."""
         if duration_ns > _FOREVER_NS:
             return NEVER
         return self.shared.now() + int(duration_ns / self.adjustment.rate) + 1
 
     def until(self, due_ns: int) -> int:
-        """Return what is left until ``due_ns``, by its clock."""
+        """Return the time left until ``due_ns``, as measured by the process's clock."""
         return int((due_ns - self.shared.now()) * self.adjustment.rate)
 
     def read_time(self, address: int, unit_ns: int = 1) -> int:
-        """Read a ``timespec``, or with a unit of 1,000 a ``timeval``. Raises ValueError too."""
+        """Read a ``timespec`` or ``timeval`` from the process's memory. Also raises ValueError."""
         return unpacked(self.clocks.read(address, _PAIR.size), unit_ns)
 
     def has_memory_of(self, other: int) -> bool:
-        """Check whether it shares its memory with the process or thread ``other``."""
+        """Check whether this process shares its memory with the process or thread ``other``."""
         return bool(ptrace.libc.syscall(Syscall.KCMP, self.pid, other, _KCMP_VM, 0, 0) == 0)
 
     def shares_file(self, descriptor: int, other: int, other_descriptor: int) -> bool:
-        """Check whether a descriptor is the same open file as one of the process ``other``."""
+        """Check whether a descriptor here and a descriptor in ``other`` are the same open file."""
         arguments = (self.pid, other, _KCMP_FILE, descriptor, other_descriptor)
         return bool(ptrace.libc.syscall(Syscall.KCMP, *arguments) == 0)
 
     def borrow(self, descriptor: int) -> int:
-        """Return a duplicate of one of its descriptors. Close it soon: it keeps the file open."""
+        """Duplicate a descriptor of the process. Close the copy soon: it keeps the file open."""
         return ptrace.checked(ptrace.libc.syscall(Syscall.PIDFD_GETFD, self._pidfd, descriptor, 0))
 
     def descriptors(self) -> dict[int, str]:
-        """Return what each of its descriptors refers to, such as ``socket:[7]``."""
+        """Return what each of the process's descriptors refers to, such as ``socket:[7]``."""
         found, directory = {}, os.open(f"/proc/{self.pid}/fd", os.O_RDONLY)
         try:
             for name in os.listdir(directory):
@@ -166,7 +167,7 @@ class Process:
         return found
 
     def close(self) -> None:
-        """Release what the tracer holds of it."""
+        """Close the descriptors that the tracer holds for this process."""
         self._release_memory()
         os.close(self._pidfd)
 

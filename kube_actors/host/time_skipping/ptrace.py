@@ -1,4 +1,4 @@
-"""The requests of ptrace that the tracer makes, on x86-64. Each raises OSError if it fails."""
+"""The ptrace requests that the tracer makes, on x86-64. Each raises OSError if it fails."""
 
 import ctypes
 import os
@@ -44,12 +44,12 @@ def checked(result: int) -> int:
 
 
 def request(number: int, thread: int, data: int = 0, address: int = 0) -> None:
-    """Make one request."""
+    """Make one ptrace request."""
     checked(_ptrace(number, thread, address, data))
 
 
 def resume(number: int, thread: int, delivered: int) -> None:
-    """Make a request that lets a thread go on, with a signal or 0, unless it has been killed."""
+    """Resume a stopped thread, with a signal or 0. A thread that has been killed is ignored."""
     _ptrace(number, thread, 0, delivered)
 
 
@@ -79,12 +79,12 @@ class Registers:
         self.store()
 
     def finish(self, result: int) -> None:
-        """Make the system call return ``result``, and neither run nor restart."""
+        """Make the system call return ``result`` without running or restarting it."""
         self.words[RAX], self.words[ORIG_RAX] = result, -1
         self.store()
 
     def store(self) -> None:
-        """Give the thread these registers."""
+        """Write these registers back to the thread."""
         request(_SETREGS, self._thread, ctypes.addressof(self.words))
 
 
@@ -101,7 +101,7 @@ class SignalInfo(ctypes.Structure):
         request(_GETSIGINFO, thread, ctypes.addressof(self))
 
     def store(self) -> None:
-        """Have the signal delivered with these fields."""
+        """Write these fields back, so that the signal is delivered with them."""
         request(_SETSIGINFO, self._thread, ctypes.addressof(self))
 
 
@@ -119,7 +119,7 @@ def set_signal_mask(thread: int, signals: int) -> None:
 
 
 def inject(thread: int, syscall_at: int, number: int, *arguments: int) -> int:
-    """Have a thread that has stopped outside a system call make one, and return the result."""
+    """Inject a system call into a thread that has stopped outside any call; return the result."""
     saved, registers = Registers(thread), Registers(thread)
     mask = signal_mask(thread)
     set_signal_mask(thread, -1)
@@ -135,8 +135,8 @@ def inject(thread: int, syscall_at: int, number: int, *arguments: int) -> int:
 def wait_for(thread: int) -> int:
     """Return the next wait status of a thread. SIGCHLD must be blocked.
 
-    The end of a first thread is reported only after the other threads have been awaited. So for
-    such a thread, which has been killed, this raises ProcessLookupError.
+    The kernel reports the exit of a main thread only after the other threads have been reaped. So
+    for a main thread that has been killed, this raises ProcessLookupError.
     """
     try:
         while not (found := os.waitpid(thread, ALL_CHILDREN | os.WNOHANG))[0]:
@@ -145,7 +145,8 @@ def wait_for(thread: int) -> int:
                     if b"\nState:\tZ" in status.read():
                         raise ProcessLookupError("the thread has been killed")
     finally:
-        signal.raise_signal(signal.SIGCHLD)  # Those that were taken may have been for others.
+        # The SIGCHLDs that were consumed here may have been about other threads.
+        signal.raise_signal(signal.SIGCHLD)
     return found[1]
 
 

@@ -12,7 +12,7 @@ READS: Final = (Syscall.CLOCK_GETTIME, Syscall.GETTIMEOFDAY, Syscall.TIME)
 
 
 def read_clock(process: Process, registers: ptrace.Registers) -> None:
-    """Answer one of ``READS``, by which a program bypasses the vDSO. Raises OSError."""
+    """Emulate a call in ``READS``, which reads the clock without the vDSO. Raises OSError."""
     call, (first, second, *_) = registers.words[ptrace.ORIG_RAX], registers.arguments
     clock = ctypes.c_int(first).value if call == Syscall.CLOCK_GETTIME else 0
     now_ns = process.reading(clock, is_wall=clock in WALL_CLOCKS)

@@ -72,7 +72,7 @@ def _testing(call: int, index: int, tests: list[_Line]) -> list[_Line]:
 
 
 def _poll_lines(call: int) -> list[_Line]:
-    """Return the instructions that report one of ``POLLS`` if it has a timeout that matters."""
+    """Return the filter instructions that report a call in ``POLLS`` if its timeout matters."""
     if call in _BY_ADDRESS:
         return _testing(call, _BY_ADDRESS[call], [(_IF_EQUAL, "allow", "trace", 0)])
     tests = [(_IF_AT_LEAST, "allow", "", 1 << 31), (_IF_AT_LEAST, "trace", "allow", _POLL_MIN_MS)]
@@ -111,13 +111,14 @@ def _program() -> bytes:
 
 
 def install_filter(pid: int, clocks: ShiftedClocks) -> None:
-    """Give the filter to a process that has stopped at its birth. Raises OSError, ThreadEnded."""
+    """Install the filter in a new process at its first stop. Raises OSError and ThreadEnded."""
     program = _program()
     address = ptrace.Registers(pid).words[ptrace.RSP] - ptrace.BELOW_RED_ZONE
     clocks.write(address, struct.pack("<H6xQ", len(program) // 8, address + 16) + program)
     call = (pid, clocks.syscall_at, Syscall.SECCOMP, _SET_FILTER, _KEEP_SPECULATION, address)
     result = ptrace.inject(*call)
-    if result == -errno.EACCES:  # Without CAP_SYS_ADMIN, it has to give up setuid programs.
+    # Without CAP_SYS_ADMIN, a filter needs no_new_privs, which disables setuid programs.
+    if result == -errno.EACCES:
         ptrace.inject(pid, clocks.syscall_at, Syscall.PRCTL, _NO_NEW_PRIVS, 1, 0, 0, 0)
         result = ptrace.inject(*call)
     if result:

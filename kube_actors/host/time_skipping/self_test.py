@@ -15,7 +15,7 @@ _PATIENCE_S: Final = 20
 
 
 def main() -> None:
-    """Print "skipped" if a child's alarm was, or else exit with the reason."""
+    """Print "skipped" if the wait for a child's alarm was skipped, or exit with the reason."""
     try:
         os.close(Process(os.getpid(), SharedClock()).borrow(1))
     except OSError as error:

@@ -1,4 +1,4 @@
-"""Skipped time as the process that asks for it sees it: start, requests to the tracer, and end."""
+"""The client side of skipped time: starts the tracer, sends it requests, and stops it."""
 
 import ctypes
 import json
@@ -36,7 +36,7 @@ class Status(NamedTuple):
 
     Attributes:
         skipped_s: The sum of all jumps.
-        jumps: Their number.
+        jumps: The number of jumps.
         held_s: For how many real seconds each reason other than work has held the clock.
     """
 
@@ -46,13 +46,13 @@ class Status(NamedTuple):
 
     @property
     def notes(self) -> list[str]:
-        """A sentence for each reason that has held the clock for a second, the longest first."""
+        """A sentence for each reason that has prevented jumps for 1 s or more, longest first."""
         reasons = (reason for reason, held_s in self.held_s.items() if held_s >= _NOTED_S)
         return [f"some waiting was in real time: {reason}" for reason in reasons]
 
     @property
     def summary(self) -> list[str]:
-        """A sentence on how much was skipped, and the notes."""
+        """A sentence on how much time was skipped, followed by ``notes``."""
         return [f"{self.skipped_s:,.0f} s of idle time were skipped", *self.notes]
 
 
@@ -77,7 +77,7 @@ class Session:
                 pass_fds=[theirs.fileno()],
                 start_new_session=True,
             )
-        # Where Yama lets a process trace only its descendants, this names an exception.
+        # Yama may let a process trace only its descendants, so allow the tracer explicitly.
         ctypes.CDLL(None).prctl(_SET_PTRACER, ctypes.c_long(self._tracer.pid))
         try:
             if (obstacle := self._ask("start")) != "":
@@ -92,7 +92,7 @@ class Session:
         return self._pid == os.getpid() and self._channel.fileno() >= 0
 
     def tell(self, *request: object, descriptors: Sequence[int] = ()) -> None:
-        """Send a request that has no answer."""
+        """Send the tracer a request that has no response."""
         with suppress(OSError):
             rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array("i", descriptors))]
             message = json.dumps(request).encode()
@@ -105,7 +105,7 @@ class Session:
         return None
 
     def status(self) -> Status:
-        """Return what has been skipped."""
+        """Ask the tracer how much time has been skipped, and what has prevented jumps."""
         return Status(*(self._ask("status") or (0.0, 0, {"the tracer has failed": math.inf})))
 
     def close(self) -> None:
@@ -138,7 +138,7 @@ def _is_traced() -> bool:
 
 
 def skipping_obstacle() -> str:
-    """Return why this process cannot skip time, or "" if it can. The first call tries it out."""
+    """Return why this process cannot skip time, or "" if it can. The first call tests this."""
     if is_skipping():
         return ""
     if obstacle := shifting_obstacle():
@@ -163,12 +163,14 @@ def _self_test() -> str:
 
 @contextmanager
 def skipped_time(warn: Callable[[str], object], *, relaxed: bool = False) -> Iterator[None]:
-    """Inside the block, this process and all that it starts share a clock that jumps when all wait.
+    """Skip idle time for this process and its descendants during the block.
 
-    At the end, those processes are killed and this one's clocks step back to the machine's. A block
-    inside another has no effect of its own. Where time cannot be skipped, ``warn`` gets the reason
-    and the block runs in real time. A ``relaxed`` tracer looks at working threads less often, so a
-    wait that begins meanwhile may end 40 ms late instead of 8.
+    The processes share a clock that jumps ahead whenever all of them wait.
+
+    At the end, the descendants are killed, and this process's clocks step back to the machine's
+    time. A nested block has no effect of its own. Where time cannot be skipped, ``warn`` gets the
+    reason and the block runs in real time. A ``relaxed`` tracer looks at working threads less
+    often, so a wait that begins meanwhile may end 40 ms late instead of 8.
     """
     with ExitStack() as stack:
         if not (is_skipping() or (obstacle := skipping_obstacle())):
@@ -190,14 +192,14 @@ def _tell(*request: object) -> None:
 
 
 def skipping_status() -> Status:
-    """Return what the present block of ``skipped_time`` has done; outside one, nothing."""
+    """Return the totals of the current ``skipped_time`` block, or zeros outside such a block."""
     session = _current()
     return session.status() if session else Status(0.0, 0, {})
 
 
 @contextmanager
 def real_time_only(reason: str = "") -> Iterator[None]:
-    """Skip nothing inside the block. A ``reason`` appears in the status."""
+    """Prevent jumps of the clock during the block. A ``reason`` appears in the status."""
     _tell("hold", reason, 1)
     try:
         yield
@@ -216,7 +218,10 @@ def coarse_jumps(stride_s: float) -> Iterator[None]:
 
 
 def links_changed(*, is_cut: bool | None = None) -> None:
-    """Say that packets have another fate from now and, if known, whether a link drops them all."""
+    """Notify the tracer that a network fault has begun or ended.
+
+    ``is_cut`` says whether some link now drops all packets; None means unknown.
+    """
     _tell("links", is_cut)
 
 
@@ -233,10 +238,10 @@ def file_server_obstacle() -> str:
 def start_file_server(
     argv: Sequence[str], source: str, stdin: int
 ) -> "subprocess.Popen[bytes] | None":
-    """Start the server of a FUSE file system. Returns it, unless the tracer is its parent.
+    """Start the server of a FUSE file system. Raises OSError.
 
-    On skipped time it gets SIGURG when a program has synced a whole mount of ``source``. Raises
-    OSError.
+    Returns the server's process, or None on skipped time, where the tracer starts the server. The
+    server then gets SIGURG when a program has synced a whole mount of ``source``.
     """
     if session := _current():
         session.tell("serve files", list(argv), source, descriptors=[stdin])
@@ -256,5 +261,5 @@ def delayed_by_fault(thread: int) -> Iterator[None]:
 
 
 def adjust_clock(pid: int, offset_s: float, rate: float) -> None:
-    """Put a traced process's wall clock this far ahead, and let its clocks run at ``rate``."""
+    """Set a traced process's wall clock ``offset_s`` ahead, and let its clocks run at ``rate``."""
     _tell("adjust", pid, offset_s, rate)

@@ -1,4 +1,4 @@
-"""The start time in ``/proc/PID/stat``, which the kernel takes from the machine's clock.
+"""Corrects the start time in ``/proc/PID/stat``, which the kernel takes from the machine's clock.
 
 Supervisors such as Patroni compare it with the time in a PID file, and disown a server for which
 the two differ. Reads are not traced, but Python and stdio call ``fstat`` on a file that they have
@@ -29,7 +29,7 @@ _KNOWN_MAX: Final = 100_000
 
 
 class StartTimes:
-    """Adds to a process's start time what had been skipped by then."""
+    """Adds to a process's start time the time that had been skipped before the process started."""
 
     def __init__(self, history: FileTimes) -> None:
         self._history = history
@@ -46,11 +46,14 @@ class StartTimes:
         if size or mode != stat.S_IFREG | 0o444:
             return
         if text := self._corrected_text(process, descriptor):
-            # The size is 0, and so serves as the empty name of the copy.
+            # The size field is 0, so its address serves as the empty name for memfd_create.
             _replace(process, thread, descriptor, text, result_at + _SIZE_AT)
 
     def _corrected_text(self, process: Process, descriptor: int) -> bytes | None:
-        """Return what an unread ``/proc/PID/stat`` should hold; None if it is right, or no such."""
+        """Return the corrected content of an unread ``/proc/PID/stat``.
+
+        Returns None if the content needs no correction, or if the descriptor is another file.
+        """
         try:
             if not _PATH.search(os.readlink(f"/proc/{process.pid}/fd/{descriptor}")):
                 return None
@@ -70,7 +73,7 @@ class StartTimes:
         if ticks not in self._known:
             now_ns = time.time_ns()
             boot_ns = now_ns - time.clock_gettime_ns(time.CLOCK_BOOTTIME)
-            # The end of the tick, since a process is often born right after a jump.
+            # Use the end of the tick, since a process often starts right after a jump.
             stamp_ns = min(boot_ns + (ticks + 1) * _TICK_NS, now_ns)
             self._known[ticks] = ticks + (self._history.shared(stamp_ns) - stamp_ns) // _TICK_NS
             if len(self._known) > _KNOWN_MAX:

@@ -1,4 +1,4 @@
-"""The system calls that the tracer names, with their numbers on x86-64."""
+"""The system calls that the tracer refers to, with their numbers on x86-64."""
 
 from enum import IntEnum
 

@@ -1,8 +1,8 @@
 """The timers of one TCP connection, which the kernel runs on the machine's clock.
 
-They matter only when a packet is lost. ``Connection`` keeps their schedule on the shared clock. At
-a moment at which the kernel should retransmit, probe or give up, it holds the clock until the
-kernel has done so, and hurries the kernel where a socket option can.
+These timers matter only when a packet is lost. ``Connection`` keeps their schedule on the shared
+clock. At a moment at which the kernel should retransmit, probe or give up, ``Connection`` prevents
+jumps until the kernel has done so, and hurries the kernel where a socket option can.
 """
 
 import socket
@@ -45,7 +45,7 @@ class Info(NamedTuple):
 
     @classmethod
     def of(cls, connection: socket.SocketType) -> "Info":
-        """Read it from the kernel."""
+        """Read a socket's ``TCP_INFO`` from the kernel."""
         return cls._make(_read_info(connection))
 
     @property
@@ -66,7 +66,7 @@ class Info(NamedTuple):
 
 
 def defers_a_connection(listener: socket.SocketType, pid: int) -> bool:
-    """Check whether ``TCP_DEFER_ACCEPT`` keeps a silent client from a listener of ``pid``."""
+    """Check whether ``TCP_DEFER_ACCEPT`` is delaying a connection to a listener of ``pid``."""
     if not listener.getsockopt(_TCP, _DEFER_ACCEPT):
         return False
     port = f":{listener.getsockname()[1]:04X}"
@@ -86,7 +86,7 @@ def next_retry_ns(first_ns: int, retry_ns: int, after_ns: int) -> int:
 
 
 class Connection:
-    """Decides from successive readings of a socket whether it holds the clock.
+    """Decides from successive ``TCP_INFO`` readings whether a socket must prevent clock jumps.
 
     Attributes:
         holds: Whether the clock must wait for the kernel.
@@ -95,7 +95,7 @@ class Connection:
 
     def __init__(self, info: Info, now_ns: int) -> None:
         self.info, self.holds, self.due_ns = info, False, NEVER
-        self._heard_ns, self._stalled_ns, self._first_retry_ns = now_ns, NEVER, SECOND
+        self._last_received_ns, self._stalled_ns, self._first_retry_ns = now_ns, NEVER, SECOND
         self._retry_ns = self._probe_ns = NEVER
         self._sent_before = self._arrived_ns = 0
         self._replaced: dict[int, int] = {}
@@ -106,7 +106,7 @@ class Connection:
         return not is_waiting and _read_info(connection) == self.info
 
     def links_changed(self, connection: socket.SocketType, now_ns: int) -> None:
-        """Expect a retransmission or a keepalive probe: it may be the one that gets through."""
+        """After a network change, await the next retransmission or keepalive probe."""
         self._sent_before = self.info.sent
         if self.info.is_stalled:
             self._retry_ns = next_retry_ns(self._stalled_ns, self._first_retry_ns, now_ns)
@@ -114,17 +114,20 @@ class Connection:
             socket.SOL_SOCKET, socket.SO_KEEPALIVE
         ):
             idle_ns = connection.getsockopt(_TCP, _KEEPIDLE) * SECOND
-            self._probe_ns = now_ns + idle_ns - (now_ns - self._heard_ns) % idle_ns
+            self._probe_ns = now_ns + idle_ns - (now_ns - self._last_received_ns) % idle_ns
         self.due_ns = min(self.due_ns, self._retry_ns, self._probe_ns)
 
     def update(self, connection: socket.SocketType, now_ns: int, *, is_cut: bool) -> None:
-        """Read the socket. ``is_cut`` says that some link drops all its packets."""
+        """Read the socket, and update ``holds`` and ``due_ns``.
+
+        ``is_cut`` says that some link drops all its packets.
+        """
         before, info = self.info, Info.of(connection)
         self.info = info
         if self.holds and info.sent != before.sent:
             self._arrived_ns = now_ns + _FLIGHT_NS
         if info.received != before.received or info.state not in (ESTABLISHED, before.state):
-            self._heard_ns, self._probe_ns = now_ns, NEVER
+            self._last_received_ns, self._probe_ns = now_ns, NEVER
             self._restore(connection, _KEEPIDLE, _USER_TIMEOUT)
         if not info.is_stalled or info.acknowledged_bytes != before.acknowledged_bytes:
             self._stalled_ns = self._retry_ns = NEVER
@@ -145,7 +148,8 @@ class Connection:
         end_ns = self._stalled_ns + (self._user_timeout_ns(connection) or default_ns)
         if end_ns <= now_ns and info.has_retried:
             self._replace(connection, _USER_TIMEOUT)
-        # An acknowledgement may merely be delayed. That keeps nobody waiting, unless bytes queue.
+        # An acknowledgement may merely be delayed. That blocks no program, unless unsent bytes are
+        # queued.
         is_awaited = info.may_send or (info.state == SYN_SENT and not is_cut)
         due_ns = min(self._retry_ns, end_ns)
         self.holds = due_ns <= now_ns or (is_awaited and not info.has_retried)
@@ -160,7 +164,7 @@ class Connection:
         self.holds = self._probe_ns <= now_ns
         if self.holds and _KEEPIDLE not in self._replaced:
             self._sent_before = self.info.sent
-            if 0 < self._user_timeout_ns(connection) <= now_ns - self._heard_ns:
+            if 0 < self._user_timeout_ns(connection) <= now_ns - self._last_received_ns:
                 self._replace(connection, _USER_TIMEOUT)
             self._replace(connection, _KEEPIDLE)
         self.due_ns = NEVER if self.holds else self._probe_ns
@@ -171,7 +175,7 @@ class Connection:
         return connection.getsockopt(_TCP, _USER_TIMEOUT) * 10**6
 
     def _replace(self, connection: socket.SocketType, option: int) -> None:
-        """Give a timeout its lowest value, so that the kernel acts at its next chance."""
+        """Set a TCP timeout to its lowest value, so that the kernel acts at its next chance."""
         if option not in self._replaced:
             self._replaced[option] = connection.getsockopt(_TCP, option)
             connection.setsockopt(_TCP, option, 1)

@@ -1,4 +1,4 @@
-"""A traced thread: the wait in which it sleeps, and what a stop does to that wait."""
+"""A traced thread: the system call in which it waits, and how a ptrace stop affects that wait."""
 
 import errno
 import os
@@ -53,7 +53,7 @@ class _State(Enum):
     INTERRUPTED = auto()
     """A stop interrupted its last wait, which the kernel restarts with the same deadline."""
     EXPIRING = auto()
-    """Its wait is due, and the tracer has asked for the stop that will end it."""
+    """The wait is due, and the tracer has requested the stop that will end it."""
 
 
 class _JobControl(Enum):
@@ -81,12 +81,13 @@ _NO_WAIT: Final = _Entered((), WORKING)
 
 
 class Thread:
-    """One thread. Its methods raise OSError once it has ended.
+    """One traced thread. Its methods raise OSError once the thread has ended.
 
     Attributes:
-        wait: What it did when it was last read.
+        wait: What the thread was waiting for when its state was last read.
         recency: A number that is higher for a thread of its process that has run more recently.
-        is_delayed: Whether it waits for a file operation that a fault delays on the shared clock.
+        is_delayed: Whether the thread waits for a file operation that a fault delays on the shared
+            clock.
     """
 
     def __init__(self, process: Process, number: int, foreign: Collection[str]) -> None:
@@ -95,7 +96,8 @@ class Thread:
         self._state, self._job_control = _State.UNKNOWN, _JobControl.NONE
         self._directory = f"/proc/{process.pid}/task/{number}"
         self._files: list[int] = []
-        self._line = self._runs = b""  # Its files syscall and schedstat, when last seen asleep.
+        # The content of its /proc files syscall and schedstat when the thread was last seen asleep.
+        self._line = self._runs = b""
         # The last wait stays known while the thread runs, because it may go on after a stop.
         self._last = _NO_WAIT
         self._poll: Arguments = ()
@@ -104,11 +106,11 @@ class Thread:
 
     @property
     def is_paused(self) -> bool:
-        """True if a signal has stopped it, until SIGCONT."""
+        """True if a signal has stopped the thread, until SIGCONT."""
         return self._job_control is _JobControl.PAUSED
 
     def set_paused(self, *, is_paused: bool) -> None:
-        """Note whether the stop at which it stands is the one that lasts until SIGCONT."""
+        """Record whether the thread is in a job-control stop, which lasts until SIGCONT."""
         self.process.cpu_ns = -1
         if is_paused:
             self._job_control = _JobControl.PAUSED
@@ -116,18 +118,18 @@ class Thread:
             self._job_control = _JobControl.SIGNALLED
 
     def open(self) -> None:
-        """Open its files in /proc, which a later change of its user could prevent."""
+        """Open the thread's files in /proc now: a later change of its user could prevent that."""
         for name in ("syscall", "schedstat", "status")[len(self._files) :]:
             self._files.append(os.open(f"{self._directory}/{name}", os.O_RDONLY))
 
     def close(self) -> None:
-        """Close its files. From now on it reads as one that never wakes."""
+        """Close the thread's files in /proc. From now on the thread counts as sleeping forever."""
         self._job_control = _JobControl.PAUSED
         while self._files:
             os.close(self._files.pop())
 
     def still_sleeps(self) -> bool:
-        """Check that nothing has woken it since it was read, even if it has not run yet."""
+        """Check that the thread is still asleep: nothing has woken it since it was read."""
         line = os.pread(self._files[0], 256, 0)
         is_same = self._state is _State.ASLEEP and line == self._line
         is_stopped = self.is_paused or self.is_delayed
@@ -137,7 +139,7 @@ class Thread:
         return False
 
     def is_running(self) -> bool:
-        """Check cheaply that it runs, or waits for a processor."""
+        """Check cheaply whether the thread is running or runnable."""
         try:
             return self.stands_at() is None
         except (OSError, ValueError, IndexError):
@@ -149,7 +151,7 @@ class Thread:
         return self._state is _State.ASLEEP and self.wait is self._last.wait and not self.wait.hold
 
     def read(self) -> Wait:
-        """Find out what it does, if it has run since it was last read."""
+        """Return what the thread waits for, reading /proc again if the thread has run."""
         if self.is_paused or self.is_delayed:
             self.wait = ENDLESS
             return ENDLESS
@@ -171,7 +173,8 @@ class Thread:
             self._count(int(runs.partition(b" ")[0]))
         is_same = self._state is _State.ASLEEP and runs == self._runs and not self._last.wait.hold
         if is_same and not self.wait.hold:
-            return self._last.wait  # It has not run. If it has been woken, still_sleeps shows that.
+            # The thread has not run. If it has been woken, still_sleeps shows that.
+            return self._last.wait
         if (line := os.pread(self._files[0], 256, 0)).startswith(b"running"):
             return WORKING
         if is_same and line == self._line:
@@ -190,7 +193,7 @@ class Thread:
             is_alone = now_ns > self._exited_ns + SECOND
             reason = f"the first thread of {self.process.name} has exited"
             return Wait(hold=reason) if is_alone else WORKING
-        if os.pread(self._files[1], 128, 0) != runs:  # It has run between the reads.
+        if os.pread(self._files[1], 128, 0) != runs:  # The thread has run between the reads.
             return WORKING
         may_go_on = self._state is _State.INTERRUPTED or arguments == self._poll
         if not (may_go_on and self._is_last(call, arguments, status, 1)):
@@ -213,7 +216,7 @@ class Thread:
             b"" if has_timeout_argument(self._call) else read_file(f"{self._directory}/wchan")
         )
         if b"request_wait_answer" in sleeps_in or b"fuse_" in sleeps_in:
-            wait = WORKING  # The server of a FUSE file system works for it.
+            wait = WORKING  # A FUSE server is working on the thread's request.
         elif self._call in OPENS and b"break_lease" in sleeps_in:
             wait = not_understood(self.process, self._call, " for a lease")
         else:
@@ -222,23 +225,23 @@ class Thread:
         self._sleeps = int(field(status, _SLEEPS))
 
     def stands_at(self) -> int | None:
-        """Return the address of its next instruction, or None if it runs."""
+        """Return the address of the thread's next instruction, or None if the thread is running."""
         last = os.pread(self._files[0], 256, 0).split()[-1]
         return None if last == b"running" else int(last, 16)
 
     def status(self) -> bytes:
-        """Return its file ``status`` in /proc."""
+        """Return the content of the thread's ``status`` file in /proc."""
         return os.pread(self._files[2], 16384, 0)
 
     def may_be_interrupted(self) -> bool:
-        """Check that its wait would go on unchanged after a stop."""
+        """Check that the thread's wait would continue unchanged after a ptrace stop."""
         return not self.is_paused and survives_interruption(self._call, self._last.arguments)
 
     def _is_last(self, call: int, arguments: Arguments, status: bytes, sleeps_max: int) -> bool:
-        """Check that this is the last wait still, and no later one with the same arguments.
+        """Check that the thread is still in its last wait, not in a new wait with equal arguments.
 
-        Unless the filter reports it, a later one shows in how often the thread has gone to sleep
-        since; a stop counts as once.
+        Unless the seccomp filter reports the call, a new wait shows only in the thread's count of
+        voluntary context switches. A ptrace stop adds one to that count.
         """
         if arguments != self._last.arguments or self._last.wait.hold:
             return False
@@ -247,7 +250,7 @@ class Thread:
         return is_reported or self._sleeps <= before + sleeps_max
 
     def rescale(self, factor: float) -> None:
-        """Follow a change of its process's clocks, which stretches durations by ``factor``."""
+        """Adjust the deadline after a new clock rate has stretched waits by ``factor``."""
         arguments, wait = self._last
         if wait.is_absolute:
             if self._state is not _State.EXPIRING:
@@ -260,19 +263,19 @@ class Thread:
 
     @property
     def oversleeps(self) -> bool:
-        """True if the kernel would end its wait later than the shared clock says."""
+        """True if the kernel would end the thread's wait later than the shared clock requires."""
         is_late = self.wait.is_absolute or self.process.adjustment.drift
         return bool(is_late) or self._skipped_ns != self.process.shared.skipped_ns
 
     def expire(self) -> None:
-        """End its wait, which is due, unless the kernel does that at this moment anyway."""
+        """End the thread's wait, which is due, unless the kernel is about to end it anyway."""
         oversleeps, self.wait, self.process.cpu_ns = self.oversleeps, WORKING, -1
         if oversleeps and os.pread(self._files[1], 128, 0) == self._runs:
             ptrace.request(ptrace.INTERRUPT, self.number)
             self._state = _State.EXPIRING
 
     def woke(self) -> None:
-        """Forget its wait: it has stopped at a system call of another kind."""
+        """Forget the thread's wait, because the thread has stopped at a different system call."""
         self.wait, self._state, self._last = WORKING, _State.UNKNOWN, _NO_WAIT
 
     def enters_poll(self, arguments: Arguments) -> None:
@@ -283,7 +286,7 @@ class Thread:
         self._last, self._poll = last, arguments
 
     def stopped(self, number: int, *, is_delivery: bool) -> None:
-        """Keep its wait right across a stop for the signal ``number``, or end it if it is due."""
+        """Handle a stop for the signal ``number``: end a wait that is due, or keep its deadline."""
         before, self._state, self.wait = self._state, _State.UNKNOWN, WORKING
         if number in _STOP_SIGNALS and self._job_control is _JobControl.NONE:
             self._job_control = _JobControl.SIGNALLED
@@ -312,22 +315,23 @@ class Thread:
             self._state = _State.INTERRUPTED
 
     def discount_stops(self) -> None:
-        """Do not take the stops since ``stopped`` for waits of its own."""
+        """Do not count the ptrace stops since ``stopped`` as new waits of the thread."""
         self._sleeps = int(field(self.status(), _SLEEPS))
 
     def _time_out(self, registers: ptrace.Registers) -> None:
         wait, self._last = self._last.wait, _NO_WAIT
         if wait.result is not None:
             registers.finish(wait.result)
-        elif registers.words[ptrace.RAX] == _RESTART_UNLESS_HANDLED:  # Else it is read-only.
+        # Otherwise the timeout argument is read-only.
+        elif registers.words[ptrace.RAX] == _RESTART_UNLESS_HANDLED:
             self.process.clocks.write(wait.left_at, bytes(16))
 
 
 def read_threads(process: Process, threads: Collection[Thread], cpu_ns: int) -> list[Thread]:
-    """Read those that have run, given the process's CPU time. Return the ones that hold the clock.
+    """Read the threads of a process that have run, and return the threads that prevent a jump.
 
-    That time is the sum of its threads' to the nanosecond. So once the threads that have been read
-    account for its growth, no other has run.
+    ``cpu_ns``, the process's CPU time, is exactly the sum of its threads' CPU times. So once the
+    threads that have been read account for its growth, no other thread has run.
     """
     unknown = [thread for thread in threads if not thread.is_known]
     holding = [thread for thread in unknown if thread.read().hold]

@@ -1,7 +1,7 @@
 """Alarms, interval timers, POSIX timers and timerfds.
 
-The kernel would run a timer on the machine's clock, so the tracer keeps it and fires it. Timers of
-CPU time, and calls with wrong arguments, are left to the kernel.
+The kernel would run a timer on the machine's clock, so the tracer tracks and fires timers itself.
+Timers of CPU time, and calls with wrong arguments, are left to the kernel.
 """
 
 import ctypes
@@ -50,7 +50,7 @@ class _Timer:
         self.due_ns, self.interval_ns = NEVER, 0
 
     def setting(self, unit_ns: int = 1) -> bytes:
-        left_ns = max(unit_ns, self.process.until(self.due_ns)) * (self.due_ns != NEVER)
+        left_ns = 0 if self.due_ns == NEVER else max(unit_ns, self.process.until(self.due_ns))
         return packed(self.interval_ns, unit_ns) + packed(left_ns, unit_ns)
 
 
@@ -58,8 +58,8 @@ class _Signal:
     """The signal of a POSIX timer. Only one is queued at a time; further expirations are overruns.
 
     Attributes:
-        overruns: Those of the signal that is queued, or None if none is.
-        delivered_overruns: Those of the last signal that the program has taken.
+        overruns: The overrun count of the queued signal, or None if no signal is queued.
+        delivered_overruns: The overrun count of the last signal that the program received.
     """
 
     def __init__(self, pid: int, timer: int, description: bytes) -> None:
@@ -72,7 +72,7 @@ class _Signal:
         self.delivered_overruns = 0
 
     def send(self, times: int) -> None:
-        """Report that many expirations."""
+        """Report ``times`` expirations: queue the signal, or add to its overrun count."""
         if self._is_silent:
             return
         self.notice_delivery()
@@ -88,13 +88,13 @@ class _Signal:
         ptrace.checked(ptrace.libc.syscall(*call, self._number, info))
 
     def deliver(self) -> int:
-        """Record that the program has taken the signal, and return its overruns."""
+        """Record that the program has received the signal, and return the overrun count."""
         if self.overruns is not None:
             self.delivered_overruns, self.overruns = self.overruns, None
         return self.delivered_overruns
 
     def notice_delivery(self) -> None:
-        """Find out whether the signal has been taken unseen, as through a signalfd."""
+        """Detect that the program has received the signal without a stop, as through a signalfd."""
         if self.overruns is not None:
             status = read_file(f"/proc/{self._thread or self._pid}/status")
             pending = int(field(status, b"SigPnd" if self._thread else b"ShdPnd"), 16)
@@ -107,7 +107,7 @@ _Key = tuple[int, int]
 
 
 class Timers:
-    """The timers of all processes; ``processes`` returns those that may share a timerfd."""
+    """The timers of all processes. ``processes`` returns the processes that may share a timerfd."""
 
     def __init__(self, processes: Callable[[], Iterable[Process]]) -> None:
         self._processes = processes
@@ -116,11 +116,11 @@ class Timers:
         self._marks = count(1)
 
     def next_due_ns(self) -> int:
-        """Return the time of the next timer."""
+        """Return the time at which the next timer is due."""
         return min([timer.due_ns for timer in self._timers.values()], default=NEVER)
 
     def fire(self, now_ns: int) -> bool:
-        """Fire the timers that are due, and return whether there was one."""
+        """Fire the timers that are due, and return whether any timer fired."""
         due = [item for item in self._timers.items() if item[1].due_ns <= now_ns]
         for key, timer in due:
             period_ns = int(timer.interval_ns / timer.process.adjustment.rate)
@@ -142,14 +142,14 @@ class Timers:
                 del self._timers[pid, number]
 
     def rescale(self, process: Process, factor: float) -> None:
-        """Stretch the time that is left of a process's timers, whose clock has a new rate."""
+        """Multiply the remaining time of a process's timers by ``factor``, after a rate change."""
         now_ns = process.shared.now()
         for timer in self._timers.values():
             if timer.process is process:
                 timer.due_ns = now_ns + int((timer.due_ns - now_ns) * factor)
 
     def answer(self, process: Process, registers: ptrace.Registers) -> None:
-        """Make the call at which a thread has stopped, or leave it to the kernel."""
+        """Emulate the timer call at which a thread has stopped, or leave the call to the kernel."""
         call, arguments = registers.words[ptrace.ORIG_RAX], registers.arguments
         result = None
         with suppress(OSError, ValueError):
@@ -163,7 +163,7 @@ class Timers:
             registers.finish(result)
 
     def count_overruns(self, process: Process, thread: int) -> None:
-        """Complete the signal at whose delivery a thread has stopped, if it is a timer's."""
+        """Fill in the overrun count of a timer signal that is about to be delivered to a thread."""
         if signals := self._signals.get(process.pid):
             info = ptrace.SignalInfo(thread)
             if info.code == _SI_TIMER and info.timer in signals:
@@ -171,7 +171,7 @@ class Timers:
                 info.store()
 
     def count_awaited_overruns(self, process: Process, info_at: int) -> None:
-        """Do the same for the signal that ``sigtimedwait`` has written to ``info_at``."""
+        """Fill in the overrun count of a signal that ``sigtimedwait`` wrote to ``info_at``."""
         signals = self._signals.get(process.pid, {})
         code, timer = _TIMER_INFO.unpack(process.clocks.read(info_at, _TIMER_INFO.size))
         if code == _SI_TIMER and timer in signals:
@@ -234,7 +234,11 @@ class Timers:
         return 0
 
     def _timerfd(self, process: Process, call: int, arguments: Arguments) -> int | None:
-        """The kernel's timer is parked in the far future, with a mark as its interval."""
+        """Emulate ``timerfd_settime`` or ``timerfd_gettime``.
+
+        The kernel's timer is set to the far future. Its interval holds a mark: a number that
+        identifies the emulated timer.
+        """
         descriptor = arguments[0] & 0xFFFFFFFF
         borrowed = process.borrow(descriptor)
         try:
@@ -253,7 +257,7 @@ class Timers:
         return 0
 
     def _tick(self, owner: Process, descriptor: int, mark: int, times: int) -> None:
-        """Add expirations to a timerfd, which may have moved. Raises OSError if it is closed."""
+        """Add expirations to a timerfd, in whichever process has it. Raises OSError if closed."""
         if _add_ticks(owner, descriptor, mark, times):
             return
         for process in self._processes():
@@ -265,7 +269,10 @@ class Timers:
 
 
 def _arm(timer: _Timer, address: int, clock: int | None, unit_ns: int = 1) -> None:
-    """Read a setting, whose value is a point in time on ``clock`` or else a duration."""
+    """Set a timer from the ``itimerspec`` or ``itimerval`` at ``address``.
+
+    The value is a point in time on ``clock``, or a duration if ``clock`` is None.
+    """
     process = timer.process
     setting = process.clocks.read(address, 32)
     timer.interval_ns = unpacked(setting[:16], unit_ns)
@@ -282,7 +289,7 @@ def _mark_of(timerfd: int) -> int:
 
 
 def _park(timerfd: int, mark: int) -> int:
-    """Give a timerfd a new mark, and return the one that it had."""
+    """Set a timerfd to the far future with ``mark`` as its interval; return the previous mark."""
     old = _Setting()
     ptrace.checked(ptrace.libc.timerfd_settime(timerfd, 0, packed(mark) + _PARKED, old))
     return int(old[0] * SECOND + old[1])
@@ -303,7 +310,7 @@ def _add_ticks(process: Process, descriptor: int, mark: int, times: int) -> bool
             unread.register(borrowed, select.POLLIN)
             times += _detail(borrowed, b"ticks") if unread.poll(0) else 0
             fcntl.ioctl(borrowed, _SET_TICKS, struct.pack("<Q", times))
-    except OSError:  # It is another kind of file by now.
+    except OSError:  # The descriptor is no longer a timerfd.
         return False
     finally:
         os.close(borrowed)

@@ -1,6 +1,7 @@
 """The tracer, a process of its own: it moves the shared clock whenever every traced thread waits.
 
-It is a child of the process that it traces, and takes that one's requests from a socket.
+The tracer is a child of the root, the process that it traces, and reads the root's requests from a
+socket.
 """
 
 import ctypes
@@ -46,7 +47,10 @@ _ASKED: Final = "asked"
 
 
 def _target(exact_ns: int, waits: list[Wait]) -> int:
-    """Return the latest deadline that is not after ``exact_ns``, nor too late for any wait."""
+    """Choose the time to jump to, so that one jump ends as many waits as possible.
+
+    The result is not after ``exact_ns``, and ends no wait later than that wait's slack allows.
+    """
     target_ns = limit_ns = exact_ns
     for wait in sorted(waits, key=_DUE):
         if wait.due_ns > limit_ns:
@@ -57,7 +61,7 @@ def _target(exact_ns: int, waits: list[Wait]) -> int:
 
 
 class Tracer:
-    """The loop that reads the threads, jumps, and ends the waits that are due."""
+    """The loop that reads the threads' states, advances the clock, and ends due waits."""
 
     def __init__(self, root: int, channel: socket.socket) -> None:
         self._channel, self._clock = channel, SharedClock()
@@ -71,7 +75,7 @@ class Tracer:
         self._is_over = self._is_root_waiting = False
 
     def run(self) -> None:
-        """Serve the root until it says stop, or ends."""
+        """Run the loop until the root process requests a stop or exits."""
         self._await_quiet_root()
         self._tree.root.shift_clocks()
         self._channel.send(b'""')
@@ -112,7 +116,7 @@ class Tracer:
         return False
 
     def _still_works(self, *, has_resumed: bool) -> bool:
-        """Check cheaply that reading all threads would be in vain, unless that is due."""
+        """Check cheaply whether a thread is still working; False if a full read is due."""
         periods = 1 if self._clock.now() >= self._due_ns else self._relaxation
         if time.monotonic_ns() >= self._read_ns + periods * _READ_ALL_NS:
             return False
@@ -123,7 +127,7 @@ class Tracer:
         return has_resumed
 
     def _round(self) -> str:
-        """Jump if all wait, and end the waits that are due. Return what held the clock, or ""."""
+        """Jump if all threads wait, and end the due waits. Return what prevented a jump, or ""."""
         hold = self._read_threads()
         timed = [thread for thread in self._tree.all_threads if thread.wait.due_ns != NEVER]
         if self._relaxation > 1:
@@ -133,12 +137,12 @@ class Tracer:
             return WORKS
         hold = hold or self._other_hold() or self._jump(timed)
         if not hold:
-            self._due_ns = 0  # After a jump, every wait would end too late.
+            self._due_ns = 0  # After a jump, the kernel would end every wait too late.
             self._fire(timed)
         return hold
 
     def _read_threads(self) -> str:
-        """Read the threads of each process that has run, and return what holds the clock."""
+        """Read the threads of each process that has run. Return what prevents a jump, or ""."""
         self._read_ns, self._working, reason = time.monotonic_ns(), [], ""
         for pid, process in self._tree.processes.items():
             try:
@@ -168,7 +172,11 @@ class Tracer:
         return tree.descriptors.hold(tree.processes.values(), self._clock.now())
 
     def _all_still_sleep(self) -> bool:
-        """Threads are read one by one. If one woke another meanwhile, it has used CPU time."""
+        """Check that no thread has woken since the threads were read.
+
+        Threads are read one by one, so a thread may have woken another meanwhile. Its process has
+        then used CPU time.
+        """
         tree = self._tree
         try:
             for thread in tree.all_threads:
@@ -213,7 +221,7 @@ class Tracer:
         return self._tree.timers.fire(now_ns) or bool(due)
 
     def _serve(self) -> bool:
-        """Carry out the root's requests, and return whether there was one."""
+        """Carry out the root's pending requests, and return whether there were any."""
         had_any = False
         while not self._is_over:
             try:
@@ -266,10 +274,14 @@ class Tracer:
 
 
 def main(descriptor: int) -> None:
-    """Trace the parent, once it says so on the socket ``descriptor``. A failure is sent back."""
+    """Trace the parent process once it sends "start" on the socket ``descriptor``.
+
+    A failure to attach is reported on the same socket.
+    """
     channel = socket.socket(fileno=descriptor)
     channel.set_inheritable(False)
-    signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # If it were ignored, no stop would be signalled.
+    # If SIGCHLD were ignored, the kernel would not signal ptrace stops.
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_BLOCK, _WAKERS)
     if not channel.recv(16):
         return

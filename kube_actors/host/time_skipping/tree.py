@@ -1,4 +1,4 @@
-"""The traced processes: one process and all that it starts, followed through ptrace's events."""
+"""The tree of traced processes: the root and its descendants, followed through ptrace events."""
 
 import os
 import signal
@@ -21,13 +21,13 @@ _WITHOUT_WAITING = ptrace.ALL_CHILDREN | os.WNOHANG
 
 
 class Tree:
-    """Attaches to ``root``, which is never killed. Its descendants end when the tracer does.
+    """The traced processes. ``root`` is never killed; its descendants end when the tracer does.
 
     Attributes:
-        processes: By their IDs. The root leaves it when it ends.
+        processes: The traced processes by ID. The root is removed when it exits.
         threads: The threads of each process, by their IDs.
         all_threads: A view of the threads of all processes.
-        file_servers: The tracer's own children.
+        file_servers: The FUSE servers, which are the tracer's own children.
     """
 
     def __init__(self, root: int, clock: SharedClock) -> None:
@@ -54,13 +54,14 @@ class Tree:
         try:
             ptrace.request(ptrace.SEIZE, number, ptrace.FOLLOW)
             self._add_thread(self.root, number)
-        except OSError:  # It has ended, is the kernel's own, or was born traced.
+        # The thread has ended, is a kernel thread, or has been traced since its start.
+        except OSError:
             if number == self.root.pid:
                 raise
             self._traced.add(number)
 
     def handle_events(self) -> bool:
-        """Handle every stop and exit that is pending, and return whether there was one."""
+        """Handle all pending ptrace stops and exits, and return whether there were any."""
         had_any = False
         try:
             while (found := os.waitpid(-1, _WITHOUT_WAITING))[0]:
@@ -71,22 +72,22 @@ class Tree:
         return had_any
 
     def set_delayed(self, number: int, *, is_delayed: bool) -> None:
-        """Note whether a fault delays the file operation of a thread, if that is traced."""
+        """Record whether a fault delays a thread's file operation. Untraced threads are ignored."""
         if thread := self._by_number.get(number):
             thread.is_delayed, thread.process.cpu_ns = is_delayed, -1
 
     def prepare_counters(self) -> str:
-        """Prepare the cycle counters for a jump, and return what holds the clock, or ""."""
+        """Prepare the cycle counters for a jump. Return what prevents the jump, or ""."""
         for process in self.processes.values():
             try:
                 if hold := self.counters.prepare_jump(process, self.threads[process.pid].values()):
                     return hold
-            except OSError:  # It has been killed.
+            except OSError:  # The process has been killed.
                 return WORKS
         return ""
 
     def kill_descendants(self) -> None:
-        """End every process but the root, and wait for that."""
+        """Kill every process except the root, and wait until all have exited."""
         while others := self.processes.keys() - {self.root.pid}:
             for pid in others:
                 with suppress(OSError):
@@ -114,14 +115,14 @@ class Tree:
             self._remove(number)
             return
         except (OSError, ValueError):
-            pass  # It has been killed, or holds the clock because it cannot be inspected.
+            pass  # The thread has been killed, or prevents jumps because it cannot be inspected.
         if event == ptrace.STOP_EVENT and not is_paused and number in self._leak_checks.helpers:
             self._leak_checks.stopped.add(number)
         else:
             ptrace.resume(request, number, signalled if is_delivery else 0)
 
     def _absorbs(self, thread: Thread, signalled: int) -> bool:
-        """Look at a signal before its delivery. Return True if the program must not get it."""
+        """Inspect a signal before its delivery. Return True if the program must not receive it."""
         process = thread.process
         if signalled != signal.SIGSEGV:
             self.timers.count_overruns(process, thread.number)
@@ -131,7 +132,10 @@ class Tree:
         return False
 
     def _call_in(self, thread: Thread, call: int, arguments: tuple[int, ...]) -> int | None:
-        """Have a sleeping thread make a system call and sleep on. None if it stops for more."""
+        """Inject a system call into a sleeping thread, and let the thread continue its wait.
+
+        Returns the call's result, or None if the thread has stopped for another reason or ended.
+        """
         number, process = thread.number, thread.process
         ptrace.request(ptrace.INTERRUPT, number)
         status = ptrace.wait_for(number)
@@ -171,14 +175,15 @@ class Tree:
                 process.shift_clocks()
             self.counters.executed(thread)
         elif (child := ptrace.event_message(thread.number)) not in self._by_number:
-            # The clock must not jump between a birth and the child's first stop.
+            # The clock must not jump between a fork or clone and the child's first stop.
             self._handle(*os.waitpid(child, ptrace.ALL_CHILDREN))
         return ptrace.CONT
 
     def _correct(self, thread: Thread, registers: ptrace.Registers) -> None:
         """Handle the exit of a call whose result may hold a time."""
         call, process = registers.words[ptrace.ORIG_RAX], thread.process
-        if registers.words[ptrace.RAX] in INTERRUPTIONS:  # This stop replaces that of an interrupt.
+        # This syscall stop takes the place of the stop for PTRACE_INTERRUPT.
+        if registers.words[ptrace.RAX] in INTERRUPTIONS:
             thread.stopped(signal.SIGTRAP, is_delivery=False)
             return
         thread.woke()
@@ -194,7 +199,7 @@ class Tree:
             self.timers.count_awaited_overruns(process, registers.arguments[1])
 
     def _answer(self, thread: Thread, registers: ptrace.Registers) -> int:
-        """Handle a call that the filter reported, and return the request that lets it go on."""
+        """Handle a call that the filter reported; return the ptrace request to resume with."""
         call, process = registers.words[ptrace.ORIG_RAX], thread.process
         if call in seccomp.POLLS or call in seccomp.RECEIVES or call == Syscall.RT_SIGTIMEDWAIT:
             thread.enters_poll(registers.arguments)

@@ -62,7 +62,7 @@ _ONE: Final = 1 << 32
 class Adjustment(NamedTuple):
     """How the clocks of one process differ from the shared ones, in nanoseconds.
 
-    Each reads ``shared + offset + (shared - base) * drift / 2**32``.
+    Each clock reads ``shared + offset + (shared - base) * drift / 2**32``.
     """
 
     drift: int = 0
@@ -82,7 +82,7 @@ class Adjustment(NamedTuple):
         return shared_ns + offset + ((shared_ns - base) * self.drift >> 32)
 
     def changed(self, skipped_ns: int, offset_s: float, rate: float) -> "Adjustment":
-        """Return one with this wall offset and rate from now. Monotonic clocks do not step."""
+        """Return an adjustment with a new wall offset and rate. Monotonic clocks do not step."""
         steady_ns, wall_ns = time.monotonic_ns() + skipped_ns, time.time_ns() + skipped_ns
         gained_ns = self.read(steady_ns, is_wall=False) - steady_ns
         drift = round((rate - 1) * _ONE)
@@ -90,7 +90,7 @@ class Adjustment(NamedTuple):
 
 
 class _Layout(NamedTuple):
-    """Positions from the start of the vDSO, which is the same in every 64-bit process."""
+    """Offsets from the start of the vDSO, which are the same in every 64-bit process."""
 
     image: bytes
     stub: int
@@ -144,13 +144,15 @@ def can_shift_now(pid: int) -> bool:
 
 
 class ShiftedClocks:
-    """The clocks and the memory of a process. Unless it has the stub, it must be stopped at first.
+    """Access to the shifted clocks and the memory of a process.
 
-    Its forks inherit the clocks of that moment, and ``exec`` resets them. Raises OSError.
+    The process must be stopped during construction, unless its vDSO already has the stub. A fork
+    inherits the current clocks, and ``exec`` resets them. Raises OSError.
 
     Args:
         pid: The process.
-        parent: The clocks that it has probably inherited, which saves searching its memory map.
+        parent: The clocks that the process has probably inherited, which saves searching its memory
+            map.
 
     Attributes:
         adjustment: The skew and drift of the process.
@@ -170,7 +172,7 @@ class ShiftedClocks:
         self.syscall_at, self.scratch_at = self._stub + _SYSCALL, self._stub + _SCRATCH
 
     def _inherit(self, parent: "ShiftedClocks") -> bytes:
-        """Return the stub and its data if they are where the parent has them, or else nothing."""
+        """Return the stub and its data if they are at the parent's address, or empty bytes."""
         self._start: int = parent._start
         self._stub: int = parent._stub
         with suppress(OSError):
@@ -192,11 +194,14 @@ class ShiftedClocks:
         return found
 
     def skip_to(self, skipped_ns: int) -> None:
-        """Put all clocks this far ahead of the machine's. No thread of the process may run."""
+        """Set all clocks ``skipped_ns`` ahead of the machine's. No thread may be running."""
         os.pwrite(self._memory, skipped_ns.to_bytes(8, "little"), self._stub + _SKIPPED)
 
     def adjust(self, adjustment: Adjustment) -> None:
-        """Set skew and drift. The unused copy is written and then selected, so none reads half."""
+        """Set the skew and drift of the clocks.
+
+        The unused copy is written and then selected, so no thread reads a half-written value.
+        """
         self._selected ^= _ADJUSTMENT.size
         self.write(self._stub + _ADJUSTMENTS + self._selected, _ADJUSTMENT.pack(*adjustment))
         self.write(self._stub + _SELECTOR, bytes([self._selected]))
@@ -229,5 +234,5 @@ class ShiftedClocks:
         return bool(os.pread(self._memory, 1, self._stub))
 
     def close(self) -> None:
-        """Leave the clocks as they are."""
+        """Close the process's memory file. The clocks stay shifted."""
         os.close(self._memory)

@@ -55,14 +55,14 @@ class Wait(NamedTuple):
     """A wait of one thread.
 
     Attributes:
-        due_ns: When it times out.
-        length_ns: How long it is in all.
-        result: What the call then returns; None if it restarts with the time in ``left_at``.
+        due_ns: When the wait times out.
+        length_ns: The total length of the wait.
+        result: What the call then returns; None if the call restarts with the time in ``left_at``.
         is_absolute: Whether the program named a point in time, and not a duration.
         left_at: The address at which the kernel reports the time that is left, or 0.
         unit_ns: The unit of that time's fraction.
-        hold: If not empty, why the clock must not jump during it.
-        lock: The file lock that it waits for, if any.
+        hold: If not empty, why the clock must not jump during the wait.
+        lock: The file lock that the thread waits for, if any.
     """
 
     due_ns: int = NEVER
@@ -80,7 +80,7 @@ WORKING: Final = Wait(hold=WORKS)
 
 
 def not_understood(process: Process, call: int, detail: str = "") -> Wait:
-    """Return a wait that holds the clock, so that the kernel ends it at the right time."""
+    """Return a wait that prevents jumps, so that the kernel ends the call at the right time."""
     name = syscall_name(call)
     return Wait(hold=f"{process.name} waits in {name}{detail}, which is not understood")
 
@@ -105,7 +105,10 @@ def _point(process: Process, address: int, clock: int, result: int = -errno.ETIM
 
 
 def _selection(process: Process, address: int, unit_ns: int = 1) -> Wait:
-    """The kernel has to clear the descriptor sets, so these restart with no time left."""
+    """Decode a ``select``-like call.
+
+    On a timeout the kernel must clear the descriptor sets, so the call restarts with no time left.
+    """
     if not address:
         return ENDLESS
     seconds, fraction = memoryview(process.clocks.read(address, 16)).cast("q")
@@ -151,7 +154,7 @@ _TIMED: Final[dict[int, Callable[[Process, Arguments], Wait]]] = {
 
 
 def has_timeout_argument(call: int) -> bool:
-    """Check for a sleep, a poll or the like, which never waits for a file system."""
+    """Check whether a call is a sleep, a poll or similar, and so never waits for a file system."""
     return call in _TIMED
 
 
@@ -227,7 +230,7 @@ def survives_interruption(call: int, arguments: Arguments) -> bool:
 
 
 def restarted_call(sleeps_in: bytes, arguments: Arguments) -> int:
-    """Tell from the kernel's function which call a ``restart_syscall`` continues."""
+    """Infer which call a ``restart_syscall`` continues, from the thread's ``wchan``."""
     if b"nanosleep" in sleeps_in:
         return Syscall.CLOCK_NANOSLEEP if arguments[0] in ELAPSED_CLOCKS else Syscall.NANOSLEEP
     if b"poll" in sleeps_in:
@@ -236,7 +239,7 @@ def restarted_call(sleeps_in: bytes, arguments: Arguments) -> int:
 
 
 def decode(process: Process, call: int, arguments: Arguments, foreign: Collection[str]) -> Wait:
-    """Describe a wait that has just begun. Raises OSError or ValueError if it has ended since.
+    """Decode a wait that has just begun. Raises OSError or ValueError if the wait has ended.
 
     ``foreign`` names the pipes, sockets and terminals that lead outside the traced processes.
     """

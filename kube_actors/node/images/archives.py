@@ -1,4 +1,4 @@
-"""Loads images from the archives and directories that builders write."""
+"""Loads images from the archives and directories that image builders such as Docker write."""
 
 import bz2
 import hashlib
@@ -52,7 +52,7 @@ def load(store: ImageStore, source: Path | IO[bytes], name: str = "") -> list[st
         decompress = _DECOMPRESSORS.get(magic)
         plain = stack.enter_context(decompress(stream) if decompress else inflating(stream))
         if plain is not stream or not stream.seekable():
-            # The parts are read in another order than they are stored in.
+            # The archive's files are not read in the order in which they are stored.
             try:
                 shutil.copyfileobj(plain, plain := stack.enter_context(store.spool()))
             except lzma.LZMAError as error:
@@ -68,7 +68,10 @@ def load_tar(
     origin: Origin = LOADED,
     unpacked: Callable[[int], None] = lambda read_bytes: None,
 ) -> list[str]:
-    """Load an uncompressed archive. ``unpacked`` gets the bytes of layers that have been read."""
+    """Load images from an uncompressed archive.
+
+    ``unpacked`` is called with the number of layer bytes that have been read.
+    """
     try:
         archive = tarfile.open(fileobj=file, mode="r:")  # noqa: SIM115
     except tarfile.ReadError:

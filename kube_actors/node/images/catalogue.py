@@ -56,7 +56,7 @@ class Image:
     base: str = field(default="", kw_only=True)
 
     def base_server(self) -> "Server | None":
-        """Return the stock server that ``base`` names, or None without one. Raises ValueError."""
+        """Return the stock server that ``base`` names; None if unset. Raises ValueError."""
         server = Catalogue().stock_server(self.base) if self.base else None
         if self.base and server is None:
             names = ", ".join(sorted(set(_STOCK_SERVERS.values())))
@@ -84,7 +84,7 @@ BUILTIN_IMAGES: Mapping[str, Image] = {
     "kube-actors/web": Image((PYTHON, "-I", "-S", WEB_PROGRAM)),
 }
 SCRIPTED_IMAGE: Final = Image((PYTHON, "-I", "-S", str(Path(WEB_PROGRAM).with_stem("scripted"))))
-"""Listens on the ports in its arguments, in place of an image that cannot run."""
+"""The program that listens on the ports in its arguments, in place of an image that cannot run."""
 _BASH: Final = 'case "$1" in -*) exec bash "$@";; esac; exec "$@"'
 STOCK_IMAGES: Mapping[str, Image] = {
     "alpine": Image(arguments=("/bin/sh",)),
@@ -154,12 +154,12 @@ class Catalogue:
         return next(iter((*keys, *globs)), None)
 
     def is_busybox(self, name: str) -> bool:
-        """Check whether a stock entry applies whose real image has busybox's applets."""
+        """Check whether the image is busybox or alpine, and no catalogue entry overrides it."""
         key = self.key_for(name)
         return key in ("alpine", "busybox") and key not in self.images
 
     def stock_server(self, name: str) -> "Server | None":
-        """Return the stock server for an image name, unless an entry applies, even a glob."""
+        """Return the stock server for an image name; None if a catalogue entry or glob matches."""
         host, path = repository_of(name)
         if host != HUB and host not in _HUB_MIRRORS:
             return None
@@ -171,7 +171,7 @@ class Catalogue:
         return server_for(key, split_name(name.partition("@")[0])[1])
 
     def substitution(self, name: str, *, stock: bool = True) -> str:
-        """Describe what runs in place of an image, for an event; "" for our own images."""
+        """Describe what runs in place of an image, for a pod event; "" for built-in images."""
         key = self.key_for(name, stock=stock)
         if server := stock and self.stock_server(name):
             from kube_actors.node.images.stock import describe
@@ -194,7 +194,10 @@ class Catalogue:
         )
 
     def other_version(self, name: str) -> str:
-        """Return a clause with the version of ``python`` or of a ``base``, if another runs."""
+        """Return a clause such as " (version 3.12.1, not 3.9)" if the wrong version runs.
+
+        This applies to the stock entry ``python`` and to entries with a ``base``.
+        """
         from kube_actors.node.images.stock import other_version, version_clause
 
         key = self.key_for(name)

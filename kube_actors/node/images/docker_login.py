@@ -15,15 +15,15 @@ from kube_actors.node.images.logins import logins_in_config
 from kube_actors.node.images.user_tools import ToolFailed, tool_output
 
 _HELPER_S = 60.0
-"""A helper may ask for a passphrase."""
+"""The timeout is long because a credential helper may ask the user for a passphrase."""
 _TOKEN_USER = "<token>"
 _SYSTEM = Path("/etc/containers")
 _PODMAN_TEMPORARY = ("podman-run", "storage-run", "containers-user")
-"""How versions of Podman name their runtime directory in /tmp, before the UID."""
+"""The prefixes, before the UID, of the runtime directory that Podman versions create in /tmp."""
 _LEGACY_FILE = ".dockercfg"
-"""Podman still reads this file, which holds only what the others have under ``auths``."""
+"""A legacy file that Podman still reads. It holds only the ``auths`` part of a config.json."""
 _AUTH_FILES = "containers-auth.json"
-"""Stands for the files among Podman's ``credential-helpers``."""
+"""The entry in Podman's ``credential-helpers`` that means the auth files, not a helper program."""
 
 
 def _podman_runtime_directories(home: Path) -> Iterator[Path]:
@@ -42,7 +42,7 @@ def _podman_runtime_directories(home: Path) -> Iterator[Path]:
 
 
 def _config_files() -> Iterator[Path]:
-    """Yield Docker's file, and then those of containers-auth.json(5)."""
+    """Yield Docker's config.json, and then Podman's auth files (see containers-auth.json(5))."""
     home, env = Path(os.path.expanduser("~")), os.environ
     yield Path(env.get("DOCKER_CONFIG") or home / ".docker", "config.json")
     if env.get("REGISTRY_AUTH_FILE"):
@@ -56,8 +56,9 @@ def _config_files() -> Iterator[Path]:
 
 
 def _configs() -> Iterator[tuple[str, Callable[[], bytes]]]:
-    """Yield the name of each place that has logins, and a function that reads its JSON."""
-    if text := os.environ.get("DOCKER_AUTH_CONFIG"):  # Docker prefers it to its file.
+    """Yield the name of each source of logins, and a function that reads its JSON."""
+    # Docker prefers this variable to its configuration file.
+    if text := os.environ.get("DOCKER_AUTH_CONFIG"):
         yield "$DOCKER_AUTH_CONFIG", text.encode
     for path in filter(os.path.exists, _config_files()):
         yield str(path), path.read_bytes
@@ -88,7 +89,7 @@ def _podman_helpers(problems: list[str]) -> list[str]:
 
 
 def own_logins(image: str) -> tuple[list[str], list[str]]:
-    """Return the user's logins for an image, as ``user:password``, and why others are unusable."""
+    """Return the user's logins for an image (``user:password``), and why any were skipped."""
     host = repository_of(image)[0]
     server = f"https://{HUB_ALIAS}/v1/" if host == HUB else host
     logins, problems = list[str](), list[str]()
@@ -121,7 +122,7 @@ def own_logins(image: str) -> tuple[list[str], list[str]]:
 
 
 def _ask_helper(program: str, server: str) -> list[str]:
-    """Follow the protocol of docker-credential-helpers. Raises BadImage."""
+    """Get a login from a helper, by the docker-credential-helpers protocol. Raises BadImage."""
     if "/" in program:
         raise BadImage(f"the credential helper {program!r} must be a name without a slash")
     try:
@@ -133,5 +134,5 @@ def _ask_helper(program: str, server: str) -> list[str]:
     with suppress(ValueError, LookupError, TypeError):
         answer = orjson.loads(output)
         user, secret = answer["Username"], answer["Secret"]
-        return [f"{'' if user == _TOKEN_USER else user}:{secret}"] * bool(secret)
+        return [f"{'' if user == _TOKEN_USER else user}:{secret}"] if secret else []
     raise BadImage(f"`{program} get` did not print Username and Secret as JSON; log in again")

@@ -1,4 +1,4 @@
-"""Reads what a Dockerfile says about running its image. Pure.
+"""Reads how an image runs (its command, environment and files) from its Dockerfile. Pure.
 
 Only the last stage counts, with the stages that it is built on. Nothing is rejected: a line that
 cannot be understood is skipped, because the result is only a suggestion.
@@ -22,7 +22,7 @@ _HERE_DOCUMENT: Final = re.compile(
     rf"""(?<!\S)\d*<<-?(["']?)([A-Za-z_][\w.-]*)\1|{_QUOTED.pattern}"""
 )
 _HIDDEN: Final = "\0"
-"""Stands for a dollar sign that begins no variable."""
+"""A placeholder for a literal dollar sign, which does not start a variable."""
 _PORTS: Final = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?")
 _SHELL: Final = ("/bin/sh", "-c")
 _ESCAPE: Final = re.compile(r"(?:#\s*\w+\s*=.*\n)*?#\s*escape\s*=\s*([`\\])", re.IGNORECASE)
@@ -33,12 +33,12 @@ class Stage:
     """A stage of a build.
 
     Attributes:
-        base: The image that it starts from.
+        base: The image in the stage's FROM.
         copies: The source in the build context and the absolute target of each copied path. A
             target that ends with a slash is a directory.
         origins: The same as ``copies``, but also with the paths that come through other stages.
         built: The absolute targets of what is copied from other stages.
-        has_steps: Whether it has RUN instructions.
+        has_steps: Whether the stage has RUN instructions.
     """
 
     base: str = ""
@@ -59,7 +59,7 @@ def read_dockerfile(text: str) -> Stage | None:
     """Return the last stage, or None if there is no FROM."""
     stages: dict[str, Stage] = {}
     outer: dict[str, str] = {}
-    # A stage passes these on to those that are built on it.
+    # A stage passes these values on to the stages that are built on it.
     arguments_of: dict[str, dict[str, str]] = {}
     shells: dict[str, Sequence[str]] = {}
     stage, key, arguments, has_own_command = None, "", outer, False
@@ -120,7 +120,7 @@ def _copy(stage: Stage, paths: list[str], earlier: Stage | None) -> None:
         return
     *sources, target = paths
     is_directory = posixpath.basename(target) in ("", ".") or len(sources) > 1
-    target = _absolute(stage, target).rstrip("/") + "/" * is_directory
+    target = _absolute(stage, target).rstrip("/") + ("/" if is_directory else "")
     if earlier:
         stage.built.append(target)
         sources = _origins(earlier, sources)
@@ -132,7 +132,10 @@ def _copy(stage: Stage, paths: list[str], earlier: Stage | None) -> None:
 
 
 def _origins(stage: Stage, paths: list[str]) -> list[str]:
-    """Return where in the context the paths of an earlier stage may come from, but for builds."""
+    """Map paths in an earlier stage to their likely sources in the build context.
+
+    Paths that look like build output are left out.
+    """
     return [
         posixpath.join(source, relative)
         for path in paths
@@ -144,7 +147,7 @@ def _origins(stage: Stage, paths: list[str]) -> list[str]:
 
 
 def _instructions(text: str) -> Iterator[tuple[str, str]]:
-    """Yield each instruction's name and the rest, without comments and here-documents."""
+    """Yield each instruction's name and arguments, without comments and here-documents."""
     escape = found[1] if (found := _ESCAPE.match(text)) else "\\"
     lines, whole = iter(text.rstrip(f"{escape} \t\n").split("\n")), ""
     for line in lines:

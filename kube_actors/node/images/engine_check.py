@@ -1,4 +1,4 @@
-"""Tries whether Docker and Podman answer, and whether an image can be copied from them."""
+"""Checks whether Docker and Podman respond, and whether an image can be copied from them."""
 
 import tempfile
 from collections.abc import Iterator
@@ -19,13 +19,13 @@ _IMAGES_MAX: Final = 10
 _ENOUGH_BYTES: Final = 50 * 10**6
 _REMEDIES: Final = {
     "docker": "start Docker, and check $DOCKER_HOST and your membership of the group docker",
-    "podman": "correct what `podman info` reports",
+    "podman": "fix the error that `podman info` reports",
 }
 _COST: Final = "images come only from their registries and from `kube-actors images load`"
 
 
 class EngineCheck(NamedTuple):
-    """The result of one trial. ``works`` is None if it could not be made."""
+    """The result of one check. ``works`` is None if the check could not be run."""
 
     subject: str
     works: bool | None
@@ -35,11 +35,11 @@ class EngineCheck(NamedTuple):
 
 
 class _EnoughCopied(Exception):
-    """Ends the copy of a large image, which has gone well so far."""
+    """Raised to stop the test copy of a large image once enough has been copied without error."""
 
 
 def check_engines() -> Iterator[EngineCheck]:
-    """Try each installed engine. Neither the engines nor the image store are changed."""
+    """Check each installed engine, without changing the engines or the image store."""
     if not (engines := installed_engines()):
         reason = "neither docker nor podman is on the PATH"
         yield EngineCheck("a container engine", False, reason, "install Docker or Podman")
@@ -80,7 +80,11 @@ def _check_copy(engine: str, names: list[str]) -> EngineCheck:
             for image in find_in(engine, each, report=lambda problem: None)
         }
         if not images:
-            return EngineCheck(subject, None, "not tried; build or pull an image, and ask again")
+            return EngineCheck(
+                subject,
+                None,
+                "not tried; build or pull an image, and run `kube-actors doctor` again",
+            )
         name = min(images, key=lambda each: images[each].size_bytes)
         copy_local(ImageStore(directory), name, images[name], stop_early)
     except _EnoughCopied:

@@ -27,13 +27,13 @@ _ABSENT: Final = re.compile(r"no such (image|object)|image not known|failed to f
 _NO_NAMESPACE: Final = re.compile(
     r"new[ug]idmap|/(containers|libpod)\b.*(permission denied|operation not permitted)"
 )
-"""Podman cannot make its user namespace, or takes itself for root in somebody else's."""
+"""Matches Podman's errors when it cannot create its user namespace, or runs in another one."""
 _SETTINGS: Final = ("Entrypoint", "Cmd", "Env", "User", "WorkingDir", "Volumes", "StopSignal")
 """The parts of an image's configuration that decide how its containers run."""
 
 
 def installed_engines() -> list[str]:
-    """Return those of the commands ``docker`` and ``podman`` that are on the PATH."""
+    """Return the engine commands (``docker``, ``podman``) that are on the PATH."""
     return list(filter(shutil.which, _ENGINES))
 
 
@@ -44,9 +44,9 @@ def has_engine() -> bool:
 
 @cache
 def wake_podman() -> None:
-    """Let rootless Podman make its user namespace, which its later commands only join.
+    """Have rootless Podman create its user namespace, so that later commands only join it.
 
-    Call it before skipped time begins, where Podman could map no subordinate IDs.
+    Call this before skipped time begins: under the tracer, Podman cannot map subordinate IDs.
     """
     if not has_other_ids():
         with suppress(ToolFailed):
@@ -54,7 +54,10 @@ def wake_podman() -> None:
 
 
 def find_local(name: str, report: Callable[[str], None]) -> LocalImage | None:
-    """Return the engines' image of this name, the newer of two. ``report`` errors and rivals."""
+    """Find an image in Docker and Podman; if both have the name, return the newer image.
+
+    ``report`` is called with each engine error, and if the two engines' images differ.
+    """
     found = []
     for engine in installed_engines():
         try:
@@ -62,18 +65,19 @@ def find_local(name: str, report: Callable[[str], None]) -> LocalImage | None:
         except ToolFailed as error:
             report(str(error))
     newest = max(found, key=lambda image: image.changed_s, default=None)
-    # Dates prove little: Podman notes none for a new tag, and reproducible builds have fixed ones.
+    # Report a difference, because dates are unreliable: Podman records none for a new tag, and
+    # reproducible builds have fixed dates.
     for other in found:
         if newest and other.content != newest.content:
             report(
-                f"{other.engine} has another image named {name}, which loses to the newer image "
-                f"in {newest.engine}; remove the image that you do not mean"
+                f"{other.engine} has another image named {name}, but the newer image in "
+                f"{newest.engine} is used; remove the image that you do not want"
             )
     return newest
 
 
 def find_in(engine: str, name: str, report: Callable[[str], None]) -> list[LocalImage]:
-    """Return one engine's image of this name, if it has any. Raises ToolFailed."""
+    """Return a list with the engine's image of this name, or an empty list. Raises ToolFailed."""
     try:
         return _find_in(engine, name, report)
     except ToolFailed:
@@ -96,18 +100,18 @@ def _find_in(engine: str, name: str, report: Callable[[str], None]) -> list[Loca
     }
     if len({image.id for image in found.values()}) < 2:
         return list(found.values())[:1]
-    # Take the one that the engine would run, and tell of a local build that loses to it.
+    # Take the image that the engine would run, and report any different local build of that name.
     meant = [_id_in(description) for description in _inspect(engine, [name], wrapper).values()]
     builds = {each: image for each, image in found.items() if each.startswith("localhost/")}
     chosen = max((*builds.values(), *found.values()), key=lambda image: image.id in meant)
     for reference, image in builds.items():
         if image.id != chosen.id:
-            report(f"{engine} has another image as {reference}; write that name to run it")
+            report(f"{engine} has another image as {reference}; use that full name to run it")
     return [chosen]
 
 
 def _podman_namespace() -> list[str]:
-    """Return the words that put Podman where `podman unshare` would, with no set-user-ID help."""
+    """Return a command prefix that acts like `podman unshare`, without set-user-ID helpers."""
     if (root := as_namespace_root()) is None:
         return []
     ids = f"_CONTAINERS_ROOTLESS_UID={root.uid}", f"_CONTAINERS_ROOTLESS_GID={root.gid}"
@@ -134,7 +138,10 @@ def _id_in(description: Mapping[str, Any]) -> str:
 def _matching(
     engine: str, name: str, description: Mapping[str, Any], report: Callable[[str], None]
 ) -> list[LocalImage]:
-    """Podman also answers with an image of another registry whose name ends alike."""
+    """Convert an engine's description to a list with the image, if its name and platform match.
+
+    The name is checked because Podman also returns images of other registries with a similar name.
+    """
     names = (*(description.get("RepoTags") or ()), *(description.get("RepoDigests") or ()))
     # The image that Podman picks from a manifest list has no tag of its own.
     has_name = any(spellings(each)[0] in spellings(name) for each in names)
@@ -157,10 +164,10 @@ def _matching(
 
 
 def _content(description: Mapping[str, Any]) -> object:
-    """Return an image's layers and settings.
+    """Return an image's layers and settings, for comparing images across engines.
 
-    Its ID would not do: that is the digest of the index in Docker's containerd image store, and
-    of the configuration elsewhere.
+    IDs cannot be compared: an ID is the digest of the index in Docker's containerd image store, and
+    the digest of the configuration elsewhere.
     """
     if not (layers := (description.get("RootFS") or {}).get("Layers")):
         return _id_in(description)
@@ -187,8 +194,8 @@ def copy_local(store: ImageStore, name: str, image: LocalImage, meter: Meter) ->
             report(min(size + read_bytes, 2 * size) // 2, size)
 
         report(0, image.size_bytes)
-        # By its ID, since a build may move the name meanwhile. Docker's containerd image store
-        # refuses an ID without "sha256:".
+        # Save the image by ID, since a build may move its name meanwhile. Docker's containerd image
+        # store rejects an ID without "sha256:".
         run_tool([image.engine, "save", image.id], _SAVE_S, write, wrapper=image.wrapper)
         size = archive.tell()
         archive.seek(0)

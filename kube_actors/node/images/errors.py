@@ -30,5 +30,5 @@ def refusing() -> Iterator[None]:
 
 
 def is_disk_full(message: str) -> bool:
-    """Check whether the text of a BadImage says that the store's disk has no room."""
+    """Check whether the message of a BadImage says that the image store's disk is full."""
     return any(words in message for words in ("No space left", "quota exceeded", "free space"))

@@ -30,7 +30,7 @@ def script_directories() -> tuple[str, ...]:
 
 @cache
 def missing_names() -> tuple[str, ...]:
-    """Return those of ``python`` and ``python3`` that are not this interpreter in its directory."""
+    """Return the names (``python``, ``python3``) that the interpreter's directory lacks for it."""
     if sys.prefix != sys.base_prefix:
         return ()
     ours = Path(PYTHON)

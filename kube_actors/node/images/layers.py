@@ -137,9 +137,11 @@ def lay(layer: Path, root: Path, left: Allowance, owners: Owners | None = None) 
     """Apply a layer's files and whiteouts to the image's root directory.
 
     ``layer`` is a directory that ``unpack`` has filled. ``left`` limits how many more files the
-    image may have, and is reduced. Only the machine's root gives files their owners, unless there
-    are ``owners``: then other users' files are copies, and it gets the owner of each directory.
-    Raises BadImage and OSError.
+    image may have, and is reduced. Raises BadImage and OSError.
+
+    Without ``owners``, files get their owners only if this process is the machine's root. With
+    ``owners``, other users' files are copied and given to those users, and each directory's owner
+    is recorded in ``owners``.
     """
     # Store hashes only: a million long paths would take gigabytes.
     laid: set[int] = set()
@@ -164,7 +166,8 @@ def lay(layer: Path, root: Path, left: Allowance, owners: Owners | None = None) 
             elif place.name.startswith(_WHITEOUT):
                 _hide(place.with_name(segment(place.name.removeprefix(_WHITEOUT))), laid)
             elif member.ischr() or member.isblk():
-                # It is left out, but hides what was there: 0:0 is overlayfs' form of a whiteout.
+                # A device node is not created, but still hides the lower file: the device 0:0 is
+                # overlayfs' form of a whiteout.
                 _remove(place)
             else:
                 _put(layer / str(number), member, place, root)
@@ -205,7 +208,7 @@ def _clear(directory: Path, laid: set[int]) -> None:
 
 
 def _hide(place: Path, laid: set[int]) -> None:
-    """Remove what lower layers have put here: a whiteout does not apply to its own layer."""
+    """Apply a whiteout: remove what lower layers have put at a path, but not this layer's files."""
     _clear(place, laid) if hash(str(place)) in laid else _remove(place)
 
 
@@ -242,12 +245,13 @@ def _capabilities(content: Path) -> bytes:
 
 
 def _describe(member: tarfile.TarInfo, place: Path, content: Path, *, gives: bool = False) -> None:
-    # Otherwise one user owns all files, so as to apply the next layer and to delete them.
+    # Without chown, the current user owns all files, and so can apply the next layer and delete
+    # them.
     if gives := gives or is_real_root():
         with suppress(OSError):
             os.chown(place, member.uid, member.gid, follow_symlinks=False)
     if not member.issym():
-        place.chmod(member.mode & 0o7777 | 0o700 * (member.isdir() and not gives))
+        place.chmod(member.mode & 0o7777 | (0o700 if member.isdir() and not gives else 0))
         os.utime(place, (member.mtime, member.mtime))
         if gives and (value := _capabilities(content)):
             with suppress(OSError):

@@ -31,7 +31,10 @@ def logins_for(image: str, secrets: Iterable[Object]) -> tuple[str, ...]:
 
 
 def logins_in_config(image: str, config: Mapping[str, Any]) -> tuple[str, ...]:
-    """Return the same of a Docker ``config.json``. An identity token is a login without a user."""
+    """Return the matching logins in a Docker ``config.json``, in the form of ``logins_for``.
+
+    An identity token is returned as a login with an empty user.
+    """
     entries = []
     for url, entry in (config.get("auths") or {}).items():
         with suppress(*_MALFORMED):
@@ -74,7 +77,7 @@ def _key(url: str) -> str:
 
 
 def _own_key(url: str) -> str:
-    """Reduce a key as Docker and Podman do: a URL stands for its whole host."""
+    """Normalize a registry key as Docker and Podman do: a URL stands for its whole host."""
     key = _key(url).partition("/")[0] if "://" in url else _key(url)
     return HUB_ALIAS if key == f"registry-1.{HUB}" else key
 

@@ -130,7 +130,7 @@ def _digest_of(data: bytes) -> str:
 
 
 def read_document(fetch: Fetch, kind: str, reference: str) -> bytes:
-    """Read a manifest or a configuration, and check it if its name is a digest. Raises BadImage."""
+    """Read a manifest or a configuration, and verify its digest if known. Raises BadImage."""
     with fetch(kind, reference) as source:
         data = source.read(_DOCUMENT_BYTES_MAX + 1)
     if len(data) > _DOCUMENT_BYTES_MAX:

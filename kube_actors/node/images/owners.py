@@ -1,7 +1,7 @@
-"""A second root of an image, in which files have their owners, for a user with subordinate IDs.
+"""Builds a copy of an image's root with the real file owners, for a user with subordinate IDs.
 
-Only a directory's owner decides whether its entries can be deleted. So all directories stay the
-user's, and each container gives them away in its own writable layer.
+Only a directory's owner can delete its entries. So the current user keeps owning all directories,
+and each container changes their owners in its own writable layer.
 """
 
 import hashlib
@@ -24,9 +24,10 @@ _DIRECTORIES = "directories"
 
 
 def owned_root(image: StoredImage) -> tuple[Path, str]:
-    """Return that root, and a ``marshal`` file with its directories' paths, owners and modes.
+    """Return the image's root with real file owners, and the path of a list of its directories.
 
-    It is built at the first call for this mapping of IDs. Raises BadImage.
+    The list is a ``marshal`` file of paths, owners and modes. Both are built at the first call for
+    the current ID mapping. Raises BadImage.
     """
     maps = b"".join(Path(f"/proc/self/{kind}_map").read_bytes() for kind in ("uid", "gid"))
     place = image.root.with_name(f"owners-{hashlib.sha256(maps).hexdigest()[:12]}")
@@ -52,7 +53,7 @@ def _build(image: Path, place: Path) -> None:
     kept = [
         (os.fsencode(path.relative_to(root)), *owner)
         for path, owner in owners.items()
-        # A later layer may have removed it, or put a link in its way.
+        # A later layer may have removed the directory, or put a symbolic link on its path.
         if owner != (0, 0, 0o755)
         and path.is_dir()
         and path.resolve() == real / path.relative_to(root)

@@ -8,14 +8,15 @@ IMAGE_RUNTIMES = ("oci", "runc", "crun")
 
 @frozen
 class ImagePolicy:
-    """The choices of a cluster whose nodes run real images.
+    """The settings that decide where a cluster's nodes get real images.
 
     Attributes:
         is_local: Pods get the images of the user's Docker or Podman, and that user's logins.
         fetched: The names that were fetched before the start, each with the ID that it keeps.
-        entries_win: A catalogue entry stands for its image even if that is stored, or a container
-            has a command.
-        doubts: Those of ``fetched`` of which an engine may have a newer one, each with the reason.
+        entries_win: A catalogue entry replaces its image even if the image is stored, or a
+            container has a command.
+        doubts: The names in ``fetched`` for which Docker or Podman may have a newer image, each
+            with the reason.
     """
 
     is_local: bool = False

@@ -1,11 +1,11 @@
-"""The progress of copying or pulling an image. The library prints none; commands observe it."""
+"""Progress reports for copying or pulling an image. Commands print them; the library does not."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Literal, NamedTuple
 
 Meter = Callable[[int, int], None]
-"""Is called with the bytes that are done, and their total."""
+"""A progress callback, which gets the number of bytes transferred and the total."""
 
 
 class Transfer(NamedTuple):
@@ -24,9 +24,10 @@ _observers: list[Callable[[Transfer], None]] = []
 
 @contextmanager
 def observing_transfers(observer: Callable[[Transfer], None]) -> Iterator[None]:
-    """During the block, tell ``observer`` of each step of this process's transfers.
+    """Call ``observer`` with the progress of this process's image transfers during the block.
 
-    It is called in the thread of the transfer. An image that is stored already has no transfer.
+    The observer is called in the transfer's thread. An image that is already stored has no
+    transfer.
     """
     _observers.append(observer)
     try:
@@ -37,7 +38,10 @@ def observing_transfers(observer: Callable[[Transfer], None]) -> Iterator[None]:
 
 @contextmanager
 def metering(transfer: Transfer, meter: Meter | None) -> Iterator[Meter]:
-    """Yield a meter that reports to ``meter`` and the observers, who also learn of the end."""
+    """Yield a progress callback that reports to ``meter`` and to the observers.
+
+    The observers are also notified when the transfer ends.
+    """
     latest: Transfer | None = None
 
     def publish(step: Transfer) -> None:

@@ -22,12 +22,13 @@ class PythonImage(Image):
     Args:
         directory: The program's files.
         interpreter: A Python of version 3.8 or later, or a virtual environment. It provides the
-            commands ``python`` and ``python3``, and the console scripts. The default is this one.
+            commands ``python`` and ``python3``, and the console scripts. The default is the running
+            interpreter.
         entrypoint: The default command, which a container's ``command`` replaces.
-        arguments: Its default arguments, which a container's ``args`` replace.
+        arguments: The default arguments, which a container's ``args`` replace.
         env: Environment variables, which a container's ``env`` overrides.
-        working_dir: Where the real image has the files, such as "/app". They are always at the
-            path of ``directory`` too.
+        working_dir: Where the real image has the files, such as "/app". They are always at the path
+            of ``directory`` too.
         stop_signal: The signal that asks the program to stop.
 
     Raises:
@@ -49,7 +50,9 @@ class PythonImage(Image):
         stop_signal: int = signal.SIGTERM,
     ) -> None:
         if not (isinstance(directory, str | Path) and os.path.isdir(directory)):
-            raise ValueError(f"{directory} is not a directory: name the one with the program")
+            raise ValueError(
+                f"{directory} is not a directory: give the directory that contains the program"
+            )
         if working_dir and not (str(working_dir).startswith("/") and str(working_dir).strip("/")):
             raise ValueError(f"expected a working directory such as /app, got {working_dir!r}")
         if not isinstance(env, Mapping | None):

@@ -230,7 +230,7 @@ class _Repository:
         if realm.scheme not in (registry.scheme, "https"):
             raise BadImage(
                 f"the token service {realm.geturl()} does not use TLS, so it gets no login; "
-                "let the registry name an https:// realm"
+                "configure the registry with an https:// realm"
             )
         own_scope = f"repository:{self._path}:pull"
         scopes = dict.fromkeys(challenge.get("scope", "").split() or [own_scope])
@@ -240,13 +240,14 @@ class _Repository:
         requests = [partial(self._get_token, url, login)]
         if login:
             form = {**service, "scope": " ".join(scopes), "client_id": "kube-actors"}
-            # An identity token has no user. A GET would get it an anonymous token at best.
+            # An identity token has no user name, and needs a POST: a GET would return an anonymous
+            # token at best.
             position = 0 if login.startswith(":") else 1
             requests.insert(position, partial(self._post_grant, realm, login, form))
         response = requests[0]()
         if response.status >= 300:
             rejection = _rejection(f"the token service of {self._name}", response)
-            # Some token services know only one of the two methods.
+            # Some token services support only GET or only POST.
             if not login or rejection.status not in (400, 401, 403, 404, 405):
                 raise rejection
             if (response := requests[1]()).status >= 300:

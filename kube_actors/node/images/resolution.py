@@ -11,13 +11,13 @@ from kube_actors.node.images.spellings import spellings
 
 @frozen
 class Origin:
-    """Where a name of the store got its image. Other names of that image have their own.
+    """Where the image behind a stored name came from. Each name of an image has its own origin.
 
     Attributes:
         source: An engine, a registry, or ``images load``.
-        is_private: Only clusters that may use the user's engines and logins may have it.
-        engine_id: The ID that the engines have for the name, as far as it is known: the one that
-            was copied, or that a loaded image overrides. "" if they have none.
+        is_private: Only clusters that may use the user's engines and logins may use this name.
+        engine_id: The ID of the Docker or Podman image that was copied, or that a loaded image
+            overrides. It is "" if the engines have no image of this name, and None if unknown.
     """
 
     source: Literal["engine", "registry", "load"]
@@ -26,7 +26,7 @@ class Origin:
 
 
 class Named(NamedTuple):
-    """A full name in the store, which got its image at ``named_ns``."""
+    """An entry of the image store: a full name that has pointed to its image since ``named_ns``."""
 
     name: str
     image_id: str
@@ -37,8 +37,8 @@ class Named(NamedTuple):
 class LocalImage(NamedTuple):
     """An image of a container engine. ``changed_s`` is when it was built or got its tag.
 
-    ``wrapper`` has the words before the engine's command with which it has answered.
-    ``content`` is equal for the same image in two engines, whose IDs may differ.
+    ``wrapper`` is the command prefix that the engine needed in order to run, if any. ``content`` is
+    equal for the same image in two engines, whose IDs may differ.
     """
 
     engine: str
@@ -55,17 +55,20 @@ class Step(Enum):
     KEEP = auto()
     """Use the stored image."""
     COPY = auto()
-    """Copy the engine's."""
+    """Copy the image from Docker or Podman."""
     PULL = auto()
-    """Ask the registry."""
+    """Pull the image from its registry."""
     FORGET = auto()
-    """Drop the stored name, a copy of what no engine has any more, and decide again."""
+    """Remove the stored name, whose image the engines no longer have, and decide again."""
     ABSENT = auto()
-    """There is none, and none may be pulled."""
+    """The image is not available locally, and the pull policy forbids a pull."""
 
 
 def pick_stored(name: str, entries: Sequence[Named]) -> Named | None:
-    """Return the newest entry of this name. Podman's spellings count only if they were loaded."""
+    """Return the newest store entry for a name.
+
+    An entry under one of Podman's alternative names counts only if it came from ``images load``.
+    """
     others = spellings(name)
     own = (full_name(name), others[0])
     found = (
@@ -77,7 +80,7 @@ def pick_stored(name: str, entries: Sequence[Named]) -> Named | None:
 
 
 def resolve(stored: Named | None, local: LocalImage | None, policy: str, *, is_sure: bool) -> Step:
-    """Decide between the store's image, the engines' and the registry's.
+    """Decide whether to use the stored image, copy it from an engine, or pull it.
 
     ``policy`` is an ``imagePullPolicy``. ``is_sure`` is false if an engine has not answered.
     """
@@ -86,7 +89,7 @@ def resolve(stored: Named | None, local: LocalImage | None, policy: str, *, is_s
     origin = stored.origin
     if local:
         is_known = local.id in (stored.image_id, origin.engine_id)
-        # Dates are the last resort: a later build may well have an earlier one.
+        # Compare dates only as a last resort: a later build may have an earlier date.
         is_unnoted = origin.source == "load" and origin.engine_id is None
         is_older = is_unnoted and local.changed_s * 1e9 < stored.named_ns
         return Step.KEEP if is_known or is_older else Step.COPY

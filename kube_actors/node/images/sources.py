@@ -17,7 +17,7 @@ from kube_actors.node.images.store import ImageStore
 
 
 class Fetch:
-    """Brings one image into the store, with the user's engines and logins. It blocks."""
+    """Fetches one image into the store, with the user's engines and logins. Methods block."""
 
     def __init__(
         self,
@@ -29,20 +29,20 @@ class Fetch:
         self._store, self._name, self._meter = store, name, meter
         self._given_up = given_up or threading.Event()
         self.problems: list[str] = []
-        """Why an engine could not be used, or may mean another image."""
+        """Messages about engines that failed, or that have a different image of this name."""
         self.copy_failure = ""
         """Why an engine's image could not be copied, or "". It is among the problems too."""
         self._uncopied_id = ""
 
     @property
     def doubt(self) -> str:
-        """Why an engine may have a newer image than the one that was found; "" if none may."""
+        """Why Docker or Podman may have a newer image than the fetched image, or ""."""
         is_harmless = bool(self.copy_failure) and self._has_stored(self._uncopied_id)
         harmless = [self.copy_failure] if is_harmless else []
         return "; ".join(problem for problem in self.problems if problem not in harmless)
 
     def _has_stored(self, engine_id: str) -> bool:
-        """Check whether the stored image, such as the registry's, is the engine's own image."""
+        """Check whether the stored image is the same as the engine's image with this ID."""
         stored = self._store.lookup(self._name)
         digests = self._store.manifest_digests(self._name)
         return stored is not None and engine_id in (stored.image_id, *digests)
@@ -96,7 +96,10 @@ class Fetch:
         self._meter(done, total)
 
     def note_loaded(self) -> None:
-        """After a load, note the engines' image: a later build may well have an earlier date."""
+        """Record which engine image a loaded image overrides, so that a rebuild is noticed.
+
+        Dates cannot show a rebuild: a later build may have an earlier date.
+        """
         if (stored := self._store.lookup(self._name)) and stored.origin.source == "load":
             self._note_overridden(stored, find_local(self._name, self._report))
 
@@ -108,7 +111,10 @@ class Fetch:
                 )
 
     def from_registry(self, logins: Sequence[str] = ()) -> str:
-        """Pull it with ``logins`` or the user's own, and return its origin. Raises BadImage."""
+        """Pull the image with ``logins`` or the user's own, and describe its origin.
+
+        Raises BadImage.
+        """
         store, name = self._store, self._name
         own, problems = own_logins(name)
         before = store.manifest_digests(name)
@@ -121,7 +127,10 @@ class Fetch:
         return f"from {host}, unchanged" if is_same else f"pulled from {host}"
 
     def from_anywhere(self, policy: str, logins: Sequence[str] = ()) -> str:
-        """Return the origin of the best image that a pull policy allows. Raises BadImage."""
+        """Fetch the best image that the pull policy allows, and describe its origin.
+
+        Raises BadImage.
+        """
         if origin := self.without_registry(policy):
             return origin
         if policy == "Never":

@@ -4,7 +4,7 @@ from kube_actors.node.images.catalogue import HUB, HUB_ALIAS, full_name
 
 
 def spellings(name: str) -> list[str]:
-    """Return an image's full name, and then those that Podman gives it if it was built here.
+    """Return an image's full name, followed by the names that Podman gives to a local build.
 
     All ways to write one name give the same list, with or without ``docker.io/`` and ``library/``.
     """

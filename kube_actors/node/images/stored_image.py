@@ -17,7 +17,7 @@ with suppress(ImportError):  # Only real pods use images, and they need Linux.
     import fcntl
 
 PULLED_MARKER = "pulled"
-"""Marker file of an image none of whose names was loaded; its mtime is the last use."""
+"""Marks an image as evictable (not from ``images load``). The file's mtime is the last use."""
 _TABLE_BYTES_MAX = 1 << 20
 _RTMIN, _RTMAX = 34, 64
 
@@ -52,7 +52,7 @@ def _id(text: str) -> int:
 class StoredImage:
     """A handle to an image in the local store, which prevents its garbage collection until closed.
 
-    ``volumes`` are its ``VOLUME`` paths. Creating one raises OSError if it is missing.
+    ``volumes`` are its ``VOLUME`` paths. The constructor raises OSError if the image is missing.
     """
 
     def __init__(self, place: Path) -> None:
@@ -87,7 +87,7 @@ class StoredImage:
 
     @property
     def user_name(self) -> str:
-        """Its ``USER`` if that is a name, and else ""."""
+        """The image's ``USER`` if that is a name and not a number; otherwise ""."""
         name = self._user.partition(":")[0]
         return "" if name.isdecimal() else name
 

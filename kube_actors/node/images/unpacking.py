@@ -40,7 +40,8 @@ def unpack_image(
     """Create the directory ``place`` with an image's configuration, layers and root.
 
     A layer that another image in ``images`` has is linked instead of read. ``note`` gets the index
-    of the layer that is being read, and the bytes read from it. Call it inside ``refusing``.
+    of the layer that is being read, and the bytes read from it. Call this function inside
+    ``refusing``.
     """
     read_program(config)
     digests = orjson.loads(config)["rootfs"].get("diff_ids") or ()

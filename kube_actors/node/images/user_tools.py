@@ -1,4 +1,4 @@
-"""Runs the user's Docker, Podman and credential helpers: as that user, on the machine's clock."""
+"""Runs Docker, Podman and credential helpers as the real user, and in real time."""
 
 import os
 import select
@@ -24,9 +24,10 @@ def run_tool(
     stdin: bytes = b"",
     wrapper: Sequence[str] = (),
 ) -> None:
-    """Hand a program's output to ``write``. It is killed after ``silence_s`` without any.
+    """Run a program, and pass its output to ``write``.
 
-    ``wrapper`` has the words before its command.
+    The program is killed after ``silence_s`` seconds without output. ``wrapper`` is a prefix for
+    its command line.
     """
     if not shutil.which(argv[0]):
         raise ToolFailed(f"{argv[0]} is not on the PATH; install it")
@@ -55,7 +56,7 @@ def run_tool(
 
 
 def _copy(descriptor: int, silence_s: float, write: Callable[[bytes], object]) -> bytes | None:
-    """Copy to the end, and return the last piece; None after a silence."""
+    """Copy the output until it ends, and return the last chunk; None on a timeout."""
     waiting, last = select.poll(), b""
     waiting.register(descriptor, select.POLLIN)
     while waiting.poll(silence_s * 1000):

@@ -48,7 +48,7 @@ class Connection:
     """A client connection: unparsed input, unsent output, and any delayed response."""
 
     __slots__ = (
-        *("answer_at", "answer_path", "asked", "close"),
+        *("answer_at", "answer_path", "has_sent_request", "close"),
         *("pending", "received", "sock", "touched"),
     )
 
@@ -57,7 +57,7 @@ class Connection:
         self.received = b""
         self.pending = b""
         self.close = False
-        self.asked = False
+        self.has_sent_request = False
         self.answer_at = 0.0
         self.answer_path = ""
         self.touched = now
@@ -124,7 +124,7 @@ class Server:
         ended_s = self.terminated_at + self.lameduck_s
         silent = now < ended_s + SILENCE_S_MAX
         busy = any(
-            c.received or c.pending or c.answer_at or (silent and not c.asked)
+            c.received or c.pending or c.answer_at or (silent and not c.has_sent_request)
             for c in self.connections.values()
         )
         return not busy or now > ended_s + DRAIN_S_MAX
@@ -206,7 +206,7 @@ class Server:
         if len(rest) < int(length):
             return False
         connection.received = rest[int(length) :]
-        connection.asked = True
+        connection.has_sent_request = True
         wants_close = headers.get("connection", "").lower() == "close" or parts[2] == "HTTP/1.0"
         connection.close = connection.close or wants_close
         path = parts[1].partition("?")[0]

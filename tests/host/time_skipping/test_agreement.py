@@ -1,4 +1,4 @@
-"""Small programs have the same outcomes in real time and on skipped time, and are never early."""
+"""Small programs behave the same in real time and on skipped time, and no wait ends early."""
 
 import os
 import subprocess
@@ -59,7 +59,7 @@ def test_each_wait_ends_as_in_real_time(language, tmp_path, monkeypatch):
 
 
 @pytest.mark.system
-def test_no_timeout_overtakes_a_timer_of_the_kernel():
+def test_a_timeout_does_not_fire_before_an_earlier_kernel_timer():
     words = [sys.executable, "-S", f"{PROGRAMS}/kernel_timers.py.txt"]
     with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as real:
         lines, _ = skipped(f"subprocess.run({words})")

@@ -1,4 +1,4 @@
-"""Clusters with real pods on skipped time, by each way in."""
+"""Clusters with real pods on skipped time, started from the CLI, pytest and Python."""
 
 import re
 import subprocess

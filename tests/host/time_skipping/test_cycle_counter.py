@@ -1,4 +1,4 @@
-"""A program that keeps time by the cycle counter sees the skipped time, or holds the clock."""
+"""A program that reads the CPU's cycle counter sees the skipped time, or prevents jumps."""
 
 import os
 import shutil
@@ -50,7 +50,7 @@ def table(lines):
 
 
 @pytest.mark.parametrize("options", ["-O0", "-O2 -s -no-pie -Wl,-z,noseparate-code"])
-def test_each_read_measures_a_sleep_as_in_real_time(options):
+def test_the_cycle_counter_measures_a_sleep_as_in_real_time(options):
     build(*options.split())
     build("-DLIBRARY", "-shared", name="kept.so")
     for copy in ("real.so", "skipped.so"):
@@ -69,7 +69,7 @@ def test_each_read_measures_a_sleep_as_in_real_time(options):
     assert status.notes == []
 
 
-def test_frequent_reads_never_step_back_and_are_named_once_they_are_slow():
+def test_frequent_counter_reads_are_monotonic_and_reported_when_slow():
     build("-O2")
     lines, status = skipped("subprocess.run(['./cycles', '1000'])")
     assert lines == ["0"]
@@ -101,7 +101,7 @@ def test_assembly_in_a_go_program_measures_a_sleep(tmp_path, monkeypatch):
 
 @pytest.mark.system("valkey-server")
 def test_valkey_runs_its_periodic_work_at_its_rate():
-    """It closes an idle client by the wall clock, but only when its timer, by cycles, fires."""
+    """Valkey closes an idle client by the wall clock, but only when its cycle-based timer fires."""
     lines, status = skipped(f"""
         options = "--port 0 --unixsocket socket --hz 1 --timeout 20".split()
         subprocess.Popen([{find_program("valkey-server")!r}, *options], stdout=subprocess.DEVNULL)

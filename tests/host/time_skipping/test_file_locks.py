@@ -1,4 +1,4 @@
-"""A wait for a file lock holds the clock, unless the holder is on the clock too."""
+"""A wait for a file lock prevents clock jumps, unless the lock's holder is traced too."""
 
 import subprocess
 import sys
@@ -46,7 +46,7 @@ def _in_an_empty_directory(tmp_path, monkeypatch):
 
 
 def beside_a_holder(holder, script, release_s=0.3):
-    """Run ``script``, beside a process outside that ends soon after the file "request" exists."""
+    """Run ``script`` beside an untraced process that exits once the file "request" exists."""
     code = f"{LOCKS}\n{holder}\n{RELEASE_ON_REQUEST.format(release_s)}"
     with subprocess.Popen([sys.executable, "-Sc", code], stdout=subprocess.PIPE) as outside:
         outside.stdout.readline()
@@ -60,7 +60,9 @@ def beside_a_holder(holder, script, release_s=0.3):
     ("kind", "other_kind", "release_s"),
     [("flock", "POSIX", 2), ("POSIX", "flock", 0.3), ("OFD", "flock", 0.3)],
 )
-def test_no_timeout_overtakes_a_holder_outside(kind, other_kind, release_s):
+def test_a_timeout_does_not_fire_early_while_an_untraced_process_holds_the_lock(
+    kind, other_kind, release_s
+):
     script = f"""
         take({kind!r}, "another file", 5), take({other_kind!r}, "file", 5), take("OFD", "file", 6)
         child = take_in_child({kind!r}, "file", 5)
@@ -73,7 +75,7 @@ def test_no_timeout_overtakes_a_holder_outside(kind, other_kind, release_s):
         assert "waits for a file lock that a program outside holds" in status.notes[0]
 
 
-def test_the_clock_is_held_once_only_the_holder_outside_is_left():
+def test_jumps_stop_once_only_an_untraced_lock_holder_is_left():
     script = """
         shared = take("POSIX", is_shared=True)
         child = take_in_child("POSIX")
@@ -87,7 +89,7 @@ def test_the_clock_is_held_once_only_the_holder_outside_is_left():
     assert status.skipped_s > 90
 
 
-def test_no_timeout_overtakes_the_break_of_a_lease():
+def test_a_timeout_does_not_fire_early_while_a_file_lease_is_being_broken():
     holder = (
         "signal.signal(signal.SIGIO, signal.SIG_IGN)\n"
         "fcntl.fcntl(take('none'), fcntl.F_SETLEASE, fcntl.F_WRLCK)"
@@ -100,7 +102,7 @@ def test_no_timeout_overtakes_the_break_of_a_lease():
     assert beside_a_holder(holder, script)[0] == ["0"]
 
 
-def test_waits_for_holders_inside_are_skipped():
+def test_waits_for_a_traced_lock_holder_are_skipped():
     script = """
         pairs = [("flock", "flock"), ("POSIX", "POSIX"), ("OFD", "OFD"), ("POSIX", "OFD")]
         for number, (held, wanted) in enumerate(pairs):

@@ -40,7 +40,7 @@ print(child.returncode)
     ],
     ids=["a processor", "a disk", "forks", "two processes in turns", "Nagle's algorithm"],
 )
-def test_no_timeout_overtakes_work(work, tmp_path, monkeypatch):
+def test_a_timeout_does_not_fire_early_while_a_process_is_working(work, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     lines, status = skipped(RACE.format(CHILD.format(work)))
     assert lines == ["0"]
@@ -48,7 +48,7 @@ def test_no_timeout_overtakes_work(work, tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("family", [socket.AF_INET, socket.AF_UNIX], ids=["TCP", "Unix"])
-def test_a_connection_to_the_outside_holds_the_clock_and_is_named(family):
+def test_a_connection_to_an_untraced_peer_prevents_jumps_and_is_reported(family):
     with socket.socket(family) as server:
         server.bind(("127.0.0.1", 0) if family == socket.AF_INET else "")
         server.listen()
@@ -65,7 +65,7 @@ def test_a_connection_to_the_outside_holds_the_clock_and_is_named(family):
     assert note.endswith(", outside the cluster")
 
 
-def test_a_wait_that_is_not_understood_holds_the_clock_and_is_named():
+def test_an_unsupported_wait_prevents_jumps_and_is_reported():
     _, status = skipped("""
         import ctypes
         libc, context, events = ctypes.CDLL(None), ctypes.c_long(), (ctypes.c_long * 4)()
@@ -78,15 +78,15 @@ def test_a_wait_that_is_not_understood_holds_the_clock_and_is_named():
 
 
 @pytest.mark.system("ip", "unshare")
-def test_no_timeout_overtakes_a_request_to_the_kernel():
-    """Deleting a link sleeps inside ``sendmsg`` until every processor has passed by."""
+def test_a_timeout_does_not_fire_early_during_a_slow_kernel_request():
+    """Deleting a link sleeps inside ``sendmsg`` until an RCU grace period has passed."""
     lines = "link add one type veth peer name two\nlink del one\n" * 10
     words = ["unshare", "--map-root-user", "--net", find_program("ip"), "-batch", "-"]
     _, status = skipped(f"subprocess.check_output({words}, input={lines.encode()}, timeout=600)")
     assert status.skipped_s < 1
 
 
-def test_a_wait_that_a_stop_interrupted_before_the_start_is_understood():
+def test_a_wait_that_was_interrupted_before_tracing_began_is_understood():
     before = """
         import select
         threading.Thread(target=select.poll().poll, daemon=True).start()
@@ -115,7 +115,7 @@ def test_waits_end_late_only_inside_coarse_jumps():
     assert 100_000 < status.skipped_s < 102_000
 
 
-def test_the_end_kills_only_what_began_inside_and_restores_the_clock():
+def test_leaving_the_block_kills_only_its_own_processes_and_restores_the_clock():
     before = """
         import atexit
         earlier, began = subprocess.Popen(["sleep", "infinity"]), time.time()
@@ -146,7 +146,7 @@ def test_the_tracer_keeps_no_descriptor_of_a_process_that_has_ended():
     assert abs(int(lines[1]) - int(lines[0])) < 5
 
 
-def test_no_process_outlives_one_that_is_killed():
+def test_descendants_end_when_the_root_process_is_killed():
     script = """
         subprocess.Popen("trap '' TERM HUP; sleep infinity", shell=True, start_new_session=True)
         print()
@@ -169,10 +169,10 @@ def test_a_process_that_is_traced_already_says_why_it_cannot_skip():
 
 def test_the_block_runs_in_real_time_if_the_self_test_fails(monkeypatch):
     monkeypatch.setattr(session, "_self_test", lambda: "ptrace is denied")
-    said = []
-    with skipped_time(said.append):
+    warnings = []
+    with skipped_time(warnings.append):
         assert not is_skipping()
-    assert said == ["idle time cannot be skipped, so this runs in real time: ptrace is denied"]
+    assert warnings == ["idle time cannot be skipped, so this runs in real time: ptrace is denied"]
 
 
 @pytest.mark.parametrize("rate", [0.5, 3])
@@ -199,7 +199,7 @@ def test_a_drifting_process_waits_and_reads_by_its_own_clock_also_after_exec(rat
     assert own_end_s == pytest.approx(began_s - 50 + 300, abs=10)
 
 
-def test_waits_with_no_timer_of_the_kernel_behind_them_are_skipped():
+def test_waits_that_depend_on_no_kernel_timer_are_skipped():
     _, status = skipped("""
         import pty, termios, tty
         server = socket.create_server(("127.0.0.1", 0))

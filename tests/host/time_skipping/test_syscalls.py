@@ -1,4 +1,4 @@
-"""The names of system calls, against the kernel's header."""
+"""The tracer's system call numbers agree with the kernel's header."""
 
 import re
 import subprocess
@@ -12,7 +12,7 @@ NEWER_THAN_LINUX_5_10 = {"EPOLL_PWAIT2", "FUTEX_WAITV", "FUTEX_WAIT"}
 
 
 @pytest.mark.system("gcc")
-def test_each_number_is_the_one_in_the_kernels_header():
+def test_each_syscall_number_matches_the_kernel_header():
     command = [find_program("gcc"), "-E", "-dM", "-include", "asm/unistd_64.h", "-"]
     macros = subprocess.run(command, input="", capture_output=True, text=True, check=True).stdout
     numbers = {name.upper(): int(n) for name, n in re.findall(r"__NR_(\w+) (\d+)", macros)}
@@ -21,5 +21,5 @@ def test_each_number_is_the_one_in_the_kernels_header():
     assert {name: numbers.get(name, number) for name, number in ours.items()} == ours
 
 
-def test_a_message_names_a_call_or_gives_its_number():
+def test_syscall_name_returns_the_name_or_else_the_number():
     assert [syscall_name(426), syscall_name(9999)] == ["io_uring_enter", "system call 9999"]

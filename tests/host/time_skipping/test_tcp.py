@@ -83,7 +83,7 @@ CASES = {
 
 @pytest.mark.system("nft", "ip", "unshare")
 @pytest.mark.parametrize("case", CASES)
-def test_the_kernel_acts_when_it_would_in_real_time(case):
+def test_tcp_timers_fire_at_the_same_times_as_in_real_time(case):
     script, expected, seconds = CASES[case]
     (line,), status = skipped(f"connect()\n{script}", LINK, ["unshare", "--map-root-user"])
     outcome, took_s = line.split()

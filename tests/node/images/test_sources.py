@@ -485,7 +485,7 @@ async def test_a_node_does_not_run_a_copy_of_what_no_engine_has(store, home, gon
         (
             "docker.io/library/shop:dev",
             b"pulled",
-            "podman has another image as localhost/shop:dev; write that name to run it",
+            "podman has another image as localhost/shop:dev; use that full name to run it",
         ),
     ],
 )
@@ -512,7 +512,7 @@ def test_engines_that_disagree_are_a_doubt(store, home):
     build(home, "podman", b"2", "localhost/shop:dev")
     ((name, doubt),) = fetch_images([pod_with("shop:dev")], {}).doubts
     assert name == "shop:dev"
-    assert doubt.startswith("podman has another image named shop:dev, which loses")
+    assert doubt.startswith("podman has another image named shop:dev, but the newer")
 
 
 @pytest.mark.parametrize("others", [[], ["Always"], ["IfNotPresent"]])

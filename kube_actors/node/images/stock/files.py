@@ -37,7 +37,7 @@ class Layout:
     Attributes:
         commands: The host directory with the entry point and the wrappers, for the front of PATH.
         paths: Maps paths in the container to the host's files and directories.
-        writable: Those of the paths that stay writable under a read-only root.
+        writable: The container paths that stay writable under a read-only root.
     """
 
     commands: Path

@@ -23,7 +23,8 @@ _BUILT_IN: Final = "a built-in server for static files"
 def locate(server: Server) -> Path | None:
     """Return the server's executable, in the directory that also has its tools, or None.
 
-    Of several versions of PostgreSQL, the tag's comes first, then the one on PATH, then the newest.
+    If several versions of PostgreSQL are installed, the version in the image's tag is preferred,
+    then the version on PATH, then the newest.
     """
     patterns = POSTGRES_DIRECTORIES if server.name == "postgres" else ()
     versioned = sorted((each for p in patterns for each in glob(p)), key=_version, reverse=True)
@@ -37,7 +38,7 @@ def locate(server: Server) -> Path | None:
 
 
 def missing_program(server: Server) -> str:
-    """Say that this machine lacks the server's program, and how to get it."""
+    """Return a message that names the missing program and the packages that provide it."""
     return (
         f"{server.program} is not installed on this machine: install the package {server.package} "
         f"(Debian, Ubuntu) or {server.conda_package} (conda-forge)"
@@ -45,7 +46,7 @@ def missing_program(server: Server) -> str:
 
 
 def describe(server: Server) -> str:
-    """Say what runs for the server on this machine; "" if nothing can."""
+    """Describe the program that runs for the server on this machine; "" if there is none."""
     if program := locate(server):
         return f"{program}{other_version(server)}"
     return f"{_BUILT_IN}, because {missing_program(server)}" if server.name == "nginx" else ""
@@ -59,7 +60,7 @@ def other_version(server: Server) -> str:
 
 
 def version_clause(running: str, wanted: str) -> str:
-    """Name the ``running`` version, unless it is a release of the ``wanted`` one or unknown."""
+    """Return a clause with the ``running`` version; "" if it matches ``wanted`` or is unknown."""
     if not running or f"{running}.".startswith(f"{wanted}."):
         return ""
     return f" (version {running}, not {wanted})" if wanted else f" (version {running})"

@@ -1,4 +1,4 @@
-"""What the official images of common servers promise. Pure.
+"""The users, paths, commands and versions of common servers' official images. Pure.
 
 The facts are those of the images' Dockerfiles and entry points.
 """
@@ -28,7 +28,7 @@ class Server:
         name: The key of the stock entry.
         arguments: The default command. Its first word is the program.
         package: The Debian package with the program.
-        conda_package: The same on conda-forge.
+        conda_package: The conda-forge package with the program.
         user: The name of the account that the server runs as, with its ``uid``.
         starts_as_root: Whether the entry point starts as root, and not as ``user``.
         volumes: The paths that the image declares as volumes. They are always writable.
@@ -86,7 +86,7 @@ SERVERS: Final[Mapping[str, Server]] = {
 
 
 def server_for(name: str, tag: str) -> Server:
-    """Return the stock entry ``name`` as the image with this tag has it."""
+    """Return the stock entry ``name``, adjusted to the image version in ``tag``."""
     found = re.match(r"([0-9]{1,3})(\.[0-9]+){0,2}(?![0-9])", tag)
     server = evolve(SERVERS[name], version=found[1], release=found[0]) if found else SERVERS[name]
     if name != "postgres":
@@ -110,8 +110,9 @@ def server_for(name: str, tag: str) -> Server:
 def for_mounts(server: Server, paths: Iterable[str]) -> Server:
     """Return the server for a container that has volumes at these paths.
 
-    A postgres without a version keeps its data in a volume at the path of the images before 18.
-    The official image would refuse to start, but that volume may have data.
+    If a postgres tag names no version and a volume is mounted at the data path of the images before
+    version 18, the server keeps its data there. The official image would refuse to start, but that
+    volume may already hold data.
     """
     if server.name != "postgres" or server.version:
         return server

@@ -1,7 +1,8 @@
 """Stands in for nginx on a machine that lacks it: serves one directory on one port.
 
-It runs as a script in the container, with only the standard library. Of the configuration it takes
-the first ``listen`` and ``root``, and names the directives whose absence changes the responses.
+It runs as a script in the container, with only the standard library. It uses only the first
+``listen`` and ``root`` of the configuration, and logs the ignored directives that would change the
+responses.
 """
 
 import os
@@ -53,7 +54,7 @@ def main() -> None:
         signal.signal(number, lambda *_: os._exit(0))
     sys.stderr.write(
         f"nginx is not installed on this machine, so a built-in server serves {root} on port "
-        f"{port}{f' and ignores {chr(32).join(ignored)}' * bool(ignored)}. "
+        f"{port}{f' and ignores {chr(32).join(ignored)}' if ignored else ''}. "
         "For the real one, install the package nginx.\n"
     )
     _Server.address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
