@@ -32,6 +32,7 @@ def test_the_list_copies_nothing() -> None:
 def test_every_example_is_copied_without_bytecode() -> None:
     assert examples("--all", "--to", "mine").exit_code == 0
     sources = {name: data for name, data in contents(SOURCE).items() if "__pycache__" not in name}
+    del sources["README.md"]  # The index is not an example.
     assert contents(Path("mine")) == sources
 
 
