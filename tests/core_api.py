@@ -1,9 +1,6 @@
 """Every call of the core API, as docs/reference.md lists it, with valid arguments."""
 
 import inspect
-import pkgutil
-import re
-from pathlib import Path
 
 import attrs
 
@@ -13,8 +10,8 @@ from kube_actors.faults import Kill
 from kube_actors.lab import load_protocol
 from kube_actors.operators import OperatorTest, Program
 from kube_actors.plugins import custom_resource
+from tests.docs.api_reference import CORE_API, resolve
 
-REFERENCE = Path(__file__).parents[1] / "docs/reference.md"
 CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}
 
 MADE_BY_THE_LIBRARY = {
@@ -94,9 +91,8 @@ def valid_values(directory):
 
 def documented():
     """Yield the name and the object of each class and function, errors excepted."""
-    for path in re.findall(r"^::: (\S+)", REFERENCE.read_text(), re.MULTILINE):
-        name, found = path.rpartition(".")[2], pkgutil.resolve_name(path)
-        found = getattr(found, name) if inspect.ismodule(found) else found
+    for path in (path for paths in CORE_API.values() for path in paths):
+        name, found = path.rpartition(".")[2], resolve(path)
         is_error = isinstance(found, type) and issubclass(found, BaseException)
         if not is_error and name not in IN_EVERY_STEP_OF_A_SEARCH:
             yield name, found

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import anyio
 
+from tests.docs.markdown import GENERATED
 from tests.polling import until
 from tests.programs import SEARCH_PATH
 
@@ -81,10 +82,12 @@ def blocks_in(page: str, text: str) -> list[Block]:
 
 
 def read_blocks() -> list[Block]:
+    """Return the code blocks of the README and of all pages that are not generated."""
     blocks = [
         block
         for page in (ROOT / "README.md", *sorted(ROOT.glob("docs/*.md")))
-        for block in blocks_in(page.name, page.read_text(encoding="utf-8"))
+        if GENERATED not in (text := page.read_text(encoding="utf-8"))
+        for block in blocks_in(page.name, text)
     ]
     assert [each for each in blocks if not _NOTE.fullmatch(each.note)] == []
     return blocks
