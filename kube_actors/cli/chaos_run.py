@@ -221,7 +221,7 @@ class _Test:
 
         wanted = (run for run in self.results if plan.repeats or not self._campaign.expired())
         for result in chaos.confirm(plan, wanted):
-            echo(f"{chaos.run_title(result)}: {result.recurrence}, alone on a new application")
+            echo(f"{chaos.run_title(result)}: {result.recurrence}, run alone on a fresh deployment")
             if result.series and not result.recurrences:
                 number = next(index for index, each in enumerate(self.results) if each is result)
                 replay = self._commands.replay(result, number, result.series)

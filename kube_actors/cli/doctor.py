@@ -30,4 +30,4 @@ def doctor() -> None:
 
 
 def _print_lack(subject: str, reason: str, cost: str, remedy: str) -> None:
-    echo(f"no   {subject}: {reason}", f"       without it: {cost}", f"       to mend it: {remedy}")
+    echo(f"no   {subject}: {reason}", f"       without it: {cost}", f"       to fix it: {remedy}")

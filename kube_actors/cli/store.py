@@ -48,7 +48,7 @@ def add(kubeconfig: Kubeconfig, name: str) -> None:
         f"  kube-actors master --name {name} --join {name}@{one['id']}=HOST:PORT --join … (as the "
         "others) --pki … --data-dir …"
     )
-    echo("it votes once it has caught up")
+    echo("the member becomes a voter once it has caught up")
 
 
 @store.command()
@@ -193,7 +193,7 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
         check_not_in_rebuild(Path(target))
         number = prepare_rebuild(Path(target), member)
         has_log = IdentityFile(Path(target)).load().has_log
-    fate = "is kept until its peers can do without it" if has_log else "was put aside"
+    fate = "is kept until the peers no longer need it" if has_log else "was put aside"
     whose = f" of member {number}" if number else ""
     echo(
         f"{target}: the log{whose} {fate}. Start the member: if its peers have a majority, "

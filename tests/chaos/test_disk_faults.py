@@ -25,7 +25,7 @@ GROUP = Group((DB,), tuple(f"pod/default/db-{number}" for number in range(3)))
 NODES = [NodeSpec("process", "node-1")]
 PLAN = chaos.Plan(MANIFESTS, real_time=True, skip_idle=True, cluster={"nodes": NODES})
 CHECKED = evolve(PLAN, requests=REQUESTS)
-NO_FUSE = NoDisks("machine", "FUSE: there is no /dev/fuse (to mend it: sudo modprobe fuse)")
+NO_FUSE = NoDisks("machine", "FUSE: there is no /dev/fuse (to fix it: sudo modprobe fuse)")
 
 
 @cache

@@ -44,7 +44,7 @@ def test_many_jobs_and_nodes_are_accepted(capsys):
     words = ["-f", __file__, "--jobs", "300", "--nodes", "70000"]
     given = main.commands["chaos"].get_command(None, "run").make_context("run", words).params
     assert (given["nodes"], CampaignOptions(given, 1, False).jobs) == (70_000, 256)
-    assert "--jobs 300 makes 256 runs" in capsys.readouterr().err
+    assert "using 256 parallel runs" in capsys.readouterr().err
 
 
 @pytest.mark.anyio

@@ -47,7 +47,7 @@ def test_doctor_reports_working_features_and_a_remedy_for_each_missing_feature()
     output = doctor(without_namespaces())
     assert "no   mount and PID namespaces: unshare" in output
     assert "without it: no image runs" in output
-    assert "to mend it: sudo sysctl user.max_user_namespaces=" in output
+    assert "to fix it: sudo sysctl user.max_user_namespaces=" in output
 
 
 POD = """
@@ -69,7 +69,7 @@ CHAOS = "chaos run --skip-idle --masters 1 --nodes 1 --recover 20s -f"
         ("run -- true", 2, "pods cannot have their own namespaces here (mount"),
         ("run --runtime oci -- true", 2, "real images need mount and PID namespaces"),
         (f"{CHAOS} volume.yaml --runtime oci", 2, "real images need mount and PID namespaces"),
-        (f"{CHAOS} volume.yaml --client client.py", 2, "to mend it"),
+        (f"{CHAOS} volume.yaml --client client.py", 2, "to fix it"),
         (f"{CHAOS} volume.yaml", 2, "perhaps only for lack of mount and PID namespaces"),
         (f"{CHAOS} broken.yaml", 1, "no fault: FAILED"),
     ],

@@ -29,7 +29,7 @@ def search(directory: Path, *options: str, as_user: bool, more: str = "") -> tup
     done = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
     output = done.stdout + done.stderr
     assert "Traceback" not in output
-    assert "(to mend it: " in output
+    assert "(to fix it: " in output
     return done.returncode, output
 
 

@@ -45,11 +45,12 @@ def suggest_stand_ins(fault_free: "Record", *, has_stand_ins: bool) -> None:
 
     is_simulated = fault_free.images is None
     advice = "--runtime oci runs the pods' real images, and " if is_simulated else ""
-    advice += "--save-stand-ins FILE drafts responses"
+    advice += "--save-stand-ins FILE drafts scripted responses"
     if fault_free.refusals:
-        echo(f"it could not reach {fault_free.refusals[0][1]}: {advice}", err=True)
+        echo(f"the operator could not reach {fault_free.refusals[0][1]}: {advice}", err=True)
     elif is_simulated and not has_stand_ins and (calls := outside_calls(fault_free)):
-        echo(f"it calls into simulated pods ({', '.join(sorted(calls))}): {advice}", err=True)
+        targets = ", ".join(sorted(calls))
+        echo(f"the operator calls into simulated pods ({targets}): {advice}", err=True)
 
 
 def fetch_images_of(test: "OperatorTest") -> None:

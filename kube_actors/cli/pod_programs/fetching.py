@@ -111,7 +111,7 @@ def _fetch(
             fetch.from_anywhere("Never")  # Another pod's pull may well be on another node.
         origin = fetch.from_anywhere(policy, logins)
     if (image := store.open(name)) is None:
-        raise BadImage("another command removed it from the image store meanwhile")
+        raise BadImage("another command removed the image from the image store meanwhile")
     if fetch.copy_failure and fetch.copy_failure not in fetch.doubt:
         echo(f"image {name}: {fetch.copy_failure}; its registry has the same image", err=True)
     return image, origin, fetch.doubt

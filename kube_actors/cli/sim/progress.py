@@ -29,7 +29,8 @@ class Progress:
     def shrunk(self, run: "selftest.Run", smaller: "selftest.Shrunk") -> None:
         """Print the shortest schedule of a finding, and the command that runs its seed again."""
         self.bar.clear()
-        echo(f"{run.scenario} seed {run.seed}, {smaller.finding.property}: shortest found")
+        title = f"{run.scenario} seed {run.seed}, {smaller.finding.property}"
+        echo(f"{title}: shortest failing schedule found")
         echo(f"  {smaller.describe()}; {smaller.finding.text}")
         for line in smaller.after.to_json_lines().splitlines():
             echo(f"  {line}")

@@ -19,7 +19,7 @@ def find_parents(top: Path = CGROUP_ROOT) -> tuple[Path, ...]:
     """
     try:
         if (top / "cgroup.controllers").exists():
-            parents = (top,) if _can_delegate(top) else ()
+            parents: tuple[Path, ...] = (top,) if _can_delegate(top) else ()
         else:
             lines = (
                 line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()

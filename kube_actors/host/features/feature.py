@@ -19,7 +19,7 @@ class Lack(NamedTuple):
     remedy: str
 
     def __str__(self) -> str:
-        return f"{self.reason} (to mend it: {self.remedy})"
+        return f"{self.reason} (to fix it: {self.remedy})"
 
 
 class Feature:

@@ -192,7 +192,7 @@ def test_disk_volume_says_what_the_machine_lacks(
     monkeypatch.setattr(FUSE, "lack", lambda: Lack("there is no /dev/fuse", "sudo modprobe fuse"))
     claim_disk(site)
     site.pod("db", "true", MOUNT, VOLUME)
-    remedy = "disk: it needs FUSE: there is no /dev/fuse (to mend it: sudo modprobe fuse)"
+    remedy = "disk: it needs FUSE: there is no /dev/fuse (to fix it: sudo modprobe fuse)"
     site.comes(lambda: remedy in " ".join(site.events("FailedMount")), True)
 
 
