@@ -100,7 +100,9 @@ def _storing_init(cls: type, slotted: type) -> Any:
     Without this, a process's first boot takes 1.04 times the CPU time (``--only boot``).
     """
     fields, body = get_annotations(cls), vars(cls)
-    parameters = "".join(f", {name}" + f"=defaults[{name!r}]" * (name in body) for name in fields)
+    parameters = "".join(
+        f", {name}" + (f"=defaults[{name!r}]" if name in body else "") for name in fields
+    )
     stores = "; ".join(f"_set_{name}(self, {name})" for name in fields)
     names = {f"_set_{name}": vars(slotted)[name].__set__ for name in fields}
     names |= {"defaults": body, "__name__": cls.__module__}

@@ -135,6 +135,8 @@ KEYWORDS: Final = {
     "Verdict.__init__": {"faultless": "fault_free"},
     "run_once": {"trial": "test", "mishaps": "faults", "faultless": "fault_free"},
     "search": {"trial": "test"},
+    "send_to_session": {"said": "session_message"},
+    "StoreAdministration.answer": {"asked": "body"},
     "PodStream.__init__": {"door": "transport"},
     "RaftConfig.__init__": {"tell_commits": "broadcast_commits"},
     "Schedule.__init__": {"faults": "entries"},

@@ -26,6 +26,8 @@ from kube_actors.admin_api.status import (
 )
 
 __all__ = [
+    "REQUESTS",
+    "REQUEST_BYTES_MAX",
     "AddedMember",
     "AskedMember",
     "ChaosVerb",
@@ -36,8 +38,6 @@ __all__ = [
     "MemberState",
     "NodeState",
     "Nothing",
-    "REQUESTS",
-    "REQUEST_BYTES_MAX",
     "RebuiltStore",
     "StoreState",
     "UpdatedMember",

@@ -143,7 +143,9 @@ class ClusterStatus:
         if verdict == "healthy" and (problems := self._problems()):
             verdict, text = "DEGRADED", f"{text}, but {' and '.join(problems)}"
         count = len(self.faults)
-        return f"{verdict}: {text}" + f"; {count} active fault{'s' * (count > 1)}" * bool(count)
+        if count:
+            text += f"; {count} active {'faults' if count > 1 else 'fault'}"
+        return f"{verdict}: {text}"
 
     def _problems(self) -> list[str]:
         groups: dict[str, list[str]] = {}

@@ -84,14 +84,14 @@ def quality_of_service(pod: Object) -> str:
     everything else is Burstable.
     """
     spec = pod.get("spec") or {}
-    asked, guaranteed = False, True
+    has_resources, guaranteed = False, True
     for asking in (spec,) if spec.get("resources") else containers_of(spec):
         resources = asking.get("resources") or {}
         requests, limits = _compute(resources.get("requests")), _compute(resources.get("limits"))
-        asked = asked or bool(requests or limits)
+        has_resources = has_resources or bool(requests or limits)
         whole = len(limits) == len(_OF_WHOLE_PODS)
         guaranteed = guaranteed and whole and requests == limits
-    if not asked:
+    if not has_resources:
         return "BestEffort"
     return "Guaranteed" if guaranteed else "Burstable"
 

@@ -15,9 +15,9 @@ def device_claims_of(pod: Object) -> tuple[tuple[str, bool], ...]:
     wanted = (pod.get("spec") or {}).get("resourceClaims")
     if not wanted:
         return ()
-    told = (pod.get("status") or {}).get("resourceClaimStatuses") or ()
+    claim_statuses = (pod.get("status") or {}).get("resourceClaimStatuses") or ()
     # A status entry without a claim name means that no claim is needed.
-    made = {each["name"]: each.get("resourceClaimName") for each in told}
+    made = {each["name"]: each.get("resourceClaimName") for each in claim_statuses}
     names = {
         each.get("resourceClaimName") or made.get(each["name"], ""): "resourceClaimName" not in each
         for each in wanted

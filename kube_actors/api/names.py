@@ -72,13 +72,13 @@ def _pattern_fault(fault: str, pattern: str, *examples: str) -> str:
 
 def _rule(pattern: str, fault: str, most: int, *examples: str) -> NameRule:
     match = re.compile(pattern, re.ASCII).fullmatch
-    said = _pattern_fault(fault, pattern, *examples)
+    pattern_fault = _pattern_fault(fault, pattern, *examples)
 
     def check(text: str) -> list[str]:
         if match(text) and len(text) <= most:
             return []
         faults = [too_long(most)] if len(text) > most else []
-        return faults if match(text) else [*faults, said]
+        return faults if match(text) else [*faults, pattern_fault]
 
     return check
 
@@ -103,7 +103,7 @@ _config_key = _rule(
     _CONFIG_KEY, _CONFIG_KEY_FAULT, SUBDOMAIN_MAX, "key.name", "KEY_NAME", "key-name"
 )
 _qualified_part = re.compile(_QUALIFIED, re.ASCII).fullmatch
-_QUALIFIED_SAID = _pattern_fault(_QUALIFIED_FAULT, _QUALIFIED, "MyName", "my.name", "123-abc")
+_QUALIFIED_MESSAGE = _pattern_fault(_QUALIFIED_FAULT, _QUALIFIED, "MyName", "my.name", "123-abc")
 
 
 def dns1123_label(text: str) -> list[str]:
@@ -123,7 +123,7 @@ def qualified_name(text: str) -> list[str]:
     faults: list[str] = []
     if "/" in prefix:
         suffix = " with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"
-        return [f"a valid label key {_QUALIFIED_SAID}{suffix}"]
+        return [f"a valid label key {_QUALIFIED_MESSAGE}{suffix}"]
     if slash and not prefix:
         faults.append("prefix part must be non-empty")
     elif slash:
@@ -133,7 +133,7 @@ def qualified_name(text: str) -> list[str]:
     elif len(name) > LABEL_MAX:
         faults.append(f"name part {too_long(LABEL_MAX)}")
     if not _qualified_part(name):
-        faults.append(f"name part {_QUALIFIED_SAID}")
+        faults.append(f"name part {_QUALIFIED_MESSAGE}")
     return faults
 
 

@@ -78,8 +78,10 @@ def tolerations_of(spec: Mapping[str, Any]) -> tuple[Toleration, ...]:
 
 
 @remembered(4096)
-def _shared(said: tuple[tuple[str, str, str, str, int | None], ...]) -> tuple[Toleration, ...]:
-    return tuple(Toleration(*each) for each in said)
+def _shared(
+    toleration_fields: tuple[tuple[str, str, str, str, int | None], ...],
+) -> tuple[Toleration, ...]:
+    return tuple(Toleration(*each) for each in toleration_fields)
 
 
 def taints_of(node: Mapping[str, Any]) -> tuple[Taint, ...]:

@@ -87,11 +87,11 @@ async def run_apiserver(
         actor.spawn(run_api_services, server, name="api-services")
     if serving is not None:
         serving(server)
-    door = ChannelServer(actor, server)
-    actor.spawn(door.run_sweep, name="sweep")
+    channel_server = ChannelServer(actor, server)
+    actor.spawn(channel_server.run_sweep, name="sweep")
     with guard_addresses(SimulatedAddresses(server.cache).owner):
         while True:
-            door.dispatch(await actor.receive())
+            channel_server.dispatch(await actor.receive())
 
 
 def _introduce(config: ApiServerConfig, clock: Clock, context: ssl.SSLContext) -> None:

@@ -102,10 +102,10 @@ class Audit:
         if self._trail is not None:
             self._trail.impersonates(_info(user))
 
-    def authorized(self, user: User, asked: Attributes, *, allowed: bool) -> None:
+    def authorized(self, user: User, attributes: Attributes, *, allowed: bool) -> None:
         """Record the authorization decision and the binding that allowed it."""
         if self._trail is not None:
-            reason = self._server.authorizer.reason(user, asked) if allowed else ""
+            reason = self._server.authorizer.reason(user, attributes) if allowed else ""
             self._trail.annotate(_DECISION, "allow" if allowed else "forbid")
             self._trail.annotate(_REASON, reason)
 
@@ -186,7 +186,7 @@ class Audit:
 
     def _begin(self, user: User | None) -> AuditEventBuilder | None:
         target = self._target
-        asked = AuditAttributes(
+        attributes = AuditAttributes(
             verb=target.verb,
             path=target.path,
             user=user.name if user else "",
@@ -197,7 +197,7 @@ class Audit:
             namespace=target.namespace,
             name=target.name,
         )
-        decision: Decision = decide(self._writer.policy, asked)
+        decision: Decision = decide(self._writer.policy, attributes)
         if decision.level == "None":
             return None
         return AuditEventBuilder(decision, self._event(user), secretive=is_secret(target))
@@ -239,7 +239,9 @@ class Audit:
     async def _note_request(self, trail: AuditEventBuilder) -> None:
         if not self._request.body or not self._target.is_resource:
             return
-        body = await self._read(partial(_asked, self._request), heavy=is_heavy_body(self._request))
+        body = await self._read(
+            partial(_request_body, self._request), heavy=is_heavy_body(self._request)
+        )
         if body is None:
             # The body cannot be decoded; the response shows why it was rejected.
             return
@@ -249,7 +251,7 @@ class Audit:
             if isinstance(name, str) and name:
                 trail.named(name)
         if trail.wants_request and not _is_astray(body):
-            trail.asked_for(body)
+            trail.record_request_body(body)
 
     async def _note_answer(self, trail: AuditEventBuilder, answer: AnyAnswer) -> None:
         if trail.wants_response and _is_long_list(self._target, answer):
@@ -262,9 +264,11 @@ class Audit:
         body: Any = None
         if self._target.is_resource or answer.status >= 400:
             # A Status is small; other bodies are read only where they are logged.
-            told = trail.wants_response or answer.status >= 400 or _STATUS.search(answer.body[:40])
+            needs_body = (
+                trail.wants_response or answer.status >= 400 or _STATUS.search(answer.body[:40])
+            )
             heavy = len(answer.body) > LIGHT_BYTES
-            body = await self._read(partial(_tree, answer), heavy=heavy) if told else None
+            body = await self._read(partial(_tree, answer), heavy=heavy) if needs_body else None
         trail.answered(answer.status, body)
 
     async def _complete(self) -> None:
@@ -314,7 +318,7 @@ def _is_astray(body: Any) -> bool:
     return isinstance(body, dict) and body.get("kind") in _ASTRAY
 
 
-def _asked(request: Request) -> Any:
+def _request_body(request: Request) -> Any:
     """Decode a request body; patches have their own media types."""
     if request.method != "PATCH":
         return decode_body(request).value

@@ -26,7 +26,7 @@ PIECE_COST_MAX = 400_000
 """The CEL cost allowed on the event loop: about 20 ms, or one authorizer check."""
 
 
-def unheard(key: str, value: str) -> None:
+def discard_annotation(key: str, value: str) -> None:
     """Discard an audit annotation; used when auditing is off."""
 
 
@@ -60,7 +60,7 @@ class Call:
     heavy: bool = False
     conversion: Conversion | None = None
     pins: tuple[Compare, ...] = ()
-    annotate: Callable[[str, str], None] = unheard
+    annotate: Callable[[str, str], None] = discard_annotation
     shown: Callable[[Object], Object] | None = None
     taken: Kind | None = None
     options: Mapping[str, Any] | None = None

@@ -185,7 +185,7 @@ def _owned_twice(owners: Iterable[Object]) -> list[str]:
         "in 1.20+, and may reject such requests as early as 1.24; please fix your requests; "
         f"duplicate UID(s) observed: {uids[:400]}"
     )
-    return [text] * bool(uids)
+    return [text] if uids else []
 
 
 def typed(obj: Any, kind: Kind) -> Object:
@@ -221,8 +221,8 @@ def typed(obj: Any, kind: Kind) -> Object:
             f"the API version in the data ({version}) does not match "
             f"the expected API version ({kind.api_version})"
         )
-    said = {"apiVersion": version, "kind": name}
-    return {**said, **obj, **said}
+    type_meta = {"apiVersion": version, "kind": name}
+    return {**type_meta, **obj, **type_meta}
 
 
 def _go_type(value: Any) -> str:

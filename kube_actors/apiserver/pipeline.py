@@ -22,7 +22,7 @@ from kube_actors.api.selectors import FieldSelector, parse_field_selector
 from kube_actors.apiserver.admission import restrict_subresource
 from kube_actors.apiserver.auditing import Audit, begin_audit, is_secret
 from kube_actors.apiserver.auth import Attributes, authenticate, impersonate
-from kube_actors.apiserver.call import Call, Handler, unheard
+from kube_actors.apiserver.call import Call, Handler, discard_annotation
 from kube_actors.apiserver.decoding import check_size, is_heavy_body, media_type
 from kube_actors.apiserver.metrics import WaitTimer
 from kube_actors.apiserver.non_resource import routes
@@ -202,8 +202,8 @@ async def _serve(
         user = impersonate(partial(server.authorizer.check, user), wanted)
         if audit is not None:
             audit.acts_as(user)
-    asked = attributes(target, request.query)
-    await _authorize(server, user, asked, audit)
+    access = attributes(target, request.query)
+    await _authorize(server, user, access, audit)
     if bring is not None:
         with waited:
             request = await bring(request, user, target)
@@ -249,9 +249,9 @@ async def _act(
         await lazy.before_request(user.name, target.verb, kind.group, kind.plural, key)
     # A proxied request's Accept header and query are meant for the backend.
     proxied = target.subresource == "proxy"
-    asked = attrs.evolve(request, accept=JSON, query=Query()) if proxied else request
+    effective_request = attrs.evolve(request, accept=JSON, query=Query()) if proxied else request
     # Truncated because it becomes part of a cache key.
-    include = asked.query.get("includeObject")[:_INCLUDE_CHARS_MAX]
+    include = effective_request.query.get("includeObject")[:_INCLUDE_CHARS_MAX]
     custom = kind.custom
     if (custom or kind.group in GROUPS_WITH_CEL) and request.method != "GET":
         await server.side_thread.load_cel()
@@ -264,7 +264,7 @@ async def _act(
         storage=server.storage_kind(kind),
         user=user,
         output=negotiate(
-            asked.accept,
+            effective_request.accept,
             include,
             watching=target.verb == "watch",
             binary=custom is None,
@@ -277,10 +277,10 @@ async def _act(
         conversion=server.conversion(kind, warnings) if custom else None,
         waited=waited,
         pins=(unchanged(*server.served.pin(kind)),) if custom else (),
-        annotate=unheard if audit is None else audit.annotate,
+        annotate=discard_annotation if audit is None else audit.annotate,
     )
     try:
-        answer = await _in_time(_handler(target, call), call, timeout_s(asked))
+        answer = await _in_time(_handler(target, call), call, timeout_s(effective_request))
     except errors.StatusError as error:
         # A field that was dropped as unknown is often why another one is missing.
         return attrs.evolve(_refusal(request, error), warnings=recorded(call.warnings))
@@ -349,15 +349,15 @@ def attributes(target: Target, query: Query) -> Attributes:
     )
 
 
-async def _authorize(server: Server, user: User, asked: Attributes, audit: Audit | None) -> None:
+async def _authorize(server: Server, user: User, access: Attributes, audit: Audit | None) -> None:
     try:
-        await server.authorizer.authorize(user, asked, server.read_index.wait)
+        await server.authorizer.authorize(user, access, server.read_index.wait)
     except errors.StatusError:
         if audit is not None:
-            audit.authorized(user, asked, allowed=False)
+            audit.authorized(user, access, allowed=False)
         raise
     if audit is not None:
-        audit.authorized(user, asked, allowed=True)
+        audit.authorized(user, access, allowed=True)
 
 
 def _store_error(error: ActorError) -> errors.StatusError:

@@ -95,8 +95,10 @@ def check_served(target: Target, method: str) -> Kind:
     kind = target.kind
     if kind is None:
         raise errors.no_such_path()
-    unsaid = kind.namespaced and not target.namespace and "/namespaces//" in target.path
-    if unsaid and (target.name or method not in ("GET", "HEAD")):
+    has_empty_namespace = (
+        kind.namespaced and not target.namespace and "/namespaces//" in target.path
+    )
+    if has_empty_namespace and (target.name or method not in ("GET", "HEAD")):
         # An empty namespace means all namespaces in a list; in a delete it suggests an unset
         # variable.
         raise errors.bad_request("Namespace parameter required.")

@@ -67,9 +67,8 @@ else:
     )
 
 __all__ = [
-    "Channel",
-    "StatefulPool",
     "Budget",
+    "Channel",
     "Check",
     "Corpus",
     "Exempted",
@@ -84,6 +83,7 @@ __all__ = [
     "Repetitions",
     "Round",
     "State",
+    "StatefulPool",
     "WorkerPool",
     "captured_logs",
     "check_failure",

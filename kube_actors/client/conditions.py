@@ -274,10 +274,10 @@ def pod_unready_reason(pod: Object) -> str:
         for kind in ("waiting", "terminated"):
             found = state.get(kind) or {}
             if found.get("reason") not in (None, "Completed", "PodInitializing"):
-                told = f": {found['message']}" if found.get("message") else ""
+                suffix = f": {found['message']}" if found.get("message") else ""
                 ended = (each.get("lastState") or {}).get("terminated") or found
                 code = f" (exit code {ended['exitCode']})" if "exitCode" in ended else ""
-                return f"container {each['name']} {kind}: {found['reason']}{code}{told}"
+                return f"container {each['name']} {kind}: {found['reason']}{code}{suffix}"
     scheduled = _find_condition(pod, "PodScheduled") or {}
     if scheduled.get("status") == "False":
         return str(scheduled.get("message") or scheduled.get("reason"))
@@ -292,10 +292,10 @@ def summary(obj: Object | None) -> str:
     parts = [f"phase {status['phase']}"] if "phase" in status else []
     for each in _conditions(obj):
         text = f"{each.get('type')}={each.get('status')}"
-        told = each.get("message") or each.get("reason")
+        explanation = each.get("message") or each.get("reason")
         # Most are good when they hold; ``Failed`` and ``ReplicaFailure`` are not.
         is_bad = each.get("status") != "True" or "Fail" in str(each.get("type"))
-        parts.append(f"{text} ({told})" if told and is_bad else text)
+        parts.append(f"{text} ({explanation})" if explanation and is_bad else text)
     observed = status.get("observedGeneration")
     generation = (obj.get("metadata") or {}).get("generation")
     if isinstance(observed, int) and observed < (generation or 0):

@@ -169,10 +169,10 @@ class EventRecorder:
             await wake.wait()
             await anyio.sleep(LINGER_S)
 
-    async def _write(self, said: _QueuedEvent) -> None:
+    async def _write(self, queued: _QueuedEvent) -> None:
         for _ in range(_TRIES_MAX):
             try:
-                await self._write_once(said)
+                await self._write_once(queued)
                 return
             except ActorError:
                 await anyio.sleep(_RETRY_S * (1 + self._client.actor.random.random()))
@@ -183,14 +183,14 @@ class EventRecorder:
                 await anyio.sleep(_RETRY_S * (1 + self._client.actor.random.random()))
         self.dropped += 1
 
-    async def _write_once(self, said: _QueuedEvent) -> None:
-        known = self._known.get(said.key)
+    async def _write_once(self, queued: _QueuedEvent) -> None:
+        known = self._known.get(queued.key)
         if known is not None:
-            self._known.put(said.key, known, self._clock.monotonic())
+            self._known.put(queued.key, known, self._clock.monotonic())
             patch = {
                 "count": known.count + 1,
-                "lastTimestamp": said.timestamp,
-                "message": said.message,
+                "lastTimestamp": queued.timestamp,
+                "message": queued.message,
             }
             try:
                 await self._client.patch("events", known.name, patch, known.namespace)
@@ -200,14 +200,14 @@ class EventRecorder:
                 if error.code != 404:
                     raise
                 # The Event expired: create a new one.
-        event = self._event(said)
+        event = self._event(queued)
         await self._client.create(event)
         meta = event["metadata"]
         written = _WrittenEvent(meta["namespace"], meta["name"])
-        self._known.put(said.key, written, self._clock.monotonic())
+        self._known.put(queued.key, written, self._clock.monotonic())
 
-    def _event(self, said: _QueuedEvent) -> Object:
-        about = dict(said.about)
+    def _event(self, queued: _QueuedEvent) -> Object:
+        about = dict(queued.about)
         namespace = about.get("namespace") or "default"
         hexadecimal = f"{self._client.actor.random.getrandbits(64):016x}"
         source = {"component": self._component}
@@ -221,12 +221,12 @@ class EventRecorder:
                 "name": f"{about.get('name', '')[:_NAME_MAX]}.{hexadecimal}",
             },
             "involvedObject": {name: value for name, value in about.items() if value},
-            "type": said.type,
-            "reason": said.reason,
-            "message": said.message,
+            "type": queued.type,
+            "reason": queued.reason,
+            "message": queued.message,
             "source": source,
-            "firstTimestamp": said.timestamp,
-            "lastTimestamp": said.timestamp,
+            "firstTimestamp": queued.timestamp,
+            "lastTimestamp": queued.timestamp,
             "count": 1,
             "eventTime": None,
             "reportingComponent": self._component,

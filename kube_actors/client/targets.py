@@ -134,7 +134,7 @@ async def find_target(
         selector = parse_label_selector(labels) if labels else None
     except StatusError as error:
         raise ValueError(f"the target {text!r}: {error}") from None
-    return ObjectTarget(text, kind, place * kind.namespaced, name or "*", labels, selector)
+    return ObjectTarget(text, kind, place if kind.namespaced else "", name or "*", labels, selector)
 
 
 async def _check_namespace(client: Verbs, text: str, namespace: str, name: str) -> None:

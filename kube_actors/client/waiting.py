@@ -125,8 +125,8 @@ def _uid(obj: Object) -> str | None:
     return uid
 
 
-async def _pods_troubles(client: Verbs, waiting: _Waiting, told: str) -> str:
-    """Describe the problems of the object's pods that ``told`` does not mention yet."""
+async def _pods_troubles(client: Verbs, waiting: _Waiting, diagnosis: str) -> str:
+    """Describe the problems of the object's pods that ``diagnosis`` does not mention yet."""
     obj = waiting.last
     pods = [obj] if obj is not None and waiting.target.kind.plural == "pods" else []
     selector = pod_selector_of(obj) if obj is not None else None
@@ -137,7 +137,7 @@ async def _pods_troubles(client: Verbs, waiting: _Waiting, told: str) -> str:
     troubles: dict[str, str] = {}
     for pod in pods:
         trouble = pod_unready_reason(pod)
-        if trouble and trouble not in told:
+        if trouble and trouble not in diagnosis:
             troubles.setdefault(trouble, pod["metadata"]["name"])
     reasons = [f"; pod {name}: {trouble}" for trouble, name in troubles.items()]
     return "".join(reasons[:REASONS_MAX])
@@ -148,18 +148,18 @@ async def _diagnosis(client: Verbs, waiting: _Waiting, unmet: Condition) -> str:
     obj, target = waiting.last, waiting.target
     if not waiting.has_looked:
         return f"the API did not answer; {waiting.trouble}".removesuffix("; ")
-    told = summary(obj)
+    diagnosis = summary(obj)
     if obj is not None and not target.is_one:
-        told = f"{obj['metadata']['name']}: {told}"
+        diagnosis = f"{obj['metadata']['name']}: {diagnosis}"
     if waiting.trouble:
-        return f"{told}; {waiting.trouble}"
+        return f"{diagnosis}; {waiting.trouble}"
     if obj is None:
         with suppress(StatusError, ActorError), anyio.move_on_after(REASONS_S):
-            told += target.hint((await client.list(target.kind, limit=PAGE_SIZE))["items"])
-        return told
+            diagnosis += target.hint((await client.list(target.kind, limit=PAGE_SIZE))["items"])
+        return diagnosis
     if unmet.explain:
-        told += f"; {unmet.explain(obj)}"
-    return told + await _pods_troubles(client, waiting, told) + unmet.hint(obj)
+        diagnosis += f"; {unmet.explain(obj)}"
+    return diagnosis + await _pods_troubles(client, waiting, diagnosis) + unmet.hint(obj)
 
 
 @checked
@@ -190,9 +190,9 @@ async def wait_for(
             return await waiting.run()
         if await waiting.check_once():
             return waiting.last
-    told = await _diagnosis(client, waiting, unmet[0]) if waiting else "the API did not answer"
+    diagnosis = await _diagnosis(client, waiting, unmet[0]) if waiting else "the API did not answer"
     raise TimeoutError(
-        f"timed out after {timeout_s:g} s waiting for {unmet[0].text} on {target}: {told}"
+        f"timed out after {timeout_s:g} s waiting for {unmet[0].text} on {target}: {diagnosis}"
     )
 
 

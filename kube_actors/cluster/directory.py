@@ -241,12 +241,13 @@ def _record_protocol(directory: Path, protocol: str, *, is_new: bool) -> None:
         write_private(path, f"{protocol}\n".encode())
     used = path.read_bytes().decode(errors="replace").strip() if path.exists() else ""
     if used != protocol:
-        held, asked = (
+        held, requested = (
             f"a store on {name}" if name else "the default store" for name in (used, protocol)
         )
         remedy = "with that protocol" if used else "without a protocol"
         raise DataDirectoryError(
-            f"{directory} holds {held}, not {asked}: start it {remedy}, or use an empty directory"
+            f"{directory} holds {held}, not {requested}: "
+            f"start it {remedy}, or use an empty directory"
         )
 
 

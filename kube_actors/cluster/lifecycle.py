@@ -157,7 +157,7 @@ class Lifecycle(ABC, Generic[Run]):
 
         def __enter__(self) -> NoReturn:
             name = type(self).__name__
-            blocking = ", or use BlockingCluster in synchronous code" * (name == "Cluster")
+            blocking = ", or use BlockingCluster in synchronous code" if name == "Cluster" else ""
             raise TypeError(f"write `async with {name}(…)`{blocking}")
 
         __exit__ = None

@@ -149,13 +149,13 @@ def api_config(config: ClusterConfig, wiring: PodNetwork, keys: ClusterKeys) -> 
 
 
 async def run_master(
-    system: ActorSystem, plan: MasterPlan, machine: Machine, door: ApiLoadBalancer
+    system: ActorSystem, plan: MasterPlan, machine: Machine, load_balancer: ApiLoadBalancer
 ) -> None:
     """Run the master's actors until cancelled; raises Escalated when they crash in a loop."""
     async with Supervisor(system, name=plan.name, intensity=20, window_s=30.0) as supervisor:
         machine.supervisor = supervisor
         try:
-            for child in _children(plan, machine, door):
+            for child in _children(plan, machine, load_balancer):
                 supervisor.start(child)
             # Controllers keep deadlines in wall time. New ones compute them again, and give every
             # node its full grace period; at once, before the old ones declare a node dead.
@@ -163,7 +163,7 @@ async def run_master(
                 await anyio.sleep_forever()
         finally:
             machine.supervisor = None
-            door.closed(plan.number)
+            load_balancer.closed(plan.number)
 
 
 async def _be_member(actor: Actor, plan: MasterPlan, machine: Machine) -> None:
@@ -243,9 +243,9 @@ def _token_signer(api: ApiServerConfig) -> SignToken | None:
 
 
 def _scheduler_config(plan: MasterPlan) -> SchedulerConfig:
-    asked = plan.scheduler.election
-    times = ElectionTimes(*asked.times_s) if asked.times_s else plan.timings.election
-    held = asked.held or (plan.joined is not None and plan.joined.is_set())
+    configured = plan.scheduler.election
+    times = ElectionTimes(*configured.times_s) if configured.times_s else plan.timings.election
+    held = configured.held or (plan.joined is not None and plan.joined.is_set())
     return SchedulerConfig(
         identity=f"master-{plan.number}",
         apiservers=plan.apiservers,
@@ -253,7 +253,7 @@ def _scheduler_config(plan: MasterPlan) -> SchedulerConfig:
         queue_times=plan.scheduler.queue_times,
         extenders=plan.scheduler.extenders,
         election=times if held else None,
-        lease=asked.lease,
+        lease=configured.lease,
         rate=plan.scheduler.rate,
         lazy_leases=plan.api.lazy_leases,
     )
@@ -283,7 +283,7 @@ async def _engine_of(actor: Actor, plan: MasterPlan) -> Engine | None:
     return lambda _: OffsetStore(store, restore.offset) if restore.offset else store
 
 
-def _children(plan: MasterPlan, machine: Machine, door: ApiLoadBalancer) -> list[Child]:
+def _children(plan: MasterPlan, machine: Machine, load_balancer: ApiLoadBalancer) -> list[Child]:
     number, timings, scheduling = plan.number, plan.timings, _scheduler_config(plan)
 
     async def store(actor: Actor) -> None:
@@ -291,9 +291,11 @@ def _children(plan: MasterPlan, machine: Machine, door: ApiLoadBalancer) -> list
 
     async def apiserver(actor: Actor) -> None:
         def serving(server: Server) -> None:
-            server.webhooks.routers = door.webhook_routers
-            door.opened(number, create_app(server, faults=door.faults, actor=actor))
-            door.serving(server)
+            server.webhooks.routers = load_balancer.webhook_routers
+            load_balancer.opened(
+                number, create_app(server, faults=load_balancer.faults, actor=actor)
+            )
+            load_balancer.serving(server)
             machine.cache = server.cache
 
         lease = scheduling.lease_name if scheduling.election else ""
@@ -301,7 +303,7 @@ def _children(plan: MasterPlan, machine: Machine, door: ApiLoadBalancer) -> list
         try:
             await run_apiserver(actor, config, store=await _engine_of(actor, plan), serving=serving)
         finally:
-            door.closed(number)
+            load_balancer.closed(number)
 
     async def controllers(actor: Actor) -> None:
         def sign(request: bytes, usages: Sequence[str], *, now_s: float, valid_s: float) -> bytes:

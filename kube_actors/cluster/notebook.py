@@ -15,7 +15,8 @@ def status_html(url: str, status: ClusterStatus) -> str:
     ]
     nodes = [(f"node/{n}", "Ready" if e.ready else "NotReady") for n, e in status.nodes.items()]
     rows += nodes[:_NODES_MAX]
-    rows += [("…", f"{len(nodes) - _NODES_MAX} more nodes")] * (len(nodes) > _NODES_MAX)
+    if len(nodes) > _NODES_MAX:
+        rows.append(("…", f"{len(nodes) - _NODES_MAX} more nodes"))
     rows += [(f"fault {number}", text) for number, text in status.faults.items()]
     body = "".join(f"<tr><th>{escape(a)}</th><td>{escape(b)}</td></tr>" for a, b in rows)
     title = f"<b>kube_actors</b> <code>{escape(url)}</code><br>{escape(status.headline)}"

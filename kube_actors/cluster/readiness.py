@@ -54,7 +54,7 @@ async def wait_ready(
     client: Client,
     health: Health,
     faults: Faults,
-    door: ApiLoadBalancer,
+    load_balancer: ApiLoadBalancer,
     waves: Iterator[None],
     *,
     timeout_s: float,
@@ -76,7 +76,7 @@ async def wait_ready(
             late_s = anyio.current_time() - began_s - READY_POLL_S
             # The checks below take several loop iterations, each as delayed as this one.
             patience.deadline = deadline_s + (_TURNS * late_s if late_s > READY_POLL_S else 0)
-            missing = await _masters_missing(config, health, door, engine)
+            missing = await _masters_missing(config, health, load_balancer, engine)
             if not missing:
                 # Time may run out while they are read again.
                 missing = of_nodes
@@ -121,14 +121,14 @@ def _describe(crashes: dict[str, str]) -> list[str]:
 
 
 async def _masters_missing(
-    config: ClusterConfig, health: Health, door: ApiLoadBalancer, engine: bool
+    config: ClusterConfig, health: Health, load_balancer: ApiLoadBalancer, engine: bool
 ) -> str:
     await health.refresh()
     if not health.leader:
         if engine and not any(health.members.values()):
             return f"the store's engine does not answer: {health.failure}"
         return "the store has no leader"
-    serving = door.masters()
+    serving = load_balancer.masters()
     if len(serving) < config.masters:
         return f"{len(serving)} of {config.masters} apiservers are serving"
     return ""
@@ -204,10 +204,12 @@ def with_outdated_nodes(
 def node_state(node: Object, is_up: Callable[[str], bool]) -> NodeState:
     """Return the state of one Node object."""
     conditions = (node.get("status") or {}).get("conditions") or ()
-    told = next((c for c in conditions if c["type"] == "Ready"), {"status": "Unknown"})
+    condition = next((c for c in conditions if c["type"] == "Ready"), {"status": "Unknown"})
     return NodeState(
-        ready=told["status"] == "True",
+        ready=condition["status"] == "True",
         up=is_up(f"node/{node['metadata']['name']}"),
         unschedulable=bool((node.get("spec") or {}).get("unschedulable")),
-        why="" if told["status"] == "True" else told.get("message", "it has not reported yet"),
+        why=""
+        if condition["status"] == "True"
+        else condition.get("message", "it has not reported yet"),
     )

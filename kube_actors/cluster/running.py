@@ -215,20 +215,20 @@ class RunningCluster:
         is_damaged = bool(self.faults.machines[f"master/{master}"].trouble)
         return await self._administration.rebuild(master, is_damaged=is_damaged)
 
-    async def debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
+    async def debug(self, what: str, body: object) -> dict[str, Any] | AsyncIterator[bytes]:
         """Handle a debug API request: ``status``, fault injection or store administration."""
         if what.startswith("store/"):
             if self.plan.engine is not None:
                 raise ValueError("the store is an external engine: use its own tools (etcdctl)")
-            return await self._administration.answer(what.removeprefix("store/"), asked)
+            return await self._administration.answer(what.removeprefix("store/"), body)
         if what == "status":
-            REQUESTS.read(Nothing, asked)
+            REQUESTS.read(Nothing, body)
             return await self.status()
         if what in InspectionHandler.QUESTIONS:
-            return await self._lookout.answer(what, asked)
+            return await self._lookout.answer(what, body)
         if what == "chaos/faults":
-            return change_faults(self.faults, REQUESTS.read(FaultChange, asked))
+            return change_faults(self.faults, REQUESTS.read(FaultChange, body))
         if what == "chaos":
-            said = REQUESTS.read(ChaosVerb, asked)
-            return run_verb(self.faults, said.verb, said.targets)
+            request = REQUESTS.read(ChaosVerb, body)
+            return run_verb(self.faults, request.verb, request.targets)
         raise ValueError(f"unknown path {what!r}: use status or chaos")

@@ -10,6 +10,7 @@ from typing import Any
 
 import anyio
 
+from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.actor import (
     Actor,
     ActorCrashed,
@@ -101,16 +102,17 @@ class StoreAdministration:
     def _member(self, place: int) -> StoreClient:
         return StoreClient(self._actor, [member_address(place)])
 
-    async def answer(self, verb: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
+    @accepts_old_keywords
+    async def answer(self, verb: str, body: object) -> dict[str, Any] | AsyncIterator[bytes]:
         """Execute one store administration command, such as listing members or saving a snapshot.
 
-        ``verb`` names the command, and ``asked`` is the decoded request body.
+        ``verb`` names the command, and ``body`` is the decoded request body.
 
         Raises ValueError if the request is invalid or rejected, and an ActorError in ``CANNOT_NOW``
         if a retry may succeed.
         """
         with self._explained():
-            return await self._answer(verb, asked)
+            return await self._answer(verb, body)
 
     @contextmanager
     def _explained(self) -> Iterator[None]:
@@ -131,22 +133,22 @@ class StoreAdministration:
         except (ActorError, DiskError) as error:
             raise ValueError(str(error) or type(error).__name__) from error
 
-    async def _answer(self, verb: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
+    async def _answer(self, verb: str, body: object) -> dict[str, Any] | AsyncIterator[bytes]:
         client = self._client()
         if verb in CHANGES:
-            return to_json_data(Members(await self._change(client, verb, asked)))
+            return to_json_data(Members(await self._change(client, verb, body)))
         if verb == "disarm":
-            kind = AlarmKind(REQUESTS.read(DisarmedAlarm, asked).kind)
+            kind = AlarmKind(REQUESTS.read(DisarmedAlarm, body).kind)
             return to_json_data(Alarms(await client.disarm_alarm(0, kind)))
         if verb == "move-leader":
-            number = REQUESTS.read(AskedMember, asked).member
+            number = REQUESTS.read(AskedMember, body).member
             return to_json_data(MemberSizes.of(await client.move_leader(number)))
         if verb == "rebuild":
-            place = REQUESTS.read(RebuiltStore, asked).master
+            place = REQUESTS.read(RebuiltStore, body).master
             return to_json_data(Rebuilt(place, await self.rebuild(place)))
         if verb not in VERBS:
             raise ValueError(f"unknown verb {verb!r}: use one of {', '.join(VERBS)}")
-        REQUESTS.read(Nothing, asked)
+        REQUESTS.read(Nothing, body)
         if verb == "members":
             return to_json_data(Members(await client.members()))
         if verb == "alarms":
@@ -155,17 +157,15 @@ class StoreAdministration:
             return await self._defragment()
         return self._snapshot(client)
 
-    async def _change(
-        self, client: StoreClient, verb: str, asked: object
-    ) -> tuple[MemberInfo, ...]:
+    async def _change(self, client: StoreClient, verb: str, body: object) -> tuple[MemberInfo, ...]:
         if verb == "add":
-            added = REQUESTS.read(AddedMember, asked)
+            added = REQUESTS.read(AddedMember, body)
             if not added.name:
                 raise ValueError("a member that is added needs a name: the one in its certificate")
             # Add it as a learner: a voter that has not caught up endangers the quorum.
             return (await client.add_member(added.name, added.peer_urls, learner=True),)
         if verb == "update":
-            known = REQUESTS.read(UpdatedMember, asked)
+            known = REQUESTS.read(UpdatedMember, body)
             await self._check_update(client, known)
             return await client.update_member(
                 known.member,
@@ -173,7 +173,7 @@ class StoreAdministration:
                 peer_urls=known.peer_urls,
                 client_urls=known.client_urls,
             )
-        number = REQUESTS.read(AskedMember, asked).member
+        number = REQUESTS.read(AskedMember, body).member
         if verb == "remove":
             # The member that leaves is asked last, because it may exit before it replies.
             leaving = [place_of(one) for one in await client.members() if one.id == number]

@@ -130,7 +130,7 @@ def _next_question(owner: Owner, round_: Round) -> Look | None:
     """Return the live read that is still needed to know whether an owner exists, if any."""
     if owner.node is not None or owner.deleted or owner.question is None:
         return None
-    return None if round_.asked(owner.question) else owner.question
+    return None if round_.has_answer(owner.question) else owner.question
 
 
 def _complaints(state: GraphState) -> Iterator[Emit]:

@@ -25,11 +25,11 @@ from kube_actors.dns.upstreams import Upstreams
 from kube_actors.dns.zone import Zone
 
 USER = "system:serviceaccount:kube-system:coredns"
-_ASKED, _FOUND, _KEPT = (
+_QUERIES, _FOUND, _KEPT = (
     f"coredns_cache_{each}" for each in ("requests_total", "hits_total", "entries")
 )
 MEANINGS = read_help_texts(f"""\
-{_ASKED} DNS queries received over UDP.
+{_QUERIES} DNS queries received over UDP.
 {_FOUND} DNS queries served from the response cache.
 {_KEPT} Entries in the DNS response cache.""")
 GROUPS = ("system:serviceaccounts", "system:serviceaccounts:kube-system", "system:authenticated")
@@ -140,7 +140,7 @@ async def run_dns(actor: Actor, config: DnsConfig) -> None:
             answers.clear()
 
     def count() -> None:
-        metrics.counted(_ASKED, answers.asked)
+        metrics.counted(_QUERIES, answers.query_count)
         metrics.counted(_FOUND, answers.found)
         metrics.gauge(_KEPT, len(answers))
 

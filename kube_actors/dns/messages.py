@@ -52,19 +52,19 @@ def read_question(packet: bytes) -> Question | bytes | None:
         return refused_bytes(packet, dns.rcode.FORMERR)
     if len(message.question) != 1:
         return refused_bytes(packet, dns.rcode.FORMERR)
-    asked = message.question[0]
-    if not packet.startswith(asked.name.to_wire() or b"", _HEADER):
+    entry = message.question[0]
+    if not packet.startswith(entry.name.to_wire() or b"", _HEADER):
         # The name is a compression pointer into the header, which no resolver sends.
         return refused_bytes(packet, dns.rcode.FORMERR)
     if message.edns > 0:
         return _refused(message, dns.rcode.BADVERS)
-    if asked.rdclass != dns.rdataclass.IN or asked.rdtype in (
+    if entry.rdclass != dns.rdataclass.IN or entry.rdtype in (
         dns.rdatatype.AXFR,
         dns.rdatatype.IXFR,
     ):
         return _refused(message, dns.rcode.REFUSED)
-    name = asked.name.to_text(omit_final_dot=True).lower()
-    return Question(message, name, dns.rdatatype.to_text(asked.rdtype))
+    name = entry.name.to_text(omit_final_dot=True).lower()
+    return Question(message, name, dns.rdatatype.to_text(entry.rdtype))
 
 
 def refused_bytes(packet: bytes, code: int) -> bytes:
@@ -142,11 +142,15 @@ def _sets(question: Question, records: tuple[Record, ...], ttl_s: int) -> list[d
     data: dict[tuple[str, str], list[str]] = {}
     for record in records:
         data.setdefault((record.name, record.type), []).append(record.data)
-    asked = question.message.question[0].name
+    queried_name = question.message.question[0].name
     return [
         # Use the query's letter case, which some clients compare.
         dns.rrset.from_text_list(
-            asked if name == question.name else dns.name.from_text(name), ttl_s, "IN", kind, texts
+            queried_name if name == question.name else dns.name.from_text(name),
+            ttl_s,
+            "IN",
+            kind,
+            texts,
         )
         for (name, kind), texts in data.items()
     ]

@@ -30,7 +30,7 @@ class ResponseCache:
         self._clock = clock
         self._known: dict[bytes, _Known] = {}
         self._about: dict[str, dict[bytes, None]] = {}
-        self.asked = 0
+        self.query_count = 0
         self.found = 0
         self.changes = 0
         """Count of invalidations: data read before one may be stale."""
@@ -45,7 +45,7 @@ class ResponseCache:
         are served in rotation. An entry is a miss if it has expired or does not have all its orders
         yet.
         """
-        self.asked += 1
+        self.query_count += 1
         known = self._known.get(question[2:])
         if known is None or len(known.wires) < known.orders:
             return None

@@ -24,7 +24,7 @@ BATCH = 64
 """Packets handled before yielding to other tasks."""
 NEW = 8
 """Cache misses allowed per batch; each costs twenty times as much as a hit."""
-ASKED_MAX = 512
+IN_FLIGHT_MAX = 512
 CONNECTIONS_MAX = 128
 IDLE_S = 10.0
 logger = logging.getLogger(__name__)
@@ -90,18 +90,18 @@ async def serve_udp(
     """Serve DNS queries on a UDP socket until cancelled.
 
     The function ``find`` looks up a cached response, and ``answer`` resolves the other queries.
-    While ``ASKED_MAX`` queries are being resolved, further uncached ones are dropped.
+    While ``IN_FLIGHT_MAX`` queries are being resolved, further uncached ones are dropped.
     """
-    asked = 0
+    in_flight = 0
 
     async def reply(packet: bytes, client: tuple[Any, ...]) -> None:
-        nonlocal asked
+        nonlocal in_flight
         try:
             answered = await answer(packet, tcp=False)
             if answered is not None:
                 _send(sock, answered, client)
         finally:
-            asked -= 1
+            in_flight -= 1
 
     async with anyio.create_task_group() as tasks:
         while True:
@@ -115,8 +115,8 @@ async def serve_udp(
                 known = find(packet)
                 if known is not None:
                     _send(sock, known, client)
-                elif asked < ASKED_MAX:
-                    asked += 1
+                elif in_flight < IN_FLIGHT_MAX:
+                    in_flight += 1
                     tasks.start_soon(reply, packet, client)
                     new += 1
                     if new >= NEW:

@@ -52,11 +52,11 @@ class Upstreams:
         self, server: tuple[str, int], question: bytes, *, tcp: bool
     ) -> bytes | None:
         number = self._random.randbytes(2)
-        asked = number + question[2:]
+        query = number + question[2:]
         exchange = _over_tcp if tcp else _over_udp
         with anyio.move_on_after(ATTEMPT_S):
             try:
-                return await exchange(server, asked, lambda answer: answers(answer, asked))
+                return await exchange(server, query, lambda answer: answers(answer, query))
             except (OSError, anyio.BrokenResourceError, anyio.EndOfStream):
                 return None
         return None
@@ -82,14 +82,14 @@ def question_end(packet: bytes) -> int:
 
 
 async def _over_udp(
-    server: tuple[str, int], asked: bytes, belongs: Callable[[bytes], bool]
+    server: tuple[str, int], query: bytes, belongs: Callable[[bytes], bool]
 ) -> bytes:
     """Query over a new connected socket, so a closed port fails at once on asyncio and trio."""
     family = socket.AF_INET6 if ":" in server[0] else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM) as sock:
         sock.setblocking(False)
         sock.connect(server)
-        sock.send(asked)
+        sock.send(query)
         while True:
             await anyio.wait_readable(sock)
             answer = sock.recv(ANSWER_MAX)
@@ -98,10 +98,10 @@ async def _over_udp(
 
 
 async def _over_tcp(
-    server: tuple[str, int], asked: bytes, belongs: Callable[[bytes], bool]
+    server: tuple[str, int], query: bytes, belongs: Callable[[bytes], bool]
 ) -> bytes | None:
     async with await anyio.connect_tcp(*server) as stream:
-        await stream.send(len(asked).to_bytes(2) + asked)
+        await stream.send(len(query).to_bytes(2) + query)
         received = b""
         while len(received) < 2 or len(received) < 2 + int.from_bytes(received[:2]):
             received += await stream.receive(ANSWER_MAX)

@@ -138,25 +138,27 @@ class EtcdStore:
                 raise
         return await self._range_in_pages(request)
 
-    async def _range(self, asked: Any) -> Ranged:
+    async def _range(self, etcd_request: Any) -> Ranged:
         return ranged_from(
-            await self._client.read("KV/Range", asked, pb.RangeResponse, revision=asked.revision)
+            await self._client.read(
+                "KV/Range", etcd_request, pb.RangeResponse, revision=etcd_request.revision
+            )
         )
 
     async def _range_in_pages(self, request: Range) -> Ranged:
         """Read in growing pages. The first has one key, so a dead etcd costs one more timeout."""
-        asked = range_to(request)
-        asked.limit = 1
-        first = page = await self._range(asked)
-        asked.revision = request.revision or first.revision
+        etcd_request = range_to(request)
+        etcd_request.limit = 1
+        first = page = await self._range(etcd_request)
+        etcd_request.revision = request.revision or first.revision
         kvs: list[KeyValue] = list(first.kvs)
         wanted = request.limit if request.limit > 0 else first.count
         size, size_max = 2, _PAGE_KEYS_MAX
         while page.more and len(kvs) < wanted:
             size = min(size, size_max, wanted - len(kvs))
-            asked.key, asked.limit = kvs[-1].key + b"\0", size
+            etcd_request.key, etcd_request.limit = kvs[-1].key + b"\0", size
             try:
-                page = await self._range(asked)
+                page = await self._range(etcd_request)
             except (DeadlineExceeded, InvalidRequest) as error:
                 if size == 1 or not _needs_smaller_page(error):
                     raise
@@ -207,26 +209,31 @@ class EtcdStore:
         Raises:
             LeaseNotFound: The lease to revoke or renew does not exist.
         """
-        asked: Any
+        etcd_request: Any
         if isinstance(request, LeaseGrant):
-            asked = pb.LeaseGrantRequest(TTL=request.ttl_s, ID=request.id)
-            answer = await self._client.write("Lease/LeaseGrant", asked, pb.LeaseGrantResponse)
+            etcd_request = pb.LeaseGrantRequest(TTL=request.ttl_s, ID=request.id)
+            answer = await self._client.write(
+                "Lease/LeaseGrant", etcd_request, pb.LeaseGrantResponse
+            )
             return LeaseState(answer.ID, answer.TTL, answer.TTL)
         if isinstance(request, LeaseRevoke):
-            asked = pb.LeaseRevokeRequest(ID=request.id)
+            etcd_request = pb.LeaseRevokeRequest(ID=request.id)
             await self._client.write(
-                "Lease/LeaseRevoke", asked, pb.LeaseRevokeResponse, revision=request.id
+                "Lease/LeaseRevoke", etcd_request, pb.LeaseRevokeResponse, revision=request.id
             )
             return LeaseState(request.id, -1)
         if isinstance(request, LeaseTimeToLive):
-            asked = pb.LeaseTimeToLiveRequest(ID=request.id, keys=request.keys)
+            etcd_request = pb.LeaseTimeToLiveRequest(ID=request.id, keys=request.keys)
             answer = await self._client.read(
-                "Lease/LeaseTimeToLive", asked, pb.LeaseTimeToLiveResponse, revision=request.id
+                "Lease/LeaseTimeToLive",
+                etcd_request,
+                pb.LeaseTimeToLiveResponse,
+                revision=request.id,
             )
             return LeaseState(request.id, answer.TTL, answer.grantedTTL, tuple(sorted(answer.keys)))
-        asked = pb.LeaseKeepAliveRequest(ID=request.id)
+        etcd_request = pb.LeaseKeepAliveRequest(ID=request.id)
         answer = await self._client.read(
-            "Lease/LeaseKeepAlive", asked, pb.LeaseKeepAliveResponse, revision=request.id
+            "Lease/LeaseKeepAlive", etcd_request, pb.LeaseKeepAliveResponse, revision=request.id
         )
         if answer.TTL <= 0:
             raise LeaseNotFound(request.id)

@@ -236,7 +236,9 @@ def add_to_catalogue(name: str, build: Callable[[], FaultSpec], systems: Collect
         raise ValueError(f"{name}: unknown system {unknown[0]!r}; choose from {', '.join(SYSTEMS)}")
     _SPECS[name] = cache(build)
     for system, names in _SUPPORTED.items():
-        names[:] = [other for other in names if other != name] + [name] * (system in systems)
+        names[:] = [other for other in names if other != name] + (
+            [name] if system in systems else []
+        )
 
 
 def supported_faults(system: str) -> tuple[str, ...]:

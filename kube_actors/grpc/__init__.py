@@ -35,9 +35,7 @@ from kube_actors.grpc.status import Code, GrpcError, Headers
 from kube_actors.grpc.tables import messages_of
 
 __all__ = [
-    "link",
-    "Signal",
-    "ResponseWriter",
+    "MESSAGE_BYTES_MAX",
     "Call",
     "Certificate",
     "Channel",
@@ -47,9 +45,10 @@ __all__ = [
     "GrpcError",
     "GrpcServer",
     "Headers",
-    "MESSAGE_BYTES_MAX",
     "Methods",
     "Peer",
+    "ResponseWriter",
+    "Signal",
     "Spawn",
     "Streaming",
     "Subchannel",
@@ -57,6 +56,7 @@ __all__ = [
     "common_name",
     "dial_tcp",
     "health",
+    "link",
     "messages_of",
 ]
 

@@ -135,7 +135,7 @@ class Connection:
             try:
                 data = await self._stream.receive(READ_BYTES)
             except GONE as error:
-                self._close(f"the connection was lost: {_said(error)}")
+                self._close(f"the connection was lost: {_describe_error(error)}")
                 return
             self._heard_s = anyio.current_time()
             try:
@@ -157,7 +157,7 @@ class Connection:
                 await self._stream.send(data)
             except GONE as error:
                 # The reading task learns of it by itself, unless the peer only stopped reading.
-                self._close(f"the connection was lost: {_said(error)}")
+                self._close(f"the connection was lost: {_describe_error(error)}")
                 await anyio.aclose_forcefully(self._stream)
                 return
             for call in list(self._calls.values()):
@@ -191,11 +191,11 @@ class Connection:
             idle = self._client and not self._calls
             if idle or anyio.current_time() - self._heard_s < interval_s:
                 continue
-            asked_s = anyio.current_time()
+            pinged_s = anyio.current_time()
             self.link.ping()
             self.flush()
             await anyio.sleep(PING_TIMEOUT_S)
-            if self._heard_s < asked_s:
+            if self._heard_s < pinged_s:
                 self._close("the peer does not answer a ping")
                 await anyio.aclose_forcefully(self._stream)
                 return
@@ -303,5 +303,5 @@ class Connection:
         self._room.notify()
 
 
-def _said(error: BaseException) -> str:
+def _describe_error(error: BaseException) -> str:
     return str(error) or type(error).__name__

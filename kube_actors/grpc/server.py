@@ -307,11 +307,11 @@ class GrpcServer:
             return error
         except Exception as error:
             # The last line of defence, as an HTTP server's 500: one call's bug ends that call.
-            told = self._translate(error)
-            if told is None:
+            grpc_error = self._translate(error)
+            if grpc_error is None:
                 _log.exception("a handler failed")
-                told = GrpcError(Code.UNKNOWN, f"{type(error).__name__}: {error}")
-            return told
+                grpc_error = GrpcError(Code.UNKNOWN, f"{type(error).__name__}: {error}")
+            return grpc_error
 
     async def _run_unary(self, call: Call, method: Unary, peer: Peer) -> None:
         data = await call.receive()

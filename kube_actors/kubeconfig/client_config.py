@@ -13,7 +13,7 @@ from kube_actors.kubeconfig.proxies import proxy_from_environment
 from kube_actors.serialization import InputError, read_bytes
 
 _EXEC_EXTENSION = "client.authentication.k8s.io/exec"
-_TOLD_TO_PLUGINS = (
+_CLUSTER_FIELDS_FOR_PLUGINS = (
     "server",
     "tls-server-name",
     "insecure-skip-tls-verify",
@@ -156,7 +156,7 @@ def _impersonation(user: Section) -> Iterator[tuple[str, str]]:
 
 
 def _cluster_info(cluster: Section, authority: bytes) -> dict[str, object]:
-    info = {name: cluster.fields.get(name) for name in _TOLD_TO_PLUGINS}
+    info = {name: cluster.fields.get(name) for name in _CLUSTER_FIELDS_FOR_PLUGINS}
     info["certificate-authority-data"] = b64encode(authority).decode()
     for each in cluster.fields.get("extensions") or ():
         if each and each.get("name") == _EXEC_EXTENSION:

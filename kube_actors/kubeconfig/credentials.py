@@ -101,7 +101,7 @@ def _trust(config: ClientConfig) -> ssl.SSLContext:
         tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
         return tls
     authority = content(cluster, "certificate-authority")
-    name = "certificate-authority" + "-data" * (not cluster.text("certificate-authority"))
+    name = "certificate-authority" + ("" if cluster.text("certificate-authority") else "-data")
     # An empty file must not turn into trust in the machine's own roots.
     if authority.strip() or not cluster.text(name):
         with suppress(ValueError):

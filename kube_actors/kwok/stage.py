@@ -125,18 +125,19 @@ def _condition(match: Match) -> Callable[[Object], bool]:
     if match.cel is not None:
         verdict = _cel(match.cel.expression)
         return lambda obj: verdict(obj) == [True]
-    asked = match.jq or match
-    query, wanted = _jq(asked.key), asked.operator in ("In", "Exists")
-    if bool(asked.values) != asked.operator.endswith("In"):
+    requirement = match.jq or match
+    query, wanted = _jq(requirement.key), requirement.operator in ("In", "Exists")
+    if bool(requirement.values) != requirement.operator.endswith("In"):
         raise ValueError(
-            f"{asked.key}: the values do not fit {asked.operator}: In and NotIn take values, "
-            "other operators do not"
+            f"{requirement.key}: the values do not fit {requirement.operator}: "
+            "In and NotIn take values, other operators do not"
         )
 
     def counts(value: Any) -> bool:
         return (
-            not asked.values
-            or (value if isinstance(value, str) else orjson.dumps(value).decode()) in asked.values
+            not requirement.values
+            or (value if isinstance(value, str) else orjson.dumps(value).decode())
+            in requirement.values
         )
 
     return lambda obj: any(map(counts, query(obj))) == wanted

@@ -25,19 +25,19 @@ else:
     )
 
 __all__ = [
-    "count_connections",
-    "start_counting",
-    "stop_counting",
-    "Interceptor",
-    "PacketRule",
-    "socket_family",
-    "forward_delayed",
-    "describe_host_network",
-    "family_of",
     "ClusterNetwork",
     "HostPort",
+    "Interceptor",
     "NoNetwork",
     "NodeNetwork",
+    "PacketRule",
+    "count_connections",
+    "describe_host_network",
+    "family_of",
+    "forward_delayed",
+    "socket_family",
+    "start_counting",
+    "stop_counting",
     "table",
     "tether",
 ]

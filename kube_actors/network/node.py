@@ -149,7 +149,7 @@ class NodeNetwork:
         try:
             await self._wire((self.number, self.address), link, pod[:2])
             # Flows of an earlier pod would pass this one's policies.
-            for end in ("--orig-src", "--reply-src") * (address in self._used):
+            for end in ("--orig-src", "--reply-src") if address in self._used else ():
                 for each in self._both(address):
                     await self.forget_flows(f"{end} {each}")
             self._used.add(address)

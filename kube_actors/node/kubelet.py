@@ -228,7 +228,11 @@ class Kubelet:
             if restored_between(entry.record.resource_version, new.resource_version):
                 self._undo_deletion(entry, new.object())
             news = entry.seen(new)
-            if self._fills_volumes and old is not None and _told(old) != _told(new):
+            if (
+                self._fills_volumes
+                and old is not None
+                and _downward_metadata(old) != _downward_metadata(new)
+            ):
                 self._worker.files_changed(new.uid)
         if news:
             self._queue.look(new.uid)
@@ -280,7 +284,7 @@ class Kubelet:
                     await run_in_thread(remove_tree, directory)
 
 
-def _told(record: Record) -> tuple[object, ...]:
+def _downward_metadata(record: Record) -> tuple[object, ...]:
     """Return the pod metadata whose change requires refreshing its downward API volumes."""
     metadata = record.object()["metadata"]
     return record.labels, metadata.get("annotations"), metadata.get("generation")

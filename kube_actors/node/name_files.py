@@ -32,8 +32,8 @@ def hostname_of(pod: Object, domain: str, node: str) -> str:
 def names_of(pod: Object, domain: str) -> tuple[str, str]:
     """Return the pod's short hostname and its FQDN, which is "" without a ``subdomain``."""
     spec, meta = pod["spec"], pod["metadata"]
-    asked = spec.get("hostnameOverride") or spec.get("hostname") or meta["name"]
-    short = asked[:HOSTNAME_LENGTH_MAX].rstrip("-.")
+    full_hostname = spec.get("hostnameOverride") or spec.get("hostname") or meta["name"]
+    short = full_hostname[:HOSTNAME_LENGTH_MAX].rstrip("-.")
     if not spec.get("subdomain") or spec.get("hostnameOverride"):
         return short, ""
     return short, f"{short}.{spec['subdomain']}.{meta['namespace']}.svc.{domain}"

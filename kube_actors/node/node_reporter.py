@@ -66,7 +66,7 @@ class NodeReporter:
         self._status_at = 0.0
         self._failures = 0
         self._images: tuple[Object, ...] = ()
-        self._told_images: tuple[Object, ...] = ()
+        self._reported_images: tuple[Object, ...] = ()
         self._status: Object = {}
         self._read_s = -math.inf
         self.due_at = 0.0
@@ -86,7 +86,7 @@ class NodeReporter:
         try:
             now = self._clock.now()
             is_due = not self._uid or now >= self._status_at
-            if is_due or self._told_images != self._images or await self._is_outdated():
+            if is_due or self._reported_images != self._images or await self._is_outdated():
                 await self._report_node(now)
                 self._is_missing = False
                 self._status_at = now + config.status_report_s
@@ -208,7 +208,7 @@ class NodeReporter:
         elif self._config.runtime.uses_files:
             status.pop("images", None)
         self._show(await self._client.update_status({**node, "status": status}))
-        self._told_images = images
+        self._reported_images = images
 
     async def _renew(self) -> None:
         now = self._clock.now()

@@ -32,8 +32,11 @@ class Health(NamedTuple):
     def response(self) -> bytes:
         """Return the complete HTTP response."""
         service = {"namespace": self.namespace, "name": self.name}
-        said = {"service": service, "localEndpoints": self.endpoints, "serviceProxyHealthy": True}
-        status, body = "200 OK" if self.endpoints else "503 Service Unavailable", orjson.dumps(said)
+        report = {"service": service, "localEndpoints": self.endpoints, "serviceProxyHealthy": True}
+        status, body = (
+            "200 OK" if self.endpoints else "503 Service Unavailable",
+            orjson.dumps(report),
+        )
         return (
             f"HTTP/1.1 {status}\r\nContent-Type: application/json\r\nConnection: close\r\n"
             f"X-Load-Balancing-Endpoint-Weight: {self.endpoints}\r\n"
@@ -46,18 +49,18 @@ class HealthPorts:
 
     def __init__(self, tasks: TaskGroup, address: str, make: Callable[[], socket.socket]) -> None:
         self._tasks, self._address, self._make = tasks, address, make
-        self._said: Mapping[int, Health] = {}
+        self._health_by_port: Mapping[int, Health] = {}
         self._scopes: dict[int, anyio.CancelScope] = {}
         self._trouble = rate_limited(
             lambda text: logger.warning("healthCheckNodePort error: %s", text)
         )
 
-    def apply(self, said: Mapping[int, Health]) -> None:
-        """Serve exactly the health check ports in ``said``, a mapping from port to its status."""
-        self._said = said
-        for port in self._scopes.keys() - said.keys():
+    def apply(self, health_by_port: Mapping[int, Health]) -> None:
+        """Serve exactly the health check ports in ``health_by_port``."""
+        self._health_by_port = health_by_port
+        for port in self._scopes.keys() - health_by_port.keys():
             self._scopes.pop(port).cancel()
-        for port in said.keys() - self._scopes.keys():
+        for port in health_by_port.keys() - self._scopes.keys():
             self._scopes[port] = anyio.CancelScope()
             self._tasks.start_soon(self._keep, port, self._scopes[port])
 
@@ -84,5 +87,5 @@ class HealthPorts:
         faults = (anyio.IncompleteRead, anyio.DelimiterNotFound, anyio.BrokenResourceError)
         with anyio.move_on_after(_PATIENCE_S), suppress(*faults):
             await BufferedByteReceiveStream(asker).receive_until(b"\r\n\r\n", _HEAD_BYTES_MAX)
-            if health := self._said.get(port):
+            if health := self._health_by_port.get(port):
                 await asker.send(health.response())

@@ -100,7 +100,7 @@ async def run_load_balancer(
 async def run_simulated_load_balancer(actor: Actor, apiservers: Sequence[Address]) -> None:
     """Give each LoadBalancer Service a simulated, unreachable ingress IP; never returns."""
     client = Client(actor, apiservers, user=_USER, groups=("system:authenticated",))
-    indexes = {"pending": lambda service: ("",) * bool(service)}
+    indexes = {"pending": lambda service: ("",) if service else ()}
     services, news = Informer(client, "services", project=_pending, indexes=indexes), anyio.Event()
     services.subscribe(lambda old, new: news.set() if new else None)
     actor.spawn(services.run)

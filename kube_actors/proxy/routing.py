@@ -237,7 +237,7 @@ def make_routes(
         slices = slices_of.get((service.namespace, service.name), [])
         key = f"{service.namespace}/{service.name}"
         families = dict.fromkeys(map(ip_family, service.cluster_ips))
-        outer = service.external_ips + service.balancer_ips * balancers
+        outer = service.external_ips + (service.balancer_ips if balancers else ())
         for port in service.ports:
             ways = [(each, port.port, service.internal_local) for each in service.cluster_ips]
             # Only in-cluster clients use these addresses; kube-proxy gives them all endpoints.

@@ -92,7 +92,8 @@ def change(frontend: Frontend, old: Route | None, new: Route | None) -> Iterator
         yield f"add rule {chain} {ip} saddr @{clients} {ways[each]}"
     for passed, each in enumerate(after):
         left = len(after) - passed
-        yield f"add rule {chain} {f'numgen random mod {left} 0' * (left > 1)} {ways[each]}"
+        chance = f"numgen random mod {left} 0" if left > 1 else ""
+        yield f"add rule {chain} {chance} {ways[each]}"
 
 
 def is_address(address: str) -> bool:

@@ -44,7 +44,7 @@ class RoutingTable:
             "services",
             project=project_service,
             label_selector=OURS,
-            indexes={"checked": lambda s: ("",) * bool(s.health_port)},
+            indexes={"checked": lambda s: ("",) if s.health_port else ()},
         )
         self._slices = Informer(
             client,
@@ -63,9 +63,10 @@ class RoutingTable:
     async def start(self, tasks: TaskGroup) -> None:
         """Start the informers and wait until they have synced."""
         views: list[Informer[Any]] = [self._services, self._slices, self._cni_nodes]
-        views += [self._nodes] * self._apart
+        if self._apart:
+            views.append(self._nodes)
         for view in views:
-            view.subscribe(self._heard)
+            view.subscribe(self._on_change)
             tasks.start_soon(view.run)
         for view in views:
             await view.wait_synced()
@@ -109,7 +110,7 @@ class RoutingTable:
             found[service.health_port] = Health(service.namespace, service.name, len(ready))
         return found
 
-    def _heard(self, old: Any, new: Any) -> None:
+    def _on_change(self, old: Any, new: Any) -> None:
         for each in filter(None, (old, new) if old != new else ()):
             if isinstance(each, tuple):
                 self._made.clear()

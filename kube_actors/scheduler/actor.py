@@ -253,7 +253,9 @@ class _Scheduling:
         except ExtenderFailed as error:
             return partial(self._postpone, pod, str(error))
         if not scores and pod.uid in self._queue and not hindrance(pod, self._snapshot):
-            return await self._refuse(pod, refused_by(pod, self._snapshot, refused), asked=True)
+            return await self._refuse(
+                pod, refused_by(pod, self._snapshot, refused), is_external=True
+            )
         best = max(scores, key=lambda name: (scores[name], name == decision.node_name), default="")
         if pod.uid not in self._queue or not still_fits(pod, self._snapshot, best):
             return partial(self._postpone, pod, "")
@@ -357,11 +359,11 @@ class _Scheduling:
         return result
 
     async def _refuse(
-        self, pod: PodInfo, decision: Unschedulable, *, asked: bool = False
+        self, pod: PodInfo, decision: Unschedulable, *, is_external: bool = False
     ) -> Writing:
         """Handle an unschedulable pod, preempting if that helps.
 
-        ``asked`` is true if an extender took part in rejecting it.
+        ``is_external`` is true if an extender took part in rejecting it.
         """
         message, alike = decision.message, decision.alike
         victims: tuple[PodInfo, ...] = ()
@@ -370,7 +372,7 @@ class _Scheduling:
             preemption = preempt(pod, self._snapshot, decision, start=self._start, profile=profile)
             if self._extenders and isinstance(preemption, Preemption):
                 preemption = await self._extend_preemption(self._extenders, pod, preemption)
-                asked = asked or isinstance(preemption, NoPreemption)
+                is_external = is_external or isinstance(preemption, NoPreemption)
             if isinstance(preemption, Preemption):
                 # Nominate before evicting, so that the freed capacity is reserved for this pod.
                 self._snapshot.nominate(pod, preemption.node_name)
@@ -384,8 +386,8 @@ class _Scheduling:
                 if not preemption.keep:
                     self._snapshot.nominate(pod, "")
         # No cluster event signals that an extender or a user's plugin would now decide differently.
-        asked = asked or any(each.name in decision.plugins for each in profile.custom)
-        refusal = None if asked else SchedulingFailure(pod, alike, decision.plugins)
+        is_external = is_external or any(each.name in decision.plugins for each in profile.custom)
+        refusal = None if is_external else SchedulingFailure(pod, alike, decision.plugins)
         return partial(self._say, pod, refusal, message, victims)
 
     async def _extend_preemption(

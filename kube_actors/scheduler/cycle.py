@@ -34,7 +34,7 @@ from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo
 
 MIN_FEASIBLE_NODES = 100
 NO_NODES = "no nodes"
-UNSAID = FilterFailure("Extender", ())
+NO_REASON_GIVEN = FilterFailure("Extender", ())
 NOT_THIS = FilterFailure("NodeName", ("node(s) didn't match the requested node name",))
 
 
@@ -125,7 +125,7 @@ def schedule(
     runs = _runs(slots, start if everywhere else 0, wanted) if few is None else _cut(few, wanted)
     for run in runs:
         evaluated += len(run)
-        for slot in _unasked(answers, run, snapshot):
+        for slot in _unevaluated(answers, run, snapshot):
             answers.put(slot, ask(needs, _node(snapshot, slot), profile, snapshot))
         kept = list(compress(run, map(answers.fits.__getitem__, run)))
         for rule in rules:
@@ -198,13 +198,13 @@ def _cut(slots: Iterator[int], length: int) -> Iterator[list[int]]:
         yield run
 
 
-def _unasked(answers: NodeResults, run: list[int], snapshot: Snapshot) -> list[int]:
-    unasked = answers.unasked
-    if len(unasked) < len(run):
+def _unevaluated(answers: NodeResults, run: list[int], snapshot: Snapshot) -> list[int]:
+    unevaluated = answers.unevaluated
+    if len(unevaluated) < len(run):
         # Few nodes changed since the last equivalent pod: evaluate all of them, in any batch.
         # A node that was removed has changed too, and left its slot empty.
-        return [slot for slot in unasked if snapshot.slots[slot] is not None]
-    return [slot for slot in run if slot in unasked]
+        return [slot for slot in unevaluated if snapshot.slots[slot] is not None]
+    return [slot for slot in run if slot in unevaluated]
 
 
 def _candidates(pod: PodInfo, snapshot: Snapshot) -> list[int]:
@@ -231,12 +231,12 @@ def _totals(
     totals = list(map(answers.points.__getitem__, slots))
     weighed = inter_pod_scores(pod, snapshot, slots, profile)
     if pod.needs.preferred_terms:
-        preferred = [answer.preferred if (answer := answers.said[s]) else 0 for s in slots]
+        preferred = [answer.preferred if (answer := answers.by_slot[s]) else 0 for s in slots]
         if most := max(preferred):
             weight = profile.weight("NodeAffinity")
             weighed.append([weight * (100 * each // most) for each in preferred])
     if answers.shunned:
-        shunned = [answer.shunned if (answer := answers.said[s]) else 0 for s in slots]
+        shunned = [answer.shunned if (answer := answers.by_slot[s]) else 0 for s in slots]
         if most := max(shunned):
             weight = profile.weight("TaintToleration")
             weighed.append([weight * (100 - 100 * each // most) for each in shunned])
@@ -287,14 +287,14 @@ def _refusal(
 ) -> Unschedulable:
     """Build the ``Unschedulable`` result from every node's filter failure."""
     elsewhere = NOT_THIS if pod.node_name else UNNAMED
-    asked = dict.fromkeys(_candidates(pod, snapshot))
+    candidates = dict.fromkeys(_candidates(pod, snapshot))
     misfits: dict[str, FilterFailure] = {}
     for name, node in snapshot.nodes.items():
         slot = node.slot
-        said = None if slot in answers.unasked else answers.said[slot]
+        result = None if slot in answers.unevaluated else answers.by_slot[slot]
         misfit: FilterFailure | None = elsewhere
-        if slot in asked:
-            misfit = said.misfit if said else refuse(pod.needs, node)
+        if slot in candidates:
+            misfit = result.misfit if result else refuse(pod.needs, node)
         for rule in rules:
             misfit = misfit or rule.refuse(slot)
         misfit = misfit or filter_failure_of(pod, snapshot, node)
@@ -315,7 +315,7 @@ def refused_by(
     calling ``hindrance``, that the pod's volume and resource claims do not rule out every node.
     """
     misfits = {
-        name: others.get(name) or filter_failure_of(pod, snapshot, node) or UNSAID
+        name: others.get(name) or filter_failure_of(pod, snapshot, node) or NO_REASON_GIVEN
         for name, node in snapshot.nodes.items()
     }
     message = count_reasons((misfit.reasons for misfit in misfits.values()), len(misfits))

@@ -47,8 +47,8 @@ class Extenders:
         reasons for the rejections by node name. Raises ExtenderFailed.
         """
         refused: dict[str, FilterFailure] = {}
-        asked = [each for each in self._clients if each.cares_for(pod)]
-        for extender in (each for each in asked if each.filter_verb and scores):
+        interested = [each for each in self._clients if each.cares_for(pod)]
+        for extender in (each for each in interested if each.filter_verb and scores):
             question = _question(extender, pod, scores, node)
             try:
                 kept, why = await self._ask(extender, extender.filter_verb, question, _filtered)
@@ -60,7 +60,7 @@ class Extenders:
                 del scores[name]
                 if name in why:
                     refused[name] = why[name]
-        for extender in (each for each in asked if each.prioritize_verb and len(scores) > 1):
+        for extender in (each for each in interested if each.prioritize_verb and len(scores) > 1):
             question = _question(extender, pod, scores, node)
             # As in kube-scheduler, scoring errors are ignored: any feasible node will do.
             with suppress(ExtenderFailed):
@@ -195,8 +195,8 @@ def _victims(snapshot: Snapshot, answer: Any) -> list[Candidate]:
     Raises ExtenderFailed for a node without victims, KeyError for an unknown node or pod.
     """
     found = []
-    for name, told in _fields(answer).get("nodenametometavictims", {}).items():
-        there, fields = snapshot.nodes[name].pods, _fields(told)
+    for name, node_victims in _fields(answer).get("nodenametometavictims", {}).items():
+        there, fields = snapshot.nodes[name].pods, _fields(node_victims)
         victims = tuple(there[_fields(each)["uid"]] for each in fields.get("pods", ()))
         if not victims:
             raise ExtenderFailed(f'expected at least one victim pod on node "{name}"')

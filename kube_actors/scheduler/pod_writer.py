@@ -41,11 +41,11 @@ class PodWriter:
         self._client = client
         self._events = events
         self._name = name
-        self._said: dict[str, tuple[str, str]] = {}
+        self._reported: dict[str, tuple[str, str]] = {}
 
     def forget(self, uid: str) -> None:
         """Forget the last condition written for a pod that no longer needs a node."""
-        self._said.pop(uid, None)
+        self._reported.pop(uid, None)
 
     def tell(self, pod: PodInfo, type: str, reason: str, message: str) -> None:
         """Record an event about a pod; never waits."""
@@ -124,7 +124,7 @@ class PodWriter:
         ``nominated`` is the nominated node, or "". Returns False if the write failed.
         """
         self.tell(pod, "Warning", "FailedScheduling", message)
-        known = self._said.get(pod.uid)
+        known = self._reported.get(pod.uid)
         if known == (message, nominated):
             return True
         condition = {
@@ -139,7 +139,7 @@ class PodWriter:
         status: dict[str, Any] = {"conditions": [condition]}
         if nominated or pod.nominated_node:
             status["nominatedNodeName"] = nominated or None
-        self._said[pod.uid] = (message, nominated)
+        self._reported[pod.uid] = (message, nominated)
         try:
             await self._patch_status(pod, status)
         except (StatusError, ActorError):

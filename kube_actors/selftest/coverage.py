@@ -25,13 +25,13 @@ class CoveragePoint:
     """A situation that a campaign should reach, detected by counting calls of one function.
 
     ``where`` is ``module:Class.function`` or ``module:function``, below ``kube_actors``. A call
-    counts if ``asked`` accepts its arguments, before the call, and ``answered`` accepts what it
-    returned or raised. Only ``asked`` is usable for a coroutine function.
+    counts if ``called_with`` accepts its arguments, before the call, and ``answered`` accepts what
+    it returned or raised. Only ``called_with`` is usable for a coroutine function.
     """
 
     text: str
     where: str
-    asked: Callable[..., bool] = always
+    called_with: Callable[..., bool] = always
     answered: Callable[[Any], bool] = always
 
 
@@ -66,7 +66,7 @@ class Coverage(dict[str, int]):
         self, name: str, point: CoveragePoint, original: Callable[..., Any]
     ) -> Any:
         """Wrap ``original`` so that each call that matches ``point`` adds one to count ``name``."""
-        matches_arguments, matches_result = point.asked, point.answered
+        matches_arguments, matches_result = point.called_with, point.answered
 
         @functools.wraps(original)
         def counted(*args: Any, **kwargs: Any) -> Any:

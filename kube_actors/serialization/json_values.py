@@ -18,7 +18,7 @@ def parse_json(text: str | bytes, *, parse_int: Callable[[str], Any] | None = No
         )
     except json.JSONDecodeError as error:
         # A single line is often one of many in a file, where "line 1" would mislead.
-        line = f"line {error.lineno} " * ("\n" in error.doc)
+        line = f"line {error.lineno} " if "\n" in error.doc else ""
         raise Malformed("", f"not JSON: {error.msg}: {line}column {error.colno}") from None
     except (ValueError, RecursionError) as error:
         raise Malformed("", f"not JSON: {error}") from None

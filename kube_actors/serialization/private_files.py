@@ -48,7 +48,7 @@ def remove_tree(path: str | Path) -> None:
     """
     with suppress(OSError):
         mounted = mount_points()
-        todo = [os.path.realpath(path)] * stat.S_ISDIR(os.lstat(path).st_mode)
+        todo = [os.path.realpath(path)] if stat.S_ISDIR(os.lstat(path).st_mode) else []
         while todo:
             if (place := todo.pop()) in mounted:
                 continue

@@ -47,7 +47,7 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
         add_other_spellings(parser)
 
 
-def _start_if_asked(config: pytest.Config, options: Any) -> None:
+def _start_if_enabled(config: pytest.Config, options: Any) -> None:
     state, file = PluginState.of(config), getattr(options, "kube_actors_config", None)
     if options.help or options.version:
         return
@@ -74,7 +74,7 @@ def pytest_load_initial_conftests(
         marked -= {name for name in marked if name.partition(".")[0] == "kube_actors"}
     known = early_config.known_args_namespace
     known.file_or_dir = without_option_values(known.file_or_dir, args)
-    _start_if_asked(early_config, known)
+    _start_if_enabled(early_config, known)
     yield
     add_other_spellings(parser)
 
@@ -97,7 +97,7 @@ def pytest_configure(config: pytest.Config) -> None:
         "seed and backend; see kube_actors.run",
     )
     asyncio_fixtures.register(config, _new_cluster)
-    _start_if_asked(config, config.option)  # For a plugin that a conftest.py has loaded.
+    _start_if_enabled(config, config.option)  # For a plugin that a conftest.py has loaded.
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -36,7 +36,7 @@ class OperatorRecorder:
     def __init__(self, seed: int, addresses: Collection[str]) -> None:
         self.record, self.recording = operators.Record(seed), Recording("world", seed)
         self._operators = addresses
-        self._asked: dict[int, Traced] = {}
+        self._requests: dict[int, Traced] = {}
         self._newest: dict[tuple[str, ...], int] = {}
 
     def attend(self, world: ClusterSimulation) -> None:
@@ -57,7 +57,7 @@ class OperatorRecorder:
         if isinstance(message, ApiRequest):
             watching = "watch" in dict(message.query)
             target = parse_target(BUILTIN, message.method, message.path, watching=watching)
-            self._asked[envelope.number] = Traced(
+            self._requests[envelope.number] = Traced(
                 at_s=0,
                 user=envelope.source,
                 verb=target.verb,
@@ -67,10 +67,12 @@ class OperatorRecorder:
                 name=target.name,
             )
         elif isinstance(message, ApiResponse | ApiRefused):
-            self._shown(evolve(self._asked[envelope.number], code=message.status), message.body, 0)
+            self._shown(
+                evolve(self._requests[envelope.number], code=message.status), message.body, 0
+            )
         elif isinstance(message, WatchBatch):
             for event in message.events:
-                line = evolve(self._asked[envelope.number], event=event.type)
+                line = evolve(self._requests[envelope.number], event=event.type)
                 self._shown(line, event.object, event.resource_version)
 
     def _shown(self, line: Traced, body: bytes, version: int) -> None:
@@ -82,7 +84,7 @@ class OperatorRecorder:
         if "name" in metadata:
             line = evolve(line, namespace=metadata.get("namespace", ""), name=metadata["name"])
         newest = self._newest.get((line.group, line.resource, line.namespace, line.name), 0)
-        newest *= 0 < version < newest
+        newest = newest if 0 < version < newest else 0
         self._note(evolve(line, at_s=anyio.current_time(), version=version, newest=newest))
 
     def _changed(self, change: Change) -> None:

@@ -60,8 +60,8 @@ class PluginState:
     def summary(self) -> list[str]:
         """Return what there is to say about the session's cluster and about skipped time."""
         lines = [self.session.description] if self.session else []
-        for worker, said in sorted(self.time_of_workers.items()):
-            lines += (f"{worker}: {line}" for line in said)
+        for worker, worker_lines in sorted(self.time_of_workers.items()):
+            lines += (f"{worker}: {line}" for line in worker_lines)
         return lines + self.time_summary()
 
     def time_summary(self) -> list[str]:

@@ -164,7 +164,7 @@ class World:
             registers=False,
             settle_s=self.settings.settle_seconds,
             setup=() if setup is None else (_once(setup),),
-            expectations=() if expect is None else (_asked(expect),),
+            expectations=() if expect is None else (_expectation_part(expect),),
         )
         __tracebackhide__ = True  # The reader must fix the operator, not this code.
         self._operators = {f"client/operator-{n}": one for n, one in enumerate(operators, 1)}
@@ -256,7 +256,7 @@ def _once(setup: Operator) -> Part:
     return prepare
 
 
-def _asked(expect: Operator) -> Part:
+def _expectation_part(expect: Operator) -> Part:
     async def ask(world: ClusterSimulation) -> None:
         async with world.client("client/expect") as client:
             await expect(client)

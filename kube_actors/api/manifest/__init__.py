@@ -45,8 +45,6 @@ else:
     )
 
 __all__ = [
-    "go_json",
-    "kept_json",
     "CONTAINERS_MAX",
     "MANIFEST_SUFFIXES",
     "NODES_MAX",
@@ -57,17 +55,19 @@ __all__ = [
     "check_nodes",
     "decode_json",
     "decode_json_body",
-    "dump_json",
-    "load_json",
-    "valid_utf8",
     "decode_yaml",
+    "dump_json",
     "dump_yaml",
     "flatten_manifest",
+    "go_json",
+    "kept_json",
     "load_configuration",
+    "load_json",
     "load_manifest",
     "malformed",
     "nested_deeper",
     "parse_manifest",
     "read_configuration",
     "too_many_nodes",
+    "valid_utf8",
 ]

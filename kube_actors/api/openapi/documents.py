@@ -49,8 +49,10 @@ def _entry(kinds: Kinds, group: Group, version: str, path: str) -> Document:
 @lru_cache(maxsize=256)
 def _digest(members: tuple[Kind, ...]) -> str:
     # Built-in schemas never change, and a custom kind's schema name includes its CRD generation.
-    said = [[kind.schema, kind.api_version, kind.plural, kind.subresources] for kind in members]
-    return hashlib.sha256(orjson.dumps([VERSION, said])).hexdigest()[:32].upper()
+    definitions = [
+        [kind.schema, kind.api_version, kind.plural, kind.subresources] for kind in members
+    ]
+    return hashlib.sha256(orjson.dumps([VERSION, definitions])).hexdigest()[:32].upper()
 
 
 def document(kinds: Kinds, group: str, version: str) -> bytes | None:

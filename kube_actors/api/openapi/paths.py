@@ -100,7 +100,7 @@ _TYPES = {
         "integer",
     ),
 }
-_SAID = {
+_DESCRIPTIONS = {
     "connect": "connect {by} requests to {sub}{kind}",
     "delete": "delete {a}{kind}",
     "deletecollection": "delete collection of {kind}",
@@ -135,8 +135,8 @@ def of_kind(kind: Kind) -> Document:
             found[f"{base}/{{name}}/{name}"] = _sub(kind, sub)
     if (proxy := found.get(f"{base}/{{name}}/proxy")) is not None:
         found[f"{base}/{{name}}/proxy/{{path}}"] = {
-            method: {**told, "operationId": f"{told['operationId']}WithPath"}
-            for method, told in proxy.items()
+            method: {**operation, "operationId": f"{operation['operationId']}WithPath"}
+            for method, operation in proxy.items()
         }
     return _with_parameters(found)
 
@@ -151,12 +151,16 @@ def watches_of(kind: Kind) -> Document:
         if "/{name}/" in path:
             continue
         one, everywhere = path.endswith("/{name}"), kind.namespaced and "{namespace}" not in path
-        told = _operation(kind, "list", _LIST, answer=WATCH_EVENT, suffix=_EVERYWHERE * everywhere)
-        name = told["operationId"].replace("list", "watch", 1).removesuffix(_EVERYWHERE)
-        told["operationId"] = name + "List" * (not one) + _EVERYWHERE * everywhere
-        told["x-kubernetes-action"] = "watch" if one else "watchlist"
-        told["description"] = _WATCHED.format(kind=kind.kind)
-        found[path.replace(f"/{kind.version}/", f"/{kind.version}/watch/", 1)] = {"get": told}
+        operation = _operation(
+            kind, "list", _LIST, answer=WATCH_EVENT, suffix=_EVERYWHERE if everywhere else ""
+        )
+        name = operation["operationId"].replace("list", "watch", 1).removesuffix(_EVERYWHERE)
+        operation["operationId"] = (
+            name + ("" if one else "List") + (_EVERYWHERE if everywhere else "")
+        )
+        operation["x-kubernetes-action"] = "watch" if one else "watchlist"
+        operation["description"] = _WATCHED.format(kind=kind.kind)
+        found[path.replace(f"/{kind.version}/", f"/{kind.version}/watch/", 1)] = {"get": operation}
     return _with_parameters(found)
 
 
@@ -241,7 +245,7 @@ def _operation(
     many = "Collection" if action == "deletecollection" else _title(by)
     scope = "Namespaced" if kind.namespaced and suffix != _EVERYWHERE else ""
     operation: Document = {
-        "description": _said(kind, action, "" if suffix == _EVERYWHERE else suffix, by),
+        "description": _description(kind, action, "" if suffix == _EVERYWHERE else suffix, by),
         "operationId": f"{_NAMES.get(action, action)}{title_of(kind.group)}{_title(kind.version)}"
         f"{many}{scope}{kind.kind}{_title(suffix)}",
         "tags": [f"{tag_of(kind.group)}_{kind.version}"],
@@ -255,10 +259,10 @@ def _operation(
     return operation
 
 
-def _said(kind: Kind, action: str, sub: str, by: str) -> str:
+def _description(kind: Kind, action: str, sub: str, by: str) -> str:
     """Describe an operation as kube-apiserver does."""
     article = "an " if kind.kind.startswith(tuple("AEIOU")) else "a "
-    return _SAID[action].format(
+    return _DESCRIPTIONS[action].format(
         a="" if kind.plural == kind.kind.lower() else article,
         by=by.upper(),
         kind=kind.kind,

@@ -119,18 +119,18 @@ def _builtin() -> tuple[dict[str, list[bytes]], frozenset[str]]:
 
 def _discovery_pages() -> Document:
     """Return the paths of the discovery endpoints."""
-    said = "get available API versions"
+    description = "get available API versions"
     found = {
-        "/api/": _page("core", "getCoreAPIVersions", _VERSIONS, said),
-        "/apis/": _page("apis", "getAPIVersions", _GROUPS, said),
+        "/api/": _page("core", "getCoreAPIVersions", _VERSIONS, description),
+        "/apis/": _page("apis", "getAPIVersions", _GROUPS, description),
         "/version/": _page("version", "getCodeVersion", _INFO, _OF_VERSION),
     }
     for group in BUILTIN.groups():
         tag, title = openapi_paths.tag_of(group.name), openapi_paths.title_of(group.name)
         root = f"/apis/{group.name}/" if group.name else "/api/"
         if group.name:
-            said = "get information of a group"
-            found[root] = _page(tag, f"get{title}APIGroup", _GROUP, said)
+            description = "get information of a group"
+            found[root] = _page(tag, f"get{title}APIGroup", _GROUP, description)
         for version in group.versions:
             name = f"get{title}{version.capitalize()}APIResources"
             about = _page(f"{tag}_{version}", name, _RESOURCES, "get available resources")
@@ -138,10 +138,10 @@ def _discovery_pages() -> Document:
     return found
 
 
-def _page(tag: str, name: str, schema: str, said: str) -> Document:
+def _page(tag: str, name: str, schema: str, description: str) -> Document:
     answer = {"description": "OK", "schema": {"$ref": f"{_V2}{schema}"}}
     operation = {
-        "description": said,
+        "description": description,
         "operationId": name,
         "tags": [tag],
         "consumes": _PRODUCED,
@@ -159,18 +159,18 @@ def _paths(kinds: Iterable[Kind]) -> Document:
         old = openapi_paths.watches_of(kind) if kind.definition is None else {}
         for path, operations in (openapi_paths.of_kind(kind) | old).items():
             found[path] = {
-                method: [_parameter(each) for each in told]
+                method: [_parameter(each) for each in entry]
                 if method == "parameters"
-                else _operation(told, produced)
-                for method, told in operations.items()
+                else _operation(entry, produced)
+                for method, entry in operations.items()
             }
     return found
 
 
-def _operation(told: Document, produced: Iterable[str]) -> Document:
-    found = {key: value for key, value in told.items() if key != "requestBody"}
-    found["parameters"] = [_parameter(each) for each in told["parameters"]]
-    body = told.get("requestBody")
+def _operation(operation: Document, produced: Iterable[str]) -> Document:
+    found = {key: value for key, value in operation.items() if key != "requestBody"}
+    found["parameters"] = [_parameter(each) for each in operation["parameters"]]
+    body = operation.get("requestBody")
     if body is not None:
         types = list(body["content"])
         schema = _schema(body["content"][types[0]]["schema"])
@@ -178,7 +178,7 @@ def _operation(told: Document, produced: Iterable[str]) -> Document:
         found["parameters"].append(about)
         found["consumes"] = types
     found["responses"] = {}
-    for code, answer in told["responses"].items():
+    for code, answer in operation["responses"].items():
         [(media, content)] = answer["content"].items()
         found["produces"] = [media] if media == "*/*" else list(produced)
         schema = _schema(content["schema"])
@@ -186,32 +186,35 @@ def _operation(told: Document, produced: Iterable[str]) -> Document:
     return found
 
 
-def _parameter(told: Document) -> Document:
-    return {**{key: value for key, value in told.items() if key != "schema"}, **told["schema"]}
+def _parameter(parameter: Document) -> Document:
+    return {
+        **{key: value for key, value in parameter.items() if key != "schema"},
+        **parameter["schema"],
+    }
 
 
-def _custom(told: Mapping[str, Any]) -> Document:
+def _custom(schema: Mapping[str, Any]) -> Document:
     """Return a custom kind's v2 schema: a bare object if it preserves unknown fields."""
-    if told.get(_PRESERVE):
-        return {"type": "object", _KIND: told[_KIND]}
-    return _schema(undefaulted(told))
+    if schema.get(_PRESERVE):
+        return {"type": "object", _KIND: schema[_KIND]}
+    return _schema(undefaulted(schema))
 
 
-def _schema(told: Mapping[str, Any]) -> Document:
+def _schema(schema: Mapping[str, Any]) -> Document:
     """Convert an OpenAPI v3 schema to v2."""
-    target = told if "$ref" in told else next(iter(told.get("allOf", ())), {})
+    target = schema if "$ref" in schema else next(iter(schema.get("allOf", ())), {})
     if isinstance(target.get("$ref"), str):
-        kept = {key: value for key, value in told.items() if key != "allOf"}
+        kept = {key: value for key, value in schema.items() if key != "allOf"}
         return {**kept, "$ref": target["$ref"].replace(_V3, _V2)}
-    found = {key: value for key, value in told.items() if key not in _JUNCTORS}
-    if "oneOf" in told and "type" not in told and _INT_OR_STRING not in told:
+    found = {key: value for key, value in schema.items() if key not in _JUNCTORS}
+    if "oneOf" in schema and "type" not in schema and _INT_OR_STRING not in schema:
         # A quantity, or a port by number or name.
         return {**found, "type": "string"}
-    if told.get("nullable") or told.get(_PRESERVE):
+    if schema.get("nullable") or schema.get(_PRESERVE):
         # v2 clients would reject nulls and unknown fields, so drop these constraints.
         for key in ("properties", "items"):
             found.pop(key, None)
-        if told.get("nullable") or found.get("type") in ("array", "object"):
+        if schema.get("nullable") or found.get("type") in ("array", "object"):
             found.pop("type", None)
     return _within(found)
 

@@ -101,13 +101,13 @@ def _covers_claims(name: str) -> bool:
 def _claim_usage(claim: Object, _now_s: float) -> Amounts:
     spec, metadata = claim.get("spec") or {}, claim["metadata"]
     found = {"persistentvolumeclaims": ONE}
-    asked = read_amounts((spec.get("resources") or {}).get("requests")).get("storage")
-    if asked is not None:
+    requested = read_amounts((spec.get("resources") or {}).get("requests")).get("storage")
+    if requested is not None:
         given = read_amounts((claim.get("status") or {}).get("allocatedResources")).get(
-            "storage", asked
+            "storage", requested
         )
         # Quota usage is reported in whole bytes.
-        found["requests.storage"] = Quantity.of(max(asked, given).value(), asked.format)
+        found["requests.storage"] = Quantity.of(max(requested, given).value(), requested.format)
     old = (metadata.get("annotations") or {}).get("volume.beta.kubernetes.io/storage-class")
     name = spec.get("storageClassName") if old is None else old
     if name:

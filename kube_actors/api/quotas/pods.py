@@ -79,8 +79,10 @@ def missing(pod: Object, names: Iterable[str]) -> str:
     wanted = _NEEDED.intersection(names)
     for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
         given = container.get("resources") or {}
-        said = _measured(read_amounts(given.get("requests")), read_amounts(given.get("limits")))
-        for name in wanted.difference(said):
+        specified = _measured(
+            read_amounts(given.get("requests")), read_amounts(given.get("limits"))
+        )
+        for name in wanted.difference(specified):
             silent.setdefault(name, set()).add(container["name"])
     parts = [f"{name} for: {','.join(sorted(silent[name]))}" for name in sorted(silent)]
     return f"must specify {'; '.join(parts)}" if parts else ""

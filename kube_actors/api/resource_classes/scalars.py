@@ -119,4 +119,7 @@ def json_type(hint: Any) -> str:
         classes = set(map(type, choices_of(hint))) or {hint}
     except TypeError:  # An Enum's values are unhashable.
         return ""
-    return "string" if text_form(hint) else _PLAIN.get(classes.pop(), "") * (not classes)
+    if text_form(hint):
+        return "string"
+    first = classes.pop()
+    return "" if classes else _PLAIN.get(first, "")

@@ -24,10 +24,10 @@ from kube_actors.api.selectors.nodes import NAME_FIELD, NodeTerm, allows, node_t
 
 __all__ = [
     "EVERYTHING",
-    "FieldSelector",
-    "LabelSelector",
     "NAME_FIELD",
     "NOTHING",
+    "FieldSelector",
+    "LabelSelector",
     "NodeTerm",
     "Operator",
     "aggregated_rules",

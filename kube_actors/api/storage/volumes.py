@@ -105,6 +105,11 @@ def smallest(volumes: Iterable[Volume], *, fewest_modes: bool = False) -> Volume
     """
 
     def rank(volume: Volume) -> tuple[bool, int, int, str]:
-        return volume.claimed is None, len(volume.modes) * fewest_modes, volume.size, volume.name
+        return (
+            volume.claimed is None,
+            len(volume.modes) if fewest_modes else 0,
+            volume.size,
+            volume.name,
+        )
 
     return min(volumes, key=rank, default=None)

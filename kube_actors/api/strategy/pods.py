@@ -84,15 +84,15 @@ def only_resources(new: Object, old: Object) -> Object:
 
     Returns the stored pod ``old`` with only the metadata and resources taken from ``new``.
     """
-    spec, asked = old.get("spec") or {}, new.get("spec") or {}
+    spec, new_spec = old.get("spec") or {}, new.get("spec") or {}
     for name in ("containers", "initContainers"):
-        before, after = spec.get(name) or [], asked.get(name) or []
+        before, after = spec.get(name) or [], new_spec.get(name) or []
         if [each.get("name") for each in before] != [each.get("name") for each in after]:
             # Validation will reject added, removed or renamed containers.
             return new
         merged = [_resized(one, other) for one, other in zip(before, after, strict=True)]
         spec = replaced(spec, name, merged) if merged else spec
-    return {**old, "metadata": new["metadata"], "spec": _resized(spec, asked)}
+    return {**old, "metadata": new["metadata"], "spec": _resized(spec, new_spec)}
 
 
 def _resized(before: Tree, after: Tree) -> Tree:

@@ -158,9 +158,9 @@ def _template_generation(new: Object, old: Object | None = None) -> Object:
     """Count changes to a DaemonSet's template in the template generation annotation."""
     count = 1
     if old is not None:
-        said = (old["metadata"].get("annotations") or {}).get(_TEMPLATE_GENERATION, "")
+        annotation = (old["metadata"].get("annotations") or {}).get(_TEMPLATE_GENERATION, "")
         changed = new["spec"]["template"] != old["spec"]["template"]
-        count = (decimal_of(said) or 1) + changed
+        count = (decimal_of(annotation) or 1) + changed
     notes = {**(new["metadata"].get("annotations") or {}), _TEMPLATE_GENERATION: str(count)}
     return {**new, "metadata": {**new["metadata"], "annotations": notes}}
 
@@ -319,7 +319,7 @@ _UPDATE: dict[tuple[str, str], Callable[[Object, Object], Object]] = {
 }
 
 
-def graceful_deletion_s(kind: Kind, obj: Object, asked_s: int | None) -> int:
+def graceful_deletion_s(kind: Kind, obj: Object, requested_s: int | None) -> int:
     """Return the grace period of a deletion in seconds; 0 removes the object at once."""
     if kind.group or kind.kind != "Pod":
         return 0
@@ -327,5 +327,5 @@ def graceful_deletion_s(kind: Kind, obj: Object, asked_s: int | None) -> int:
     if not spec.get("nodeName") or status.get("phase") in {"Failed", "Succeeded"}:
         return 0
     default = int(spec.get("terminationGracePeriodSeconds") or 0)
-    period = default if asked_s is None else asked_s
+    period = default if requested_s is None else requested_s
     return 1 if period < 0 else period

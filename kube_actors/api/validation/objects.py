@@ -221,8 +221,8 @@ def validate_update(
     key = (kind.group, kind.kind)
     causes = list(metadata_on_update(new.get("metadata") or {}, old.get("metadata") or {}))
     if kind.definition is not None:
-        told = [] if warnings is None else warnings
-        return [*causes, *custom_on_update(kind, new, old, subresource, told)]
+        collected_warnings = [] if warnings is None else warnings
+        return [*causes, *custom_on_update(kind, new, old, subresource, collected_warnings)]
     causes += _known_finalizers(kind, new.get("metadata") or {})
     if subresource:
         special = _SUBRESOURCES.get((*key, subresource))

@@ -138,8 +138,8 @@ def claim_update(new: Tree, old: Tree) -> Causes:
 
 def _no_less(new: Tree, old: Tree) -> Causes:
     """Check that a lowered storage request, after a failed expansion, stays above the capacity."""
-    asked, was = (_storage(each["spec"]["resources"].get("requests")) for each in (new, old))
-    if asked < was and asked <= _storage((old.get("status") or {}).get("capacity")):
+    requested, was = (_storage(each["spec"]["resources"].get("requests")) for each in (new, old))
+    if requested < was and requested <= _storage((old.get("status") or {}).get("capacity")):
         path = "spec.resources.requests.storage"
         yield Cause.forbidden(path, "field can not be less than status.capacity")
 
@@ -161,10 +161,10 @@ def storage_class(obj: Tree) -> Causes:
     for index, term in enumerate(terms):
         path = f"allowedTopologies[{index}]"
         yield from once(term.get("matchLabelExpressions"), f"{path}.matchLabelExpressions", "key")
-        for asked, here in each_at(term, "matchLabelExpressions", path):
-            yield from named(asked["key"], f"{here}.key", names.qualified_name)
-            yield from required(asked, ("values",), here)
-            yield from once(asked.get("values"), f"{here}.values")
+        for requirement, here in each_at(term, "matchLabelExpressions", path):
+            yield from named(requirement["key"], f"{here}.key", names.qualified_name)
+            yield from required(requirement, ("values",), here)
+            yield from once(requirement.get("values"), f"{here}.values")
 
 
 def storage_class_update(new: Tree, old: Tree) -> Causes:

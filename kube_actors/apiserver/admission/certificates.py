@@ -45,14 +45,14 @@ def admit(admission: Admission, obj: Object) -> None:
 
 def _organizations(admission: Admission, obj: Object) -> list[str]:
     try:
-        subject = subject_asked(obj)
+        subject = requested_subject(obj)
     except ValueError as error:
         detail = f"failed to parse CSR: {error}"
         raise admission.forbidden(obj, detail) from None
     return [str(one.value) for one in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
 
 
-def subject_asked(obj: Object) -> x509.Name:
+def requested_subject(obj: Object) -> x509.Name:
     """Return the subject of a CSR; raises ValueError if the CSR cannot be parsed."""
     try:
         pem = base64.b64decode((obj.get("spec") or {}).get("request") or "")

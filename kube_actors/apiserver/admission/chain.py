@@ -69,7 +69,9 @@ CHAIN: tuple[Plugin, ...] = (
 
 
 @lru_cache(maxsize=4096)
-def _asked(resource: str, updated: str | None) -> tuple[Callable[[Admission, Object], None], ...]:
+def _plugins_for(
+    resource: str, updated: str | None
+) -> tuple[Callable[[Admission, Object], None], ...]:
     """Return the plugins for a creation, or for an update of the subresource ``updated``."""
     return tuple(
         plugin.admit
@@ -100,5 +102,5 @@ def run_plugins(admission: Admission, obj: Object) -> None:
     Raises ``StatusError`` 403 or 404 if a plugin rejects it.
     """
     updated = None if admission.old is None else admission.subresource
-    for admit in _asked(admission.kind.group_resource, updated):
+    for admit in _plugins_for(admission.kind.group_resource, updated):
         admit(admission, obj)

@@ -35,8 +35,8 @@ def admit_growth(admission: Admission, claim: Object) -> None:
     """
     if (old := admission.old) is None:
         return
-    asked, had = (size_of(each["spec"]["resources"].get("requests")) for each in (claim, old))
-    if asked <= had or old["status"].get("phase") != "Bound":
+    requested, had = (size_of(each["spec"]["resources"].get("requests")) for each in (claim, old))
+    if requested <= had or old["status"].get("phase") != "Bound":
         return
     classes = admission.cache.resource("storage.k8s.io", "storageclasses")
     entry = classes.get("", old["spec"].get("storageClassName", ""))

@@ -65,8 +65,8 @@ def is_websocket(request: Request) -> bool:
     A request with a body does not count. An upgrade is forwarded without Content-Length, so the
     backend would parse the body as another request.
     """
-    asked = dict(request.headers).get(b"upgrade", b"").lower() == b"websocket"
-    return asked and request.method == "GET" and not request.body
+    wants_websocket = dict(request.headers).get(b"upgrade", b"").lower() == b"websocket"
+    return wants_websocket and request.method == "GET" and not request.body
 
 
 def framing(request: Request) -> bytes:

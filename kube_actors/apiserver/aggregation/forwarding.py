@@ -88,7 +88,7 @@ class Forwarder:
         Raises ``StatusError`` 503 if the server is unreachable, or 504 if it responds too late.
         """
         with anyio.move_on_after(ANSWER_S):
-            async with self._asked(remote, request, user) as response:
+            async with self._send_request(remote, request, user) as response:
                 return await _whole(response)
         raise errors.timeout(f"{remote.service.host} did not answer within {ANSWER_S:g} s")
 
@@ -97,13 +97,15 @@ class Forwarder:
         self, remote: Remote, request: Request, user: User
     ) -> AsyncIterator[Relayed]:
         async with (
-            self._asked(remote, request, user) as response,
+            self._send_request(remote, request, user) as response,
             response.relayed(request.method) as there,
         ):
             yield there
 
     @asynccontextmanager
-    async def _asked(self, remote: Remote, request: Request, user: User) -> AsyncIterator[Response]:
+    async def _send_request(
+        self, remote: Remote, request: Request, user: User
+    ) -> AsyncIterator[Response]:
         service = remote.service
         try:
             context = self._context(remote.ca_bundle, remote.verified)
@@ -124,7 +126,7 @@ class Forwarder:
     async def _stream(
         self, remote: Remote, request: Request, user: User
     ) -> AsyncIterator[AsyncIterator[bytes]]:
-        async with self._asked(remote, request, user) as response:
+        async with self._send_request(remote, request, user) as response:
             if response.status != 200:
                 raise _refusal(await _whole(response))
 
@@ -144,11 +146,11 @@ def _type(request: Request) -> str:
 def _refusal(answer: ApiServerResponse) -> errors.StatusError:
     """Convert a backend's error response to a ``StatusError``."""
     try:
-        said = orjson.loads(answer.body)
-        reason, message = said.get("reason") or "", said["message"]
+        status = orjson.loads(answer.body)
+        reason, message = status.get("reason") or "", status["message"]
     except (ValueError, KeyError, AttributeError, TypeError):
         return errors.generic(answer.status, answer.body[:2048].decode(errors="replace"))
-    return errors.StatusError(answer.status, reason, message, said.get("details"))
+    return errors.StatusError(answer.status, reason, message, status.get("details"))
 
 
 async def _whole(response: Response) -> ApiServerResponse:
@@ -190,9 +192,9 @@ def _lines(host: str, request: Request, user: User) -> Iterator[bytes]:
     for key, value in headers:
         if value:
             yield f"{key}: {_on_one_line(value)}\r\n".encode()
-    for name, said in forwarded_headers(request):
+    for name, header_value in forwarded_headers(request):
         if name not in _WRITTEN_HERE and not name.startswith(b"x-remote-"):
-            yield b"%b: %b\r\n" % (name, said)
+            yield b"%b: %b\r\n" % (name, header_value)
     yield b"\r\n"
     yield request.body
 

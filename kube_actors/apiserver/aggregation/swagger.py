@@ -21,7 +21,11 @@ def part_below(root: str, body: bytes) -> Document:
     Raises ValueError, LookupError, TypeError or AttributeError for a malformed document.
     """
     whole = orjson.loads(body)
-    paths = {path: told for path, told in whole["paths"].items() if f"{path}/".startswith(root)}
+    paths = {
+        path: operations
+        for path, operations in whole["paths"].items()
+        if f"{path}/".startswith(root)
+    }
     for item in paths.values():
         # Inline shared parameters, since their references would not resolve in the merged document.
         for holder in (item, *(each for each in item.values() if isinstance(each, dict))):

@@ -34,6 +34,7 @@ else:
 __all__ = [
     "AuditAttributes",
     "AuditConfig",
+    "AuditEventBuilder",
     "AuditFlags",
     "AuditWriter",
     "Decision",
@@ -42,7 +43,6 @@ __all__ = [
     "MemoryLog",
     "Policy",
     "Stage",
-    "AuditEventBuilder",
     "decide",
     "holds_secrets",
     "load_policy",

@@ -13,7 +13,7 @@ from kube_actors.apiserver.audit.matching import Decision
 from kube_actors.apiserver.audit.policy import Stage
 
 _STATUS_FIELDS = ("status", "message", "reason", "details")
-_UNTOLD = ("message", "details")
+_SENSITIVE_FIELDS = ("message", "details")
 
 
 class AuditEventBuilder:
@@ -52,7 +52,7 @@ class AuditEventBuilder:
         """Add an annotation; the first value for a name wins."""
         self._annotations.setdefault(name, value)
 
-    def asked_for(self, obj: Any) -> None:
+    def record_request_body(self, obj: Any) -> None:
         """Record the request body in the audit event; ``obj`` may be modified in the process."""
         self._event["requestObject"] = self._shortened(obj)
 
@@ -68,8 +68,8 @@ class AuditEventBuilder:
         """Record the response status, and the body if the audit level includes it."""
         status: dict[str, Any] = {"metadata": {}}
         if isinstance(body, dict) and body.get("kind") == "Status":
-            untold = _UNTOLD if self._secretive else ()
-            status.update({k: body[k] for k in _STATUS_FIELDS if k in body and k not in untold})
+            omitted = _SENSITIVE_FIELDS if self._secretive else ()
+            status.update({k: body[k] for k in _STATUS_FIELDS if k in body and k not in omitted})
         self._event["responseStatus"] = {**status, "code": code}
         if body is not None and self.wants_response:
             self._event["responseObject"] = self._shortened(body)

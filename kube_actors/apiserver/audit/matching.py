@@ -51,21 +51,21 @@ def holds_secrets(group: str, resource: str, subresource: str = "") -> bool:
     return (group, resource) in _SECRETIVE or (group, qualified) in _SECRETIVE
 
 
-def decide(policy: Policy, asked: AuditAttributes) -> Decision:
+def decide(policy: Policy, attributes: AuditAttributes) -> Decision:
     """Return a request's audit level and omitted stages, from the first policy rule it matches.
 
     The level is at most ``Metadata`` if the request's bodies may contain secrets.
     """
     for rule in policy.rules:
-        if _fits(rule, asked):
-            return _decision(policy, rule, asked)
+        if _fits(rule, attributes):
+            return _decision(policy, rule, attributes)
     return Decision()
 
 
-def _decision(policy: Policy, rule: PolicyRule, asked: AuditAttributes) -> Decision:
+def _decision(policy: Policy, rule: PolicyRule, attributes: AuditAttributes) -> Decision:
     level, managed = rule.level, rule.omit_managed_fields
     if level not in ("None", "Metadata") and holds_secrets(
-        asked.group, asked.resource, asked.subresource
+        attributes.group, attributes.resource, attributes.subresource
     ):
         level = "Metadata"
     return Decision(
@@ -75,36 +75,38 @@ def _decision(policy: Policy, rule: PolicyRule, asked: AuditAttributes) -> Decis
     )
 
 
-def _fits(rule: PolicyRule, asked: AuditAttributes) -> bool:
-    if rule.users and asked.user not in rule.users:
+def _fits(rule: PolicyRule, attributes: AuditAttributes) -> bool:
+    if rule.users and attributes.user not in rule.users:
         return False
-    if rule.user_groups and not set(rule.user_groups) & set(asked.groups):
+    if rule.user_groups and not set(rule.user_groups) & set(attributes.groups):
         return False
-    if rule.verbs and asked.verb not in rule.verbs:
+    if rule.verbs and attributes.verb not in rule.verbs:
         return False
     if rule.namespaces or rule.resources:
-        return bool(asked.resource) and _fits_resource(rule, asked)
+        return bool(attributes.resource) and _fits_resource(rule, attributes)
     if rule.non_resource_urls:
-        return not asked.resource and any(_is_at(asked.path, url) for url in rule.non_resource_urls)
+        return not attributes.resource and any(
+            _is_at(attributes.path, url) for url in rule.non_resource_urls
+        )
     return True
 
 
-def _fits_resource(rule: PolicyRule, asked: AuditAttributes) -> bool:
-    if rule.namespaces and asked.namespace not in rule.namespaces:
+def _fits_resource(rule: PolicyRule, attributes: AuditAttributes) -> bool:
+    if rule.namespaces and attributes.namespace not in rule.namespaces:
         return False
-    return not rule.resources or any(_covers(each, asked) for each in rule.resources)
+    return not rule.resources or any(_covers(each, attributes) for each in rule.resources)
 
 
-def _covers(those: GroupResources, asked: AuditAttributes) -> bool:
-    if those.group != asked.group:
+def _covers(those: GroupResources, attributes: AuditAttributes) -> bool:
+    if those.group != attributes.group:
         return False
     if not those.resources:
         return True
-    if those.resource_names and asked.name not in those.resource_names:
+    if those.resource_names and attributes.name not in those.resource_names:
         return False
-    wanted = {"*", asked.qualified, f"{asked.resource}/*"}
-    if asked.subresource:
-        wanted.add(f"*/{asked.subresource}")
+    wanted = {"*", attributes.qualified, f"{attributes.resource}/*"}
+    if attributes.subresource:
+        wanted.add(f"*/{attributes.subresource}")
     return not wanted.isdisjoint(those.resources)
 
 

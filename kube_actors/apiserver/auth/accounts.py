@@ -38,9 +38,13 @@ def user_of_claims(claims: dict[str, Any], cache: WatchCache, now_s: float) -> U
     for claim, plural in _BOUND:
         reference = bound.get(claim)
         # In a pod-bound token the node is informational: validity depends on the pod.
-        told = claim == "node" and bound.get("pod") is not None
+        is_informational = claim == "node" and bound.get("pod") is not None
         where = "" if claim == "node" else namespace
-        if reference and not told and not _lives(cache, plural, where, reference, now_s):
+        if (
+            reference
+            and not is_informational
+            and not _lives(cache, plural, where, reference, now_s)
+        ):
             return None
     name = f"system:serviceaccount:{namespace}:{account['name']}"
     extra = tuple((_EXTRA + key, (value,)) for key, value in _extra(claims, bound))

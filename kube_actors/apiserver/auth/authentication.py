@@ -78,14 +78,14 @@ class Tokens:
 
     def fault(self, token: str, now_s: float, wanted: tuple[str, ...]) -> str:
         """Return the TokenReview error message for a token that ``verify`` rejected."""
-        said = ["invalid bearer token"]
+        reasons = ["invalid bearer token"]
         if self.signer is not None and token.count(".") == 2:
             try:
                 self.signer.verify(token, now_s=now_s, audiences=wanted or audiences(self.config))
-                said.append("service account token has been invalidated")
+                reasons.append("service account token has been invalidated")
             except InvalidToken as error:
-                said.append(str(error))
-        return aggregate(said)
+                reasons.append(str(error))
+        return aggregate(reasons)
 
     async def _owner(self, token: str, now_s: float) -> User | None:
         """Return the user of a static, bootstrap or OIDC token, or None."""

@@ -57,23 +57,23 @@ class Rule:
     paths: tuple[str, ...]
     source: Object = attrs.field(eq=False, repr=False)
 
-    def allows(self, asked: Attributes) -> bool:
+    def allows(self, attributes: Attributes) -> bool:
         """Check whether this rule matches every attribute of a request; "*" matches anything."""
-        if "*" not in self.verbs and asked.verb not in self.verbs:
+        if "*" not in self.verbs and attributes.verb not in self.verbs:
             return False
-        if asked.path:
-            return any(url_matches(pattern, asked.path) for pattern in self.paths)
-        if "*" not in self.groups and asked.group not in self.groups:
+        if attributes.path:
+            return any(url_matches(pattern, attributes.path) for pattern in self.paths)
+        if "*" not in self.groups and attributes.group not in self.groups:
             return False
-        if not self._covers_resource(asked):
+        if not self._covers_resource(attributes):
             return False
-        return not self.names or asked.name in self.names
+        return not self.names or attributes.name in self.names
 
-    def _covers_resource(self, asked: Attributes) -> bool:
+    def _covers_resource(self, attributes: Attributes) -> bool:
         resources = self.resources
-        if "*" in resources or asked.qualified in resources:
+        if "*" in resources or attributes.qualified in resources:
             return True
-        return bool(asked.subresource) and f"*/{asked.subresource}" in resources
+        return bool(attributes.subresource) and f"*/{attributes.subresource}" in resources
 
 
 @frozen
@@ -102,16 +102,18 @@ class Authorizer:
         self._compiled: dict[tuple[str, str, str], tuple[Rule, ...]] = {}
         self._bindings: dict[_Subject, dict[int, Entry]] = {}
 
-    def allows(self, user: User, asked: Attributes) -> bool:
+    def allows(self, user: User, attributes: Attributes) -> bool:
         """Check whether any of the user's roles allows a request; ``system:masters`` always may."""
         if "system:masters" in user.groups:
             return True
         for rule in self.rules_of(user):
-            if (not rule.namespace or rule.namespace == asked.namespace) and rule.allows(asked):
+            if (not rule.namespace or rule.namespace == attributes.namespace) and rule.allows(
+                attributes
+            ):
                 return True
         return False
 
-    def reason(self, user: User, asked: Attributes) -> str:
+    def reason(self, user: User, attributes: Attributes) -> str:
         """Return Kubernetes' message that names the binding which allows a request.
 
         It is "" for ``system:masters``, and if no binding does.
@@ -120,7 +122,7 @@ class Authorizer:
             return ""
         bound = self._bound_to(user)
         for rule, reason in zip(bound.rules, bound.reasons, strict=True):
-            if rule.namespace in ("", asked.namespace) and rule.allows(asked):
+            if rule.namespace in ("", attributes.namespace) and rule.allows(attributes):
                 return reason
         return ""
 
@@ -221,19 +223,19 @@ def _compile(rule: Object, namespace: str) -> Rule:
     )
 
 
-def forbidden(user: User, asked: Attributes, reason: str) -> errors.StatusError:
+def forbidden(user: User, attributes: Attributes, reason: str) -> errors.StatusError:
     """Return kube-apiserver's 403 error for a denied request; ``reason`` may be empty."""
     suffix = f": {reason}" if reason else ""
-    if asked.path:
-        detail = f'User "{user.name}" cannot {asked.verb} path "{asked.path}"'
+    if attributes.path:
+        detail = f'User "{user.name}" cannot {attributes.verb} path "{attributes.path}"'
         return errors.StatusError(403, "Forbidden", f"forbidden: {detail}{suffix}", {})
     detail = (
-        f'User "{user.name}" cannot {asked.verb} resource "{asked.qualified}" '
-        f'in API group "{asked.group}"'
+        f'User "{user.name}" cannot {attributes.verb} resource "{attributes.qualified}" '
+        f'in API group "{attributes.group}"'
     )
-    if asked.namespace:
-        detail += f' in the namespace "{asked.namespace}"'
+    if attributes.namespace:
+        detail += f' in the namespace "{attributes.namespace}"'
     else:
         detail += " at the cluster scope"
-    resource = errors.Resource(asked.group, asked.resource)
-    return errors.forbidden(resource, asked.name, detail + suffix)
+    resource = errors.Resource(attributes.group, attributes.resource)
+    return errors.forbidden(resource, attributes.name, detail + suffix)

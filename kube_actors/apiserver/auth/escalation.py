@@ -63,8 +63,8 @@ def check_grant(authorizer: Authorizer, user: User, grant: Grant) -> None:
 
 def _check_role(authorizer: Authorizer, user: User, grant: Grant) -> None:
     kind = grant.kind
-    asked = Attributes("escalate", GROUP, kind.plural, "", grant.namespace, grant.name)
-    if authorizer.allows(user, asked) or _only_collected(grant):
+    attributes = Attributes("escalate", GROUP, kind.plural, "", grant.namespace, grant.name)
+    if authorizer.allows(user, attributes) or _only_collected(grant):
         return
     _confirm(authorizer, user, grant, grant.new.get("rules") or ())
     if _aggregates(grant.new) or _aggregates(grant.old):
@@ -81,8 +81,8 @@ def _check_binding(authorizer: Authorizer, user: User, grant: Grant) -> None:
     name = reference.get("name", "")
     if not plural or not name or reference.get("apiGroup", GROUP) not in ("", GROUP):
         return  # Refused by validation.
-    asked = Attributes("bind", GROUP, plural, "", grant.namespace, name)
-    if _only_collected(grant) or authorizer.allows(user, asked):
+    attributes = Attributes("bind", GROUP, plural, "", grant.namespace, name)
+    if _only_collected(grant) or authorizer.allows(user, attributes):
         return
     rules = authorizer.role_rules(reference, grant.namespace)
     if rules is None:

@@ -25,8 +25,8 @@ def impersonate(check: Callable[[Attributes], None], wanted: User) -> User:
 
     ``check`` is called for each part of the identity and must raise to deny it.
     """
-    for asked in _asked(wanted):
-        check(asked)
+    for attributes in _required_permissions(wanted):
+        check(attributes)
     groups = wanted.groups
     account = account_of(wanted.name)
     if account is not None and not groups:
@@ -47,7 +47,7 @@ def account_of(user: str) -> tuple[str, str] | None:
     return namespace, name
 
 
-def _asked(wanted: User) -> Iterator[Attributes]:
+def _required_permissions(wanted: User) -> Iterator[Attributes]:
     account = account_of(wanted.name)
     if account is not None:
         namespace, name = account

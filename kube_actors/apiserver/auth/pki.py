@@ -163,21 +163,21 @@ def sign_request(
     The certificate has the request's subject, key and alternative names, and expires no later than
     the CA. ``usages`` are the CSR API's usage names; the caller must already have authorized them.
     """
-    asked = x509.load_pem_x509_csr(request)
-    if not asked.is_signature_valid:
+    csr = x509.load_pem_x509_csr(request)
+    if not csr.is_signature_valid:
         raise ValueError("the request is not signed with its own key")
     left_s = authority.certificate().not_valid_after_utc.timestamp() - now_s
     purposes = tuple(_PURPOSES[usage] for usage in usages if usage in _PURPOSES)
     try:
-        names = asked.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        names = csr.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
         names = None
     # Derive the serial number from the request and the time, so seeded runs are reproducible.
     digest = hashlib.sha256(request + repr(now_s).encode()).digest()
     builder = _builder(
         authority.certificate().subject,
-        asked.subject,
-        asked.public_key(),
+        csr.subject,
+        csr.public_key(),
         now_s,
         min(valid_s, left_s),
         lambda size: digest[:size],

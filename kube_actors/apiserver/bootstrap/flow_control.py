@@ -29,10 +29,10 @@ _log = logging.getLogger(__name__)
 
 @cache
 def _templates() -> tuple[Template, ...]:
-    return tuple(template_of(obj, _told) for obj in flow_control_objects())
+    return tuple(template_of(obj, _with_dangling_condition) for obj in flow_control_objects())
 
 
-def _told(obj: Object, timestamp: str) -> Object:
+def _with_dangling_condition(obj: Object, timestamp: str) -> Object:
     if obj["kind"] != "FlowSchema":
         return obj
     return dangling(obj, found=True, timestamp=timestamp)

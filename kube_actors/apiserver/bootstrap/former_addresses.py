@@ -119,9 +119,11 @@ def moved_service(service: Object, move: Move, taken: Container[str]) -> Object 
     """
     spec, old = dict(service["spec"]), cluster_ips(service)
     if old or spec.get("selector"):
-        asked = spec.get("ipFamilies") or []
-        families = [each for each in asked if move.range_of(each)] or [ip_family(move.ranges[0])]
-        if asked and families != asked:
+        requested_families = spec.get("ipFamilies") or []
+        families = [each for each in requested_families if move.range_of(each)] or [
+            ip_family(move.ranges[0])
+        ]
+        if requested_families and families != requested_families:
             spec["ipFamilies"] = families
             if spec.get("ipFamilyPolicy") == "RequireDualStack":
                 spec["ipFamilyPolicy"] = "PreferDualStack"

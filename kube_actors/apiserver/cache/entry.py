@@ -113,7 +113,7 @@ class Entry:
         self._phase = _text(obj.get("status"), "phase")
 
 
-_SAID = attrgetter("key", "value", "kind")
+_CONTENT = attrgetter("key", "value", "kind")
 _recent: list[Entry | None] = [None] * 1024
 """Recent entries by revision, which mostly has one object; a keyed cache would use more memory."""
 
@@ -126,7 +126,7 @@ def shared_entry(kind: errors.Named, namespace: str, name: str, kv: KeyValue) ->
     """
     revision = kv.mod_revision
     known = _recent[at := revision % len(_recent)]
-    if known and known.revision == revision and _SAID(known) == (kv.key, kv.value, kind):
+    if known and known.revision == revision and _CONTENT(known) == (kv.key, kv.value, kind):
         return known
     entry = Entry(kind, kv.key, namespace, name, kv.value, revision)
     if len(kv.value) <= SHARED_BYTES_MAX:

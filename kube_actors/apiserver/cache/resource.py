@@ -18,7 +18,7 @@ from kube_actors.apiserver.objects import namespace_prefix, object_key, prefix_e
 _ENCODED_KEPT = 128
 _RING_MIN = 100
 """This many changes are kept however old they are, as in kube-apiserver's watch cache."""
-_INDEXES_MAX, _INDEXES_ASKED = 8, 3
+_INDEXES_MAX, _INDEXES_PER_QUERY = 8, 3
 _FEW = 32
 """Up to this many objects are scanned instead of indexed."""
 _BY_NODE = ""
@@ -106,11 +106,11 @@ class ResourceCache:
         if by == "name" and (namespace or not getattr(self.kind, "namespaced", True)):
             entry = self.get(namespace, value)
             return [entry] if entry is not None else []
-        asked = [(each.key, each.values) for each in selection.labels.demands]
+        requirements = [(each.key, each.values) for each in selection.labels.demands]
         if by == "node" and self._by_node:
-            asked.insert(0, (_BY_NODE, (value,)))
+            requirements.insert(0, (_BY_NODE, (value,)))
         best, count = None, self.count(selection.namespace)
-        for label, values in asked[:_INDEXES_ASKED]:
+        for label, values in requirements[:_INDEXES_PER_QUERY]:
             found = self._index(label).candidates(values, count) if count > _FEW else None
             if found is not None:
                 best, count = found, len(found)

@@ -76,7 +76,7 @@ class WatcherGroup:
         """Remove a watcher and return its unread events."""
         rest = self._news[self._places.pop(listener) - self._first :]
         self._idle.pop(listener, None)
-        self._drop_if_heard()
+        self._drop_if_all_idle()
         return rest
 
     def dismiss(self) -> None:
@@ -108,7 +108,7 @@ class WatcherGroup:
             self._places[listener] += len(taken)
             if start + count >= len(self._news):
                 self._idle[listener] = None
-                self._drop_if_heard()
+                self._drop_if_all_idle()
         return taken
 
     def encode(self, news: Sequence[News], form: Form) -> list[WatchEvent]:
@@ -138,7 +138,7 @@ class WatcherGroup:
         held = self._offsets[-1] - self._offsets[start]
         return len(self._news) - start >= self._buffer_max or held > self._bytes_max
 
-    def _drop_if_heard(self) -> None:
+    def _drop_if_all_idle(self) -> None:
         if len(self._idle) == len(self._places):
             self._drop(len(self._news))
 

@@ -134,7 +134,7 @@ class Conversion:
         assert custom is not None
         versions, uid = custom.conversion.get("conversionReviewVersions") or ["v1"], self.uid()
         group, _, version = objects[0]["apiVersion"].rpartition("/")
-        said = f"conversion webhook for {group}/{version}, Kind={self.kind.kind}"
+        prefix = f"conversion webhook for {group}/{version}, Kind={self.kind.kind}"
         try:
             hook = Hook.of(custom.conversion["clientConfig"])
             body = request(versions, objects, wanted, uid)
@@ -145,9 +145,9 @@ class Conversion:
                 await self._simulate(backend)
                 made = [{**each, "apiVersion": wanted} for each in objects]
         except WebhookFailed as error:
-            raise StatusError(500, "", f"{said} failed: {error}") from None
+            raise StatusError(500, "", f"{prefix} failed: {error}") from None
         except BadReview as error:
-            raise StatusError(500, "", f"{said} {error}") from None
+            raise StatusError(500, "", f"{prefix} {error}") from None
         return [self._coerced(each, defaults=False) for each in made]
 
     async def _simulate(self, backend: SimulatedBackend) -> None:

@@ -27,8 +27,8 @@ class BadReview(Exception):
 def request(versions: Sequence[str], objects: Sequence[Object], wanted: str, uid: str) -> bytes:
     """Encode a ConversionReview request to convert ``objects`` to the API version ``wanted``."""
     version = next(each for each in versions if each in _KNOWN)
-    asked = {"uid": uid, "desiredAPIVersion": wanted, "objects": objects}
-    review = {"kind": "ConversionReview", "apiVersion": f"{GROUP}/{version}", "request": asked}
+    request = {"uid": uid, "desiredAPIVersion": wanted, "objects": objects}
+    review = {"kind": "ConversionReview", "apiVersion": f"{GROUP}/{version}", "request": request}
     return orjson.dumps(review)
 
 
@@ -56,8 +56,10 @@ def _successful(review: Object, version: str, uid: str) -> list[Any]:
     response = review.get("response")
     if version == "v1":
         kind = f"{GROUP}/v1, Kind=ConversionReview"
-        if _told(review) != kind:
-            raise BadReview(f"failed: expected webhook response of {kind}, got {_told(review)}")
+        if _group_version_kind(review) != kind:
+            raise BadReview(
+                f"failed: expected webhook response of {kind}, got {_group_version_kind(review)}"
+            )
     if not isinstance(response, dict):
         raise BadReview("failed: no response provided")
     if version == "v1" and response.get("uid") != uid:
@@ -75,7 +77,7 @@ def _successful(review: Object, version: str, uid: str) -> list[Any]:
     return objects
 
 
-def _told(review: Object) -> str:
+def _group_version_kind(review: Object) -> str:
     return f"{review.get('apiVersion') or ''}, Kind={review.get('kind') or ''}"
 
 
@@ -94,8 +96,8 @@ def _checked(old: Object, new: Any, wanted: str, index: int, many: bool) -> Obje
     for field, word in (("name", "name"), ("namespace", "namespace"), ("uid", "UID")):
         was, now = before.get(field) or "", known.get(field) or ""
         if was != now:
-            said = where if many else "returned invalid object"
-            raise BadReview(f"{said}: must have the same {word}: {was} != {now}")
+            prefix = where if many else "returned invalid object"
+            raise BadReview(f"{prefix}: must have the same {word}: {was} != {now}")
     try:
         return {**new, "metadata": _restored(before, after)}
     except BadReview as error:

@@ -157,14 +157,17 @@ def _read(scope: Scope, headers: Mapping[bytes, bytes]) -> Request:
 def _source_ips(scope: Scope, headers: Mapping[bytes, bytes]) -> tuple[str, ...]:
     """Return the forwarded addresses, then the peer's; only the last can be trusted."""
     client = scope.get("client")
-    said = b"%b,%b" % (headers.get(b"x-forwarded-for", b""), headers.get(b"x-real-ip", b""))
-    read = _addresses if len(said) < 256 else _addresses.__wrapped__
-    return read(said, client[0] if client else "")
+    forwarded_for = b"%b,%b" % (
+        headers.get(b"x-forwarded-for", b""),
+        headers.get(b"x-real-ip", b""),
+    )
+    read = _addresses if len(forwarded_for) < 256 else _addresses.__wrapped__
+    return read(forwarded_for, client[0] if client else "")
 
 
 @lru_cache(maxsize=256)
-def _addresses(said: bytes, peer: str) -> tuple[str, ...]:
-    named = said.decode("latin-1").rsplit(",", _PROXIES_MAX)[-_PROXIES_MAX:]
+def _addresses(forwarded_for: bytes, peer: str) -> tuple[str, ...]:
+    named = forwarded_for.decode("latin-1").rsplit(",", _PROXIES_MAX)[-_PROXIES_MAX:]
     found = dict.fromkeys([*map(str.strip, named), peer])
     return tuple(each for each in found if 0 < len(each) < 64 and is_ip_address(each))
 

@@ -24,7 +24,7 @@ class WatchChunkCache:
     """
 
     def __init__(self) -> None:
-        self._asked: tuple[Sequence[WatchEvent], str] = ((), "")
+        self._cache_key: tuple[Sequence[WatchEvent], str] = ((), "")
         self._pieces: tuple[bytes, ...] = ()
 
     def of(self, events: Sequence[WatchEvent], media_type: str) -> Iterable[bytes]:
@@ -32,10 +32,13 @@ class WatchChunkCache:
 
         Only small batches are cached.
         """
-        if (events, media_type) != self._asked:
+        if (events, media_type) != self._cache_key:
             if sum([len(event.object) for event in events]) > PIECE_BYTES:
                 return watch_pieces(events, media_type)
-            self._asked, self._pieces = (events, media_type), (*watch_pieces(events, media_type),)
+            self._cache_key, self._pieces = (
+                (events, media_type),
+                (*watch_pieces(events, media_type),),
+            )
         return self._pieces
 
 

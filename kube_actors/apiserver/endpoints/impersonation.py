@@ -24,12 +24,12 @@ def impersonated(headers: Iterable[tuple[bytes, bytes]]) -> User | None:
     name = uid = ""
     groups: list[str] = []
     extra: dict[str, list[str]] = {}
-    asked: list[str] = []
+    header_names: list[str] = []
     for header, raw in headers:
         if not header.startswith(_PREFIX):
             continue
         value = _text(header, raw)
-        asked.append(header.decode("latin-1"))
+        header_names.append(header.decode("latin-1"))
         if header == b"impersonate-user":
             name = name or value
         elif header == b"impersonate-uid":
@@ -39,11 +39,11 @@ def impersonated(headers: Iterable[tuple[bytes, bytes]]) -> User | None:
         elif header.startswith(_EXTRA) and header != _EXTRA:
             extra.setdefault(_key(header), []).append(value)
         else:
-            raise errors.bad_request(f"unknown impersonation header {asked[-1]!r}")
-    if not asked:
+            raise errors.bad_request(f"unknown impersonation header {header_names[-1]!r}")
+    if not header_names:
         return None
     if not name:
-        others = ", ".join(dict.fromkeys(asked))
+        others = ", ".join(dict.fromkeys(header_names))
         raise errors.bad_request(f"requested {others} without impersonating a user name")
     return User(name, tuple(groups), uid, tuple((key, tuple(extra[key])) for key in extra))
 

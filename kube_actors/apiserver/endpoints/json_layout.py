@@ -35,8 +35,8 @@ def laid_out(answer: AnyAnswer, request: Request) -> AnyAnswer:
     if not isinstance(answer, ApiServerResponse) or not answer.body.endswith(b"}"):
         return answer
     body = answer.body + b"\n"
-    asked = request.query.get("pretty")
-    is_read = asked in _TRUE if asked else request.user_agent.startswith(_OF_PEOPLE)
+    pretty = request.query.get("pretty")
+    is_read = pretty in _TRUE if pretty else request.user_agent.startswith(_OF_PEOPLE)
     if is_read and len(body) <= PLAIN_BYTES_MAX:
         # An extension API server's response may not be valid JSON.
         with suppress(orjson.JSONDecodeError, orjson.JSONEncodeError):

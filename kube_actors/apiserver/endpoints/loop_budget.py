@@ -28,18 +28,18 @@ LATELY_S = 0.1
 class _Busy:
     """Counts the running and waiting requests of one API Priority and Fairness flow.
 
-    ``asked`` is their total, and ``line`` is the queue of the waiting ones.
+    ``total`` is their total, and ``line`` is the queue of the waiting ones.
     """
 
-    __slots__ = ("asked", "line")
+    __slots__ = ("line", "total")
 
     def __init__(self) -> None:
-        self.asked = 0
+        self.total = 0
         self.line: OrderedDict[anyio.Event, None] = OrderedDict()
 
     @property
     def begun(self) -> int:
-        return self.asked - len(self.line)
+        return self.total - len(self.line)
 
 
 class FlowPacer:
@@ -60,7 +60,7 @@ class FlowPacer:
         if busy is None:
             busy = self._flows[flow] = _Busy()
         waits = not exempt and (busy.line or self._is_ahead(flow, busy))
-        busy.asked += 1
+        busy.total += 1
         if not waits:
             return
         called = anyio.Event()
@@ -82,8 +82,8 @@ class FlowPacer:
     def end(self, flow: str) -> None:
         """Record that a request of this flow has finished."""
         busy = self._flows[flow]
-        busy.asked -= 1
-        if not busy.asked:
+        busy.total -= 1
+        if not busy.total:
             del self._flows[flow]
         if flow != self._last:
             self._last, self._other_s = flow, self._last_s
@@ -105,6 +105,6 @@ class FlowPacer:
         if begun < AT_ONCE:
             return False
         if len(self._flows) > 1:
-            return any(other.asked <= begun for other in self._flows.values() if other is not busy)
+            return any(other.total <= begun for other in self._flows.values() if other is not busy)
         seen_s = self._other_s if flow == self._last else self._last_s
         return loop_time() - seen_s < LATELY_S

@@ -81,8 +81,8 @@ class FlowController:
             if not turn.seated:
                 self.leave(turn)
                 raise self._refused(flow, "time-out")
-        told = (flow.schema, flow.level)
-        self._dispatched[told] = self._dispatched.get(told, 0) + 1
+        schema_and_level = (flow.schema, flow.level)
+        self._dispatched[schema_and_level] = self._dispatched.get(schema_and_level, 0) + 1
         return turn
 
     def _collect(self) -> None:

@@ -71,9 +71,9 @@ class _Way:
         except _GONE:
             self._part()
 
-    async def _tell(self, send: Send, said: Message) -> None:
+    async def _tell(self, send: Send, payload: Message) -> None:
         try:
-            await send({"type": "websocket.send", **said})
+            await send({"type": "websocket.send", **payload})
         except _GONE:
             self._part()
 
@@ -110,8 +110,8 @@ class _Way:
                         return
                     if event.message_finished:
                         self._used()
-                        said = {"text": whole.decode()} if is_text else {"bytes": bytes(whole)}
-                        await self._tell(send, said)
+                        payload = {"text": whole.decode()} if is_text else {"bytes": bytes(whole)}
+                        await self._tell(send, payload)
                         whole.clear()
 
 

@@ -52,7 +52,7 @@ class Injector:
         self._lost = False
         self._cut: Callable[[Send, dict[str, Any]], Awaitable[None]] | None = None
         self._slow: ActiveRule | None = None
-        self._asked: Subject | None = None
+        self._request_subject: Subject | None = None
         self._request: Request | None = None
         self._as_of = 0
 
@@ -63,11 +63,13 @@ class Injector:
         """
         self._request = request = await self._bring(request, user, target)
         if not target.is_resource:
-            self._asked = subject_of(request, user.name, target, name=target.path, labels=None)
+            self._request_subject = subject_of(
+                request, user.name, target, name=target.path, labels=None
+            )
             return request
         server = self._server
         subject = await self._subject(request, user, target)
-        self._asked = subject = attrs.evolve(subject, revision=server.cache.revision)
+        self._request_subject = subject = attrs.evolve(subject, revision=server.cache.revision)
         possible = partial(is_possible, target=target, query=request.query, server=server)
         for standing in self._book.triggered(subject, possible):
             if standing.rule.fault == "stale-read":
@@ -142,15 +144,15 @@ class Injector:
         return partial(self._cut, send) if self._cut else send
 
     def _trace(self, request: Request, answer: AnyAnswer) -> None:
-        subject = self._asked or _refused(self._server, request)
+        subject = self._request_subject or _refused(self._server, request)
         code, revision = getattr(answer, "status", 200), self._server.cache.revision
         name, version = subject.name, 0
         if code < 300 and subject.verb == "list":
             version = self._as_of or revision
         elif code < 300 and subject.resource and isinstance(answer, ApiServerResponse):
             metadata = metadata_in(answer.body)
-            name, said = metadata.get("name") or name, str(metadata.get("resourceVersion"))
-            version = decimal_of(said) or 0
+            name, version_text = metadata.get("name") or name, str(metadata.get("resourceVersion"))
+            version = decimal_of(version_text) or 0
         newest = revision if self._as_of else 0
         self._book.trace(
             subject, self._request, code=code, name=name, version=version, newest=newest

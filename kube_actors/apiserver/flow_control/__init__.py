@@ -15,10 +15,10 @@ from kube_actors.apiserver.flow_control.seats import Seats
 
 __all__ = [
     "GROUP",
-    "FlowControlConfig",
     "Flow",
-    "Seats",
+    "FlowControlConfig",
     "QueueTicket",
+    "Seats",
     "configured",
     "dangling",
     "revised",

@@ -63,14 +63,14 @@ class FlowControlConfig:
         name, level = schema["metadata"]["name"], _level_of(schema)
         queuing = _queuing(self._levels[level])
         hand: tuple[int, ...] = ()
-        told_apart = distinguisher(schema, user, target)
+        flow_distinguisher = distinguisher(schema, user, target)
         if queuing:
-            hand = shuffle_shard(name, told_apart, queuing["queues"], queuing["handSize"])
+            hand = shuffle_shard(name, flow_distinguisher, queuing["queues"], queuing["handSize"])
         headers = (
             (b"x-kubernetes-pf-flowschema-uid", _uid(schema)),
             (b"x-kubernetes-pf-prioritylevel-uid", _uid(self._levels[level])),
         )
-        return Flow(name, level, hand, headers, f"{name}/{told_apart}")
+        return Flow(name, level, hand, headers, f"{name}/{flow_distinguisher}")
 
 
 def configured(

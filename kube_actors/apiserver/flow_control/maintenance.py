@@ -19,14 +19,14 @@ def revised(existing: Object, wanted: Object) -> Object:
     """
     metadata = existing["metadata"]
     annotations = metadata.get("annotations") or {}
-    said = annotations.get(AUTO_UPDATE, "")
-    ours = metadata["name"] in MANDATORY or said in _TRUE
-    if not ours and said not in _FALSE:
+    auto_update = annotations.get(AUTO_UPDATE, "")
+    ours = metadata["name"] in MANDATORY or auto_update in _TRUE
+    if not ours and auto_update not in _FALSE:
         ours = metadata.get("generation") == 1
     new = existing
     if ours and existing.get("spec") != (spec := _spec(existing, wanted)):
         new = {**new, "spec": spec}
-    if said not in (_TRUE if ours else _FALSE):
+    if auto_update not in (_TRUE if ours else _FALSE):
         annotations = {**annotations, AUTO_UPDATE: "true" if ours else "false"}
         new = {**new, "metadata": {**metadata, "annotations": annotations}}
     return new
@@ -46,7 +46,7 @@ def dangling(schema: Object, *, found: bool, timestamp: str) -> Object:
     level = schema["spec"]["priorityLevelConfiguration"]["name"]
     ending = "it exists" if found else "there is no such object"
     joint = "and" if found else "but"
-    said = {
+    wanted_condition = {
         "type": DANGLING,
         "status": "False" if found else "True",
         "reason": "Found" if found else "NotFound",
@@ -56,8 +56,8 @@ def dangling(schema: Object, *, found: bool, timestamp: str) -> Object:
     status = schema.get("status") or {}
     conditions = status.get("conditions") or []
     for condition in conditions:
-        if all(condition.get(key) == value for key, value in said.items()):
+        if all(condition.get(key) == value for key, value in wanted_condition.items()):
             return schema
     others = [condition for condition in conditions if condition.get("type") != DANGLING]
-    conditions = [*others, {**said, "lastTransitionTime": timestamp}]
+    conditions = [*others, {**wanted_condition, "lastTransitionTime": timestamp}]
     return {**schema, "status": {**status, "conditions": conditions}}

@@ -24,6 +24,7 @@ else:
 
 __all__ = [
     "ASGI",
+    "HALF_A_HEAD",
     "MORE",
     "ONE_WAY",
     "PUT_OFF",
@@ -31,7 +32,6 @@ __all__ = [
     "ClientGone",
     "Drain",
     "Endpoint",
-    "HALF_A_HEAD",
     "Limits",
     "as_request",
     "connection_handler",

@@ -264,8 +264,10 @@ class _Connection:
     def _websocket_scope(self, request: Incoming) -> Scope:
         scope = self._endpoint.scope(request)
         del scope["method"]
-        asked = [value for name, value in request.headers if name == b"sec-websocket-protocol"]
-        names = b",".join(asked).decode("latin-1").split(",")
+        protocol_headers = [
+            value for name, value in request.headers if name == b"sec-websocket-protocol"
+        ]
+        names = b",".join(protocol_headers).decode("latin-1").split(",")
         return {
             **scope,
             "type": "websocket",

@@ -162,5 +162,5 @@ class RequestCounts:
             metrics.gauge("apiserver_current_inflight_requests", requests, labels)
         for alike in self._alike.values():
             for code, total in alike.codes.items():
-                told = (("code", str(code)), *alike.labels)
-                metrics.counted("apiserver_request_total", total, told)
+                labels_with_code = (("code", str(code)), *alike.labels)
+                metrics.counted("apiserver_request_total", total, labels_with_code)

@@ -116,13 +116,13 @@ async def openapi_v2(server: Server, request: Request) -> ApiServerResponse:
     """
     await server.read_index.wait()
     binary = "proto-openapi.spec.v2" in request.accept
-    heard = server.api_services.openapi_v2
-    async with heard.lock:
-        if server.clock.monotonic() - heard.at_s >= _FRESH_S:
+    cached = server.api_services.openapi_v2
+    async with cached.lock:
+        if server.clock.monotonic() - cached.at_s >= _FRESH_S:
             others = await _v2_of_others(server)
-            heard.parts = await server.side_thread.run(partial(_parts, others)) if others else ()
-            heard.at_s = server.clock.monotonic()
-    body = await server.side_thread.run(partial(_v2, server.kinds, heard.parts, binary=binary))
+            cached.parts = await server.side_thread.run(partial(_parts, others)) if others else ()
+            cached.at_s = server.clock.monotonic()
+    body = await server.side_thread.run(partial(_v2, server.kinds, cached.parts, binary=binary))
     return ApiServerResponse(200, body, _V2_PROTOBUF if binary else JSON)
 
 

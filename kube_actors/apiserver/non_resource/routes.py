@@ -73,10 +73,10 @@ async def _metrics_of(server: Server, request: Request) -> ApiServerResponse:
     if address.partition("/")[0] not in _MEASURED:
         raise errors.no_such_path()
     try:
-        told = await server.ask(address, ReadMetrics(), timeout_s=_PATIENCE_S)
+        metrics = await server.ask(address, ReadMetrics(), timeout_s=_PATIENCE_S)
     except ActorError as error:
         raise errors.service_unavailable(f"{address} does not answer: {error}") from None
-    return ApiServerResponse(200, told.text, _PROMETHEUS)
+    return ApiServerResponse(200, metrics.text, _PROMETHEUS)
 
 
 async def _root(server: Server, request: Request) -> ApiServerResponse:

@@ -90,18 +90,18 @@ class IdTokens:
         self._config = config
         self._fetch = fetch
         self._keys: list[_Key] = []
-        self._asked_s: float | None = None
+        self._keys_requested_s: float | None = None
         self._lock = anyio.Lock()
 
     async def owner_of(self, token: str, now_s: float) -> Owner | None:
         """Return the token's user, or None if it is invalid or from another issuer."""
         try:
-            told = _JWS.decode_complete(token, options={"verify_signature": False})
-            if orjson.loads(told["payload"])["iss"] != self._config.issuer.url:
+            decoded = _JWS.decode_complete(token, options={"verify_signature": False})
+            if orjson.loads(decoded["payload"])["iss"] != self._config.issuer.url:
                 return None
-            if not await self._is_signed(token, told["header"].get("kid"), now_s):
+            if not await self._is_signed(token, decoded["header"].get("kid"), now_s):
                 return None
-            claims = orjson.loads(told["payload"])
+            claims = orjson.loads(decoded["payload"])
             return self._owner(claims) if self._is_good(claims, now_s) else None
         except (PyJWTError, ValueError, KeyError, TypeError):
             return None
@@ -122,9 +122,11 @@ class IdTokens:
             # request.
             return True
         async with self._lock:
-            since_s = now_s - self._asked_s if self._asked_s is not None else _FRESH_S
+            since_s = (
+                now_s - self._keys_requested_s if self._keys_requested_s is not None else _FRESH_S
+            )
             if since_s >= (_FRESH_S if verified else _PAUSE_S):
-                self._asked_s = now_s
+                self._keys_requested_s = now_s
                 await self._read_keys()
         return verified if self._keys is keys else self._verifies(token, key_id)
 

@@ -92,8 +92,8 @@ def negotiate(
         text = f"includeObject: Invalid value: {quote(include)}: {detail}"
         raise errors.bad_request(f"Unable to convert to Table as requested: {text}")
     if not watching and style == ("partial" if many else "partials"):
-        asked = f"you requested {clause.parameters['as']}"
-        text = f"{asked}, but the requested object is {'a' if many else 'not a'} list"
+        prefix = f"you requested {clause.parameters['as']}"
+        text = f"{prefix}, but the requested object is {'a' if many else 'not a'} list"
         raise errors.StatusError(406, "NotAcceptable", text)
     version = clause.parameters.get("v", "v1")
     return Output(style, media, include or "Metadata", version)

@@ -127,11 +127,11 @@ def _union(readers: dict[int, Read | None], kinds: list[Any]) -> Read:
     order = sorted(kinds, key=lambda row: row[1][0] != "m")
 
     def read(value: Any) -> Any:
-        told = {field.number: item for field, item in value.ListFields()}
+        set_fields = {field.number: item for field, item in value.ListFields()}
         for number, _ in order:
-            if number in told:
+            if number in set_fields:
                 one = readers[number]
-                return told[number] if one is None else one(told[number])
+                return set_fields[number] if one is None else one(set_fields[number])
         return empty
 
     return read

@@ -70,8 +70,8 @@ def encode_openapi(document: dict[str, Any]) -> bytes:
 
 def watch_frame(event: str, body: bytes) -> bytes:
     """Encode a ``WatchEvent`` for an enveloped object, prefixed with its 4-byte length."""
-    told = _serialize(EVENT, {"f1": event, "f2": {"f1": body}})
-    return len(told).to_bytes(4, "big") + told
+    serialized = _serialize(EVENT, {"f1": event, "f2": {"f1": body}})
+    return len(serialized).to_bytes(4, "big") + serialized
 
 
 def _serialize(name: str, values: dict[str, Any]) -> bytes:

@@ -119,40 +119,46 @@ def shaped(document: Tree) -> Tree:
     """Restructure an OpenAPI JSON document to match the nesting of the protobuf messages."""
     paths = {
         path: {
-            key: _parameters(told) if key == "parameters" else _operation(told)
-            for key, told in operations.items()
+            key: _parameters(entry) if key == "parameters" else _operation(entry)
+            for key, entry in operations.items()
         }
         for path, operations in document["paths"].items()
     }
     return {**document, "paths": {"path": paths}, "definitions": _schemas(document["definitions"])}
 
 
-def _operation(told: Tree) -> Tree:
-    responses = {code: {"response": _response(each)} for code, each in told["responses"].items()}
-    parameters = _parameters(told.get("parameters", []))
-    return {**_extended(told), "parameters": parameters, "responses": {"code": responses}}
+def _operation(operation: Tree) -> Tree:
+    responses = {
+        code: {"response": _response(each)} for code, each in operation["responses"].items()
+    }
+    parameters = _parameters(operation.get("parameters", []))
+    return {**_extended(operation), "parameters": parameters, "responses": {"code": responses}}
 
 
-def _response(told: Tree) -> Tree:
-    return {**told, "schema": {"schema": _schema(told["schema"])}} if "schema" in told else told
+def _response(response: Tree) -> Tree:
+    return (
+        {**response, "schema": {"schema": _schema(response["schema"])}}
+        if "schema" in response
+        else response
+    )
 
 
-def _parameters(told: list[Tree]) -> list[Tree]:
-    return [{"parameter": _parameter(each)} for each in told]
+def _parameters(parameters: list[Tree]) -> list[Tree]:
+    return [{"parameter": _parameter(each)} for each in parameters]
 
 
-def _parameter(told: Tree) -> Tree:
-    if told["in"] == "body":
-        return {"body": {**told, "schema": _schema(told["schema"])}}
-    return {"other": {told["in"]: told}}
+def _parameter(parameter: Tree) -> Tree:
+    if parameter["in"] == "body":
+        return {"body": {**parameter, "schema": _schema(parameter["schema"])}}
+    return {"other": {parameter["in"]: parameter}}
 
 
-def _schemas(told: Mapping[str, Tree]) -> Tree:
-    return {"by name": {name: _schema(schema) for name, schema in told.items()}}
+def _schemas(schemas: Mapping[str, Tree]) -> Tree:
+    return {"by name": {name: _schema(schema) for name, schema in schemas.items()}}
 
 
-def _schema(told: Tree) -> Tree:
-    found = _extended(told)
+def _schema(definition: Tree) -> Tree:
+    found = _extended(definition)
     for key in ("default", "example"):
         if key in found:
             found[key] = _any(found[key])
@@ -172,11 +178,11 @@ def _schema(told: Tree) -> Tree:
     return found
 
 
-def _extended(told: Tree) -> Tree:
+def _extended(node: Tree) -> Tree:
     """Return a copy with all ``x-`` vendor extensions collected under the key ``x-``."""
-    found = {key: value for key, value in told.items() if not key.startswith("x-")}
-    if len(found) < len(told):
-        found["x-"] = {key: _any(told[key]) for key in told if key not in found}
+    found = {key: value for key, value in node.items() if not key.startswith("x-")}
+    if len(found) < len(node):
+        found["x-"] = {key: _any(node[key]) for key in node if key not in found}
     return found
 
 

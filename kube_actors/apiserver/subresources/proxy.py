@@ -189,15 +189,15 @@ async def _ask_kubelet(call: Call, node: str, path: str) -> ApiServerResponse:
     if not lists and path not in ("/healthz", "/metrics"):
         raise errors.StatusError(404, "NotFound", f"a kubelet here does not serve {path}", None)
     try:
-        asked = ReadPods() if lists else ReadMetrics()
-        told = await call.server.ask(f"kubelet/{node}", asked, timeout_s=_ASK_S)
+        kubelet_request = ReadPods() if lists else ReadMetrics()
+        reply = await call.server.ask(f"kubelet/{node}", kubelet_request, timeout_s=_ASK_S)
     except ActorError as error:
         text = f"error trying to reach service: {error}"
         raise errors.service_unavailable(text) from None
     if lists:
-        return ApiServerResponse(200, told.body)
-    assert isinstance(told, MetricsText)
-    return ApiServerResponse(200, b"ok" if path == "/healthz" else told.text, "text/plain")
+        return ApiServerResponse(200, reply.body)
+    assert isinstance(reply, MetricsText)
+    return ApiServerResponse(200, b"ok" if path == "/healthz" else reply.text, "text/plain")
 
 
 @asynccontextmanager

@@ -54,7 +54,7 @@ def _access(call: Call, user: User, obj: Object) -> dict[str, Any]:
     if causes := list(access_review(obj, local=call.kind.namespaced)):
         raise errors.invalid(call.kind, "", causes)
     if resource is not None:
-        asked = Attributes(
+        attributes = Attributes(
             resource.get("verb", ""),
             resource.get("group", ""),
             resource.get("resource", ""),
@@ -65,12 +65,14 @@ def _access(call: Call, user: User, obj: Object) -> dict[str, Any]:
         )
     else:
         assert path is not None
-        asked = Attributes(path.get("verb", ""), path=path.get("path", ""))
+        attributes = Attributes(path.get("verb", ""), path=path.get("path", ""))
     authorizer = call.server.authorizer
-    allowed = authorizer.allows(user, asked)
-    reason = authorizer.reason(user, asked) if allowed else authorizer.refusal(user, asked)
-    said = {"reason": reason, "evaluationError": "; ".join(_unread(resource or {}))}
-    return {"allowed": allowed, **{key: text for key, text in said.items() if text}}
+    allowed = authorizer.allows(user, attributes)
+    reason = (
+        authorizer.reason(user, attributes) if allowed else authorizer.refusal(user, attributes)
+    )
+    explanations = {"reason": reason, "evaluationError": "; ".join(_unread(resource or {}))}
+    return {"allowed": allowed, **{key: text for key, text in explanations.items() if text}}
 
 
 def _unread(attributes: Object) -> Iterator[str]:
@@ -115,11 +117,13 @@ def _subject_access(call: Call, obj: Object) -> dict[str, Any]:
 
 def _local_access(call: Call, obj: Object) -> dict[str, Any]:
     spec = obj.get("spec") or {}
-    asked = spec.get("resourceAttributes")
-    if asked is not None and asked.get("namespace") != call.namespace:
+    resource_attributes = spec.get("resourceAttributes")
+    if resource_attributes is not None and resource_attributes.get("namespace") != call.namespace:
         path = "spec.resourceAttributes.namespace"
         cause = Cause.invalid(
-            path, asked.get("namespace", ""), f"must match metadata.namespace: {call.namespace}"
+            path,
+            resource_attributes.get("namespace", ""),
+            f"must match metadata.namespace: {call.namespace}",
         )
         raise errors.invalid(call.kind, "", [cause])
     if spec.get("nonResourceAttributes") is not None:

@@ -62,10 +62,12 @@ async def attach(call: Call) -> SessionResponse:
 async def forward(call: Call) -> SessionResponse:
     """Connect to ports of a pod; raises ``StatusError`` 400, 403 or 404."""
     await _authorize(call)
-    asked = ",".join(call.request.query.all("ports")).replace(",", " ").split()
-    if len(asked) > _PORTS_MAX:
+    requested_ports = ",".join(call.request.query.all("ports")).replace(",", " ").split()
+    if len(requested_ports) > _PORTS_MAX:
         raise errors.bad_request(f"at most {_PORTS_MAX} ports can be forwarded by one request")
-    options = await connected(call, _FORWARD, {"ports": [*map(_port, asked)]} if asked else {})
+    options = await connected(
+        call, _FORWARD, {"ports": [*map(_port, requested_ports)]} if requested_ports else {}
+    )
     ports = tuple(_port(str(each)) for each in (options.get("ports") or ())[:_PORTS_MAX])
     pod = await find_pod(call)
     talk = partial(_talk, call.server, kubelet_of(call.name, pod))
@@ -85,8 +87,10 @@ def _port(text: str) -> int:
 
 
 async def _authorize(call: Call) -> None:
-    asked = Attributes("create", "", "pods", call.target.subresource, call.namespace, call.name)
-    await call.server.authorizer.authorize(call.user, asked, call.server.read_index.wait)
+    attributes = Attributes(
+        "create", "", "pods", call.target.subresource, call.namespace, call.name
+    )
+    await call.server.authorizer.authorize(call.user, attributes, call.server.read_index.wait)
 
 
 async def _open(call: Call, kind: Kind, options: Object) -> SessionResponse:
@@ -201,7 +205,7 @@ class KubeletSession:
         """Resize the process's terminal."""
         await self._say(SessionSize(self._number, columns, rows))
 
-    async def _say(self, said: SessionInput | SessionSize) -> None:
+    async def _say(self, message: SessionInput | SessionSize) -> None:
         # Drop input after the session has ended; ``output`` reports how it ended.
-        if not (self._over or await send_to_session(self._open, said, self._stream)):
+        if not (self._over or await send_to_session(self._open, message, self._stream)):
             self._over = True

@@ -37,8 +37,8 @@ async def request_token(call: Call) -> ApiServerResponse:
         raise errors.service_unavailable("this cluster has no service-account signing key")
     body = decode_part(call.request, _KIND, call.warnings)
     metadata = {"name": call.name, "namespace": call.namespace, **(body.get("metadata") or {})}
-    asked = {"expirationSeconds": _DEFAULT_S, **(body.get("spec") or {})}
-    body = await mutate_body(call, _KIND, {**body, "metadata": metadata, "spec": asked})
+    requested_spec = {"expirationSeconds": _DEFAULT_S, **(body.get("spec") or {})}
+    body = await mutate_body(call, _KIND, {**body, "metadata": metadata, "spec": requested_spec})
     spec = dict(body.get("spec") or {})
     expires_s = spec.get("expirationSeconds")
     expires_s = _DEFAULT_S if expires_s is None else expires_s
@@ -96,8 +96,8 @@ def check_request(namespace: str, name: str, metadata: Object, expires_s: int) -
 def _may_ask(call: Call, audience: str) -> bool:
     """Check whether RBAC lets a node request a token audience that none of its pods uses."""
     verb = "request-serviceaccounts-token-audience"
-    asked = Attributes(verb, "", audience, namespace=call.namespace, name=call.name)
-    return call.server.authorizer.allows(call.user, asked)
+    attributes = Attributes(verb, "", audience, namespace=call.namespace, name=call.name)
+    return call.server.authorizer.allows(call.user, attributes)
 
 
 def _bound_to(call: Call, reference: Object | None) -> dict[str, dict[str, str]]:

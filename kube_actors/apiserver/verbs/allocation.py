@@ -180,24 +180,24 @@ def _families(call: "Call", obj: Object, spec: dict[str, Any]) -> list[str]:
     """Return a Service's IP families, as ``initIPFamilyFields``; raises ``StatusError`` 422."""
     config = call.server.config
     served = list(map(ip_family, stacked(config.service_cidr, config.dual_stack)))
-    asked, policy, ips = spec.get("ipFamilies") or [], spec.get("ipFamilyPolicy"), _ips(spec)
+    requested, policy, ips = spec.get("ipFamilies") or [], spec.get("ipFamilyPolicy"), _ips(spec)
     lacking = "not configured on this cluster"
     causes = [
         Cause.invalid(f"spec.clusterIPs[{index}]", ips, f"{family} is {lacking}")
         for index, family in enumerate(map(ip_family, ips))
-        if index >= len(asked) and family not in served
+        if index >= len(requested) and family not in served
     ]
     if not causes and policy == "RequireDualStack" and len(served) < 2:
         detail = "this cluster is not configured for dual-stack services"
         causes.append(Cause.invalid("spec.ipFamilyPolicy", policy, detail))
     causes += (
         Cause.invalid(f"spec.ipFamilies[{index}]", family, lacking)
-        for index, family in enumerate(asked)
+        for index, family in enumerate(requested)
         if family not in served
     )
     if causes:
         raise errors.invalid(call.kind, obj["metadata"]["name"], causes)
-    families = list(dict.fromkeys((*asked, *map(ip_family, ips), *served)))
+    families = list(dict.fromkeys((*requested, *map(ip_family, ips), *served)))
     return families[:1] if policy == "SingleStack" else families
 
 

@@ -52,8 +52,8 @@ async def create_instead(call: Call, given: Object, *, applied: bool = False) ->
     ``StatusError``.
     """
     target, server = call.target, call.server
-    asked = Attributes("create", target.group, target.resource, "", call.namespace, call.name)
-    await server.authorizer.authorize(call.user, asked, server.read_index.wait)
+    attributes = Attributes("create", target.group, target.resource, "", call.namespace, call.name)
+    await server.authorizer.authorize(call.user, attributes, server.read_index.wait)
     metadata = {name: each for name, each in given["metadata"].items() if name != "resourceVersion"}
     return await create_object(call, {**given, "metadata": metadata}, applied=applied)
 

@@ -174,14 +174,14 @@ def _is_pod(kind: Kind) -> bool:
     return kind.plural == "pods" and not kind.group
 
 
-def _grace(kind: Kind, old: Object, asked_s: int | None) -> int | None:
+def _grace(kind: Kind, old: Object, requested_s: int | None) -> int | None:
     """Return the grace period to set, or None to leave a deletion in progress unchanged."""
     if not _is_pod(kind):
         return 0
     under_way = old["metadata"].get("deletionGracePeriodSeconds")
     if under_way is not None and old["metadata"].get("deletionTimestamp"):
-        return None if asked_s is None or asked_s >= under_way else max(asked_s, 0)
-    return graceful_deletion_s(kind, old, asked_s)
+        return None if requested_s is None or requested_s >= under_way else max(requested_s, 0)
+    return graceful_deletion_s(kind, old, requested_s)
 
 
 def _mark(metadata: Object, grace_s: int, now_s: float) -> None:
@@ -211,8 +211,8 @@ def _mark_definition(new: Object, now: str) -> None:
     given = metadata.get("finalizers") or []
     metadata["finalizers"] = given if CLEANUP in given else [*given, CLEANUP]
     text = "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon"
-    told = ("Terminating", True, "InstanceDeletionPending", text)
-    new["status"] = with_condition(new.get("status") or {}, *told, now)
+    condition = ("Terminating", True, "InstanceDeletionPending", text)
+    new["status"] = with_condition(new.get("status") or {}, *condition, now)
 
 
 def _finalizers(kind: Kind, given: list[str], propagation: str) -> list[str]:

@@ -34,5 +34,5 @@ def check(call: Call, new: Object, old: Object | None = None) -> None:
 
 def may_use_signer(call: Call, verb: str, signer: str) -> bool:
     """Check whether the caller may ``approve``, ``sign`` or ``attest`` for this signer."""
-    asked = Attributes(verb, "certificates.k8s.io", "signers", name=signer)
-    return call.server.authorizer.allows(call.user, asked)
+    attributes = Attributes(verb, "certificates.k8s.io", "signers", name=signer)
+    return call.server.authorizer.allows(call.user, attributes)

@@ -21,7 +21,12 @@ PATCH_TYPES = (
     "application/strategic-merge-patch+json",
 )
 _POLICIES = ("Foreground", "Background", "Orphan")
-_SAID = ("gracePeriodSeconds", "preconditions", "orphanDependents", "propagationPolicy")
+_DELETE_OPTION_FIELDS = (
+    "gracePeriodSeconds",
+    "preconditions",
+    "orphanDependents",
+    "propagationPolicy",
+)
 _OPTIONS = errors.Resource("meta.k8s.io", "", "DeleteOptions")
 
 
@@ -85,7 +90,7 @@ def options_from(body: dict[str, Any]) -> DeleteOptions:
         preconditions.get("resourceVersion"),
         bool(dry_run),
         cascades=orphans is False,
-        given={key: body[key] for key in _SAID if body.get(key) is not None},
+        given={key: body[key] for key in _DELETE_OPTION_FIELDS if body.get(key) is not None},
     )
 
 
@@ -130,8 +135,8 @@ def patch_types(kind: Kind) -> tuple[str, ...]:
 def timeout_s(request: Request) -> float:
     """Return ``?timeout=`` in seconds, infinite if unset; raises ``StatusError`` 400."""
     try:
-        asked_s = duration_s(request.query.get("timeout") or "0")
+        requested_s = duration_s(request.query.get("timeout") or "0")
     except ValueError as error:
         text = f"invalid timeout specified in the request URL - {error}"
         raise errors.bad_request(text) from None
-    return asked_s if asked_s > 0 else math.inf
+    return requested_s if requested_s > 0 else math.inf

@@ -190,16 +190,16 @@ async def _from_store(
         step = min(2 * step, _STEP_MAX)
 
 
-async def _range(call: Call, asked: Range) -> Ranged:
+async def _range(call: Call, request: Range) -> Ranged:
     """Read a key range; raises ``StatusError`` 410 if compacted, 504 for a future revision.
 
     For a continued list, the 410 includes a token that resumes at the latest revision.
     """
     try:
-        return await call.server.store.range(asked)
+        return await call.server.store.range(request)
     except Compacted:
         if call.request.query.get("continue"):
-            raise errors.expired(_CONTINUE_EXPIRED, encode_token(0, asked.key)) from None
+            raise errors.expired(_CONTINUE_EXPIRED, encode_token(0, request.key)) from None
         raise errors.expired(_LIST_EXPIRED) from None
     except FutureRevision:
-        raise errors.too_new(asked.revision, call.server.cache.revision) from None
+        raise errors.too_new(request.revision, call.server.cache.revision) from None

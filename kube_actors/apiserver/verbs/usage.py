@@ -47,9 +47,11 @@ async def _entries(call: Call) -> list[Entry]:
     listed = server.cache.resource("", call.kind.plural).entries(call.namespace)
     wanted = [entry for entry in listed if chosen.matches(entry)]
     if call.kind.plural == "nodes":
-        told = await _ask(server, (entry.name for entry in wanted))
+        by_node = await _ask(server, (entry.name for entry in wanted))
         found = [
-            (each, node_metrics(each, told[each.name])) for each in wanted if each.name in told
+            (each, node_metrics(each, by_node[each.name]))
+            for each in wanted
+            if each.name in by_node
         ]
     else:
         wanted = [entry for entry in wanted if entry.node and entry.phase == "Running"]
@@ -59,11 +61,11 @@ async def _entries(call: Call) -> list[Entry]:
 
 
 async def _ask(server: Server, nodes: Iterable[str]) -> dict[str, NodeUsage]:
-    told: dict[str, NodeUsage] = {}
+    by_node: dict[str, NodeUsage] = {}
 
     async def ask(node: str) -> None:
         try:
-            told[node] = await server.ask(f"kubelet/{node}", ReadUsage(), timeout_s=PATIENCE_S)
+            by_node[node] = await server.ask(f"kubelet/{node}", ReadUsage(), timeout_s=PATIENCE_S)
         except ActorError:
             return
 
@@ -72,7 +74,7 @@ async def _ask(server: Server, nodes: Iterable[str]) -> dict[str, NodeUsage]:
         async with anyio.create_task_group() as tasks:
             for name in names[first : first + _AT_ONCE]:
                 tasks.start_soon(ask, name)
-    return told
+    return by_node
 
 
 def _of_pods(
@@ -80,29 +82,29 @@ def _of_pods(
 ) -> Iterator[tuple[Entry, dict[str, Any]]]:
     used = {pod.pod_uid: (node.at, pod) for node in nodes for pod in node.pods}
     for entry in pods:
-        told = used.get(entry.decode()["metadata"]["uid"])
-        if told is not None:
-            yield entry, pod_metrics(entry, *told)
+        sample = used.get(entry.decode()["metadata"]["uid"])
+        if sample is not None:
+            yield entry, pod_metrics(entry, *sample)
 
 
-def node_metrics(node: Entry, told: NodeUsage) -> dict[str, Any]:
+def node_metrics(node: Entry, usage: NodeUsage) -> dict[str, Any]:
     """Build a NodeMetrics object from a kubelet's report, by summing the usage of its pods."""
-    containers = [each for pod in told.pods for each in pod.containers]
+    containers = [each for pod in usage.pods for each in pod.containers]
     cores = sum(each.cpu_cores for each in containers)
     size = sum(each.memory_bytes for each in containers)
-    window_s = max((pod.window_s for pod in told.pods), default=0.0)
-    made_up = next((pod.made_up for pod in told.pods if pod.made_up), "")
+    window_s = max((pod.window_s for pod in usage.pods), default=0.0)
+    made_up = next((pod.made_up for pod in usage.pods if pod.made_up), "")
     return {
-        **_about("NodeMetrics", node, told.at, window_s, made_up),
+        **_about("NodeMetrics", node, usage.at, window_s, made_up),
         "usage": _usage(ContainerUsage("", cores, size)),
     }
 
 
-def pod_metrics(pod: Entry, at: float, told: PodUsage) -> dict[str, Any]:
+def pod_metrics(pod: Entry, at: float, usage: PodUsage) -> dict[str, Any]:
     """Return a PodMetrics object with the usage of each container."""
     return {
-        **_about("PodMetrics", pod, at, told.window_s, told.made_up),
-        "containers": [{"name": each.name, "usage": _usage(each)} for each in told.containers],
+        **_about("PodMetrics", pod, at, usage.window_s, usage.made_up),
+        "containers": [{"name": each.name, "usage": _usage(each)} for each in usage.containers],
     }
 
 

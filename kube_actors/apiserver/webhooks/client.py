@@ -246,8 +246,8 @@ def _refusal(reply: Reply) -> str:
         if (status["kind"], status["status"]) == ("Status", "Failure"):
             return str(status["message"])
     is_text = reply.media_type.startswith("text/")
-    said = reply.body[:2048].decode(errors="replace").strip() if is_text else ""
-    return errors.generic(reply.status, said or "unknown").message
+    body_text = reply.body[:2048].decode(errors="replace").strip() if is_text else ""
+    return errors.generic(reply.status, body_text or "unknown").message
 
 
 def _from_yaml(body: bytes) -> bytes:

@@ -46,7 +46,7 @@ class Top(App[None]):
         self._rows: Rows = {}
         self._shown: list[str] = []
         self._revision = self._past = 0
-        self._asked = asyncio.Event()
+        self._refresh_requested = asyncio.Event()
         self._table: DataTable[Text] = DataTable(cursor_type="row")
         self._head, self._details = Static(markup=False), Static(markup=False)
 
@@ -61,7 +61,7 @@ class Top(App[None]):
 
     def on_key(self) -> None:
         """Refresh at once, because the selection may have changed."""
-        self._asked.set()
+        self._refresh_requested.set()
 
     async def action_chaos(self, verb: str) -> None:
         """Kill or partition the selected master or node, or heal all faults."""
@@ -97,17 +97,19 @@ class Top(App[None]):
 
     async def _keep_looking(self) -> None:
         while True:
-            self._asked.clear()
+            self._refresh_requested.clear()
             try:
                 status = ClusterStatus.read(await self._ask("status"))
                 await self._fetch()
                 self._draw(status)
-                self._details.update("\n".join(map(printable, await self._told(self._chosen))))
+                self._details.update(
+                    "\n".join(map(printable, await self._detail_lines(self._chosen)))
+                )
             except click.ClickException as error:
                 self._revision = 0
                 self._head.update(printable(error.message))
-            timer = asyncio.get_running_loop().call_later(_LOOK_S, self._asked.set)
-            await self._asked.wait()
+            timer = asyncio.get_running_loop().call_later(_LOOK_S, self._refresh_requested.set)
+            await self._refresh_requested.wait()
             timer.cancel()
 
     async def _fetch(self) -> None:
@@ -140,7 +142,7 @@ class Top(App[None]):
         self._shown = list(shown)
         self._table.move_cursor(row=self._shown.index(chosen) if chosen in shown else 0)
 
-    async def _told(self, key: str) -> list[str]:
+    async def _detail_lines(self, key: str) -> list[str]:
         row = self._rows.get(key)
         events = [
             e

@@ -23,14 +23,14 @@ async def run_to_completion(
     begin: Begin, command: Sequence[str], stdin: bytes
 ) -> CompletedProcess[bytes]:
     """Run a command and capture its stdout and stderr."""
-    said: dict[str, list[bytes]] = {"stdout": [], "stderr": []}
+    output: dict[str, list[bytes]] = {"stdout": [], "stderr": []}
 
     async def hear(source: str, data: bytes) -> None:
-        said[source].append(data)
+        output[source].append(data)
 
     async with begin(command, bool(stdin)) as stream:
         code = await _to_its_end(stream, lambda: stream.send(stdin), hear)
-    return CompletedProcess(command, code, *map(b"".join, said.values()))
+    return CompletedProcess(command, code, *map(b"".join, output.values()))
 
 
 async def copy_in(begin: Begin, source: Path, target: str) -> None:

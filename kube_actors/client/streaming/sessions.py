@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager
 from typing import Any
 
+from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.actor import ActorError, Blob, StreamReader, message
 from kube_actors.client.messages import ApiRefused, KubeletRefused
 
@@ -88,9 +89,10 @@ class SessionSize:
     rows: int
 
 
+@accepts_old_keywords
 async def send_to_session(
     open_stream: Callable[[Any], AbstractAsyncContextManager[AsyncIterator[Any]]],
-    said: SessionInput | SessionSize,
+    session_message: SessionInput | SessionSize,
     output: StreamReader,
 ) -> bool:
     """Send input or a terminal resize to a session in a pod, and wait until it is consumed.
@@ -99,7 +101,7 @@ async def send_to_session(
     is aborted, so that no program continues after lost input.
     """
     try:
-        async with open_stream(said) as items:
+        async with open_stream(session_message) as items:
             await anext(items, None)
     except (ApiRefused, KubeletRefused):
         return False

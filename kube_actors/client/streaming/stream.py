@@ -87,8 +87,8 @@ class PodStream(ByteStream):
         """Close only the input. The session ends with the ``async with`` block that opened it."""
         await self.send_eof()
 
-    async def _say(self, said: SessionInput | SessionSize) -> bool:
-        self._over = self._over or not await send_to_session(self._open, said, self._items)
+    async def _say(self, message: SessionInput | SessionSize) -> bool:
+        self._over = self._over or not await send_to_session(self._open, message, self._items)
         return not self._over
 
 

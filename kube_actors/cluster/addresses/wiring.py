@@ -99,7 +99,7 @@ class PodNetwork:
     address_note: str = ""
     _launch_dns: Callable[[], object] = lambda: None
     _enforcing: anyio.Event = Factory(anyio.Event)
-    _asked: anyio.Event = Factory(anyio.Event)
+    _dns_requested: anyio.Event = Factory(anyio.Event)
     _answering: anyio.Event = Factory(anyio.Event)
 
     @property
@@ -170,13 +170,13 @@ class PodNetwork:
     @property
     def runs_dns(self) -> bool:
         """False while DNS, which no pod can query, waits for the first ``resolve``."""
-        return self.dns is not None or self._asked.is_set()
+        return self.dns is not None or self._dns_requested.is_set()
 
     async def stop_dns(self, root: Supervisor) -> None:
         """Stop the DNS actor that ``resolve`` has started, until the next ``resolve``."""
         await self._answering.wait()
         await root.stop(f"dns{self.suffix}")
-        self._asked, self._answering = anyio.Event(), anyio.Event()
+        self._dns_requested, self._answering = anyio.Event(), anyio.Event()
         self._launch_dns()
 
     async def started(self) -> None:
@@ -188,7 +188,7 @@ class PodNetwork:
 
     async def resolve(self, actor: Actor, question: Resolve) -> tuple[str, ...]:
         """Send a query to the cluster DNS actor and return the records. Raises ActorError."""
-        self._asked.set()
+        self._dns_requested.set()
         with anyio.move_on_after(_DNS_START_S):
             await self._answering.wait()
         return tuple((await actor.call("dns", question)).records)
@@ -196,7 +196,7 @@ class PodNetwork:
     async def _start_dns(self, root: Supervisor, client: Client) -> None:
         if self.dns is None:
             # No pod can query DNS, so start it only on the first ``resolve``.
-            await self._asked.wait()
+            await self._dns_requested.wait()
         await run_cluster_dns(
             root, client, self.plan.dns_address, self.dns, f"dns{self.suffix}", self.hosts
         )
@@ -306,8 +306,8 @@ async def _build(wiring: PodNetwork, config: ClusterConfig, stack: AsyncExitStac
     # The whole block, so that no connection to an unassigned address leaves the machine.
     fabric.route(plan.block, fabric.number)
     fabric.route_services(plan.services, [node.number for node in wiring.nodes.values()])
-    door = stack.enter_context(fabric.socket(fabric.number, socket.SOCK_STREAM))
+    api_socket = stack.enter_context(fabric.socket(fabric.number, socket.SOCK_STREAM))
     wiring.api = (fabric.address, _API_PORT)
-    door.bind(wiring.api)
-    door.listen(1024)
-    wiring.listener = await stack.enter_async_context(await SocketListener.from_socket(door))
+    api_socket.bind(wiring.api)
+    api_socket.listen(1024)
+    wiring.listener = await stack.enter_async_context(await SocketListener.from_socket(api_socket))

@@ -49,18 +49,18 @@ class ActorInspector:
         self._system, self._faults = system, faults
         self._recording: _Recording | None = None
 
-    async def answer(self, what: str, asked: object) -> dict[str, Any]:
-        """Handle the debug API request with the path ``what`` and the decoded body ``asked``.
+    async def answer(self, what: str, body: object) -> dict[str, Any]:
+        """Handle the debug API request with the path ``what`` and the decoded body ``body``.
 
         ``actors`` returns the graph of actors and their traffic, ``messages`` a page of recorded
         messages, and ``sequence`` the messages that one change of an object caused. Raises
         ValueError.
         """
         if what == "messages":
-            return self._page(REQUESTS.read(AskedMessages, asked))
+            return self._page(REQUESTS.read(AskedMessages, body))
         if what == "sequence":
-            return await self._sequence(REQUESTS.read(AskedSequence, asked))
-        REQUESTS.read(Nothing, asked)
+            return await self._sequence(REQUESTS.read(AskedSequence, body))
+        REQUESTS.read(Nothing, body)
         return self._graph()
 
     def _record(self, for_s: float) -> _Recording:
@@ -69,17 +69,17 @@ class ActorInspector:
         self._recording.until_s = max(self._recording.until_s, self._system.clock.now() + for_s)
         return self._recording
 
-    def _page(self, asked: AskedMessages) -> dict[str, Any]:
+    def _page(self, request: AskedMessages) -> dict[str, Any]:
         recording = self._record(math.inf)
-        begin = min(max(asked.after - recording.missed, 0), len(recording.buffered))
-        page = [] if asked.stop else list(islice(recording.buffered, begin, begin + _PAGE))
-        if asked.stop:
+        begin = min(max(request.after - recording.missed, 0), len(recording.buffered))
+        page = [] if request.stop else list(islice(recording.buffered, begin, begin + _PAGE))
+        if request.stop:
             recording.close()
             self._recording = None
         return {
-            "messages": [_line(each, fields=asked.fields) for each in page],
+            "messages": [_line(each, fields=request.fields) for each in page],
             "end": recording.missed + begin + len(page),
-            "missed": 0 if asked.stop else max(recording.missed - asked.after, 0),
+            "missed": 0 if request.stop else max(recording.missed - request.after, 0),
             "more": len(page) == _PAGE,
         }
 
@@ -100,7 +100,7 @@ class ActorInspector:
         ]
         return {"time_s": self._system.clock.now(), "actors": actors, "links": links}
 
-    async def _sequence(self, asked: AskedSequence) -> dict[str, Any]:
+    async def _sequence(self, request: AskedSequence) -> dict[str, Any]:
         recording = self._record(IDLE_S)
         messages = list(recording.buffered)
         for index, message in enumerate(messages):
@@ -108,7 +108,7 @@ class ActorInspector:
             if (message.objects or message.type) and not index % _PAGE:
                 await anyio.lowlevel.checkpoint()
         found = {_key(each): each for each in changes(messages)[-_CHANGES_MAX:]}
-        change = found.get(asked.change) or next(reversed(found.values()), None)
+        change = found.get(request.change) or next(reversed(found.values()), None)
         steps = causal_trace(messages, change) if change else []
         return {
             "changes": [{"key": key, "label": _label(each)} for key, each in found.items()],
@@ -123,10 +123,10 @@ def _key(change: Change) -> str:
 
 def _label(change: Change) -> str:
     found = change.object
-    where = f" in {found.namespace}" * bool(found.namespace)
-    return f"{found}{where}" + f", generation {found.generation}" * bool(found.generation)
+    where = f" in {found.namespace}" if found.namespace else ""
+    return f"{found}{where}" + (f", generation {found.generation}" if found.generation else "")
 
 
 def _line(message: ActorMessage, *, fields: bool = False) -> dict[str, Any]:
     names = ("time_s", "kind", "source", "target", "type", "summary", "size_bytes")
-    return {name: getattr(message, name) for name in (*names, *["fields"] * fields)}
+    return {name: getattr(message, name) for name in (*names, *(["fields"] if fields else []))}

@@ -29,8 +29,8 @@ class DashboardApp:
     Browsers never send it automatically, which prevents cross-site request forgery.
     """
 
-    def __init__(self, door: ApiLoadBalancer, secret: str) -> None:
-        self._door = door
+    def __init__(self, load_balancer: ApiLoadBalancer, secret: str) -> None:
+        self._load_balancer = load_balancer
         self.token = hmac.new(secret.encode(), b"page", hashlib.sha256).hexdigest()[:32]
 
     async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
@@ -48,6 +48,6 @@ class DashboardApp:
         elif path not in (*_QUESTIONS, *_CHAOS):
             await send_error(send, errors.no_such_path())
         elif hmac.compare_digest(bearer_token(scope) or b"", self.token.encode()):
-            await self._door.answer_debug(path, receive, send)
+            await self._load_balancer.answer_debug(path, receive, send)
         else:
             await send_error(send, errors.unauthorized())

@@ -30,14 +30,14 @@ class InspectionHandler:
     def __init__(
         self,
         actor: Actor,
-        door: ApiLoadBalancer,
+        load_balancer: ApiLoadBalancer,
         faults: Faults,
         health: Health,
         engine: Store | None = None,
     ) -> None:
-        self._actor, self._door, self._engine = actor, door, engine
+        self._actor, self._load_balancer, self._engine = actor, load_balancer, engine
         self._faults, self._health = faults, health
-        self._recorder = Recorder(door.faults, faults)
+        self._recorder = Recorder(load_balancer.faults, faults)
 
     @cached_property
     def _actors(self) -> "ActorInspector":
@@ -45,35 +45,35 @@ class InspectionHandler:
 
         return ActorInspector(cast(ActorSystem, self._actor.runtime), self._faults)
 
-    async def answer(self, what: str, asked: object) -> dict[str, Any]:
+    async def answer(self, what: str, body: object) -> dict[str, Any]:
         """Handle a debug API request for dashboard data, request traces or API faults.
 
-        ``what`` is its path, one of ``QUESTIONS``, and ``asked`` its decoded body. Raises
+        ``what`` is its path, one of ``QUESTIONS``, and ``body`` its decoded body. Raises
         ValueError or ActorError.
         """
         if what in _OF_ACTORS:
-            return await self._actors.answer(what, asked)
+            return await self._actors.answer(what, body)
         if what == "trace":
-            return self._recorder.answer(asked)
+            return self._recorder.answer(body)
         if what == "chaos/api":
-            return self._change_rules(REQUESTS.read(ApiChaos, asked))
+            return self._change_rules(REQUESTS.read(ApiChaos, body))
         if what == "chaos/catalogue":
             specs = [CATALOGUE[name].to_data() for name in SUPPORTED]
             return {"faults": specs, "targets": self._faults.targets()}
         if what == "traffic":
-            return {"requests": self._door.forwarded}
+            return {"requests": self._load_balancer.forwarded}
         # Any other member may be cut off, and would show the past for ever.
         members = self._health.members
-        ranked = [n for n in (*self._door.masters(), *members) if members.get(n)]
+        ranked = [n for n in (*self._load_balancer.masters(), *members) if members.get(n)]
         writable = (n for n in ranked if (status := members[n]) and not status.read_only)
         best = Address(f"store/{next(writable, next(iter(ranked), 1))}")
         store = self._engine or StoreClient(self._actor, [best])
-        return await (rows if what == "rows" else history)(store, asked)
+        return await (rows if what == "rows" else history)(store, body)
 
-    def _change_rules(self, said: ApiChaos) -> dict[str, Any]:
-        book = self._door.faults
-        if said.heal_all:
+    def _change_rules(self, change: ApiChaos) -> dict[str, Any]:
+        book = self._load_balancer.faults
+        if change.heal_all:
             book.heal_all()
-        book.heal(said.heal)
-        book.add(*said.add)
+        book.heal(change.heal)
+        book.add(*change.add)
         return dict(REQUESTS.write(book.describe()))

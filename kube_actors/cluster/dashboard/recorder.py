@@ -21,23 +21,23 @@ class Recorder:
         self._lines: deque[Traced] = deque(maxlen=LINES_MAX)
         self._count = 0
 
-    def answer(self, asked: object) -> dict[str, Any]:
+    def answer(self, body: object) -> dict[str, Any]:
         """Return the next page of recorded API requests as JSON data, and start or stop recording.
 
-        ``asked`` is the decoded request body, with the fields of ``AskedTrace``. Raises Malformed.
+        ``body`` is the decoded request body, with the fields of ``AskedTrace``. Raises Malformed.
         """
-        said = REQUESTS.read(AskedTrace, asked)
+        request = REQUESTS.read(AskedTrace, body)
         others = [each for each in self._book.listeners if each != self._hear]
         begins = others == self._book.listeners
-        self._book.listeners = others if said.stop else [*others, self._hear]
+        self._book.listeners = others if request.stop else [*others, self._hear]
         for handle in self._faults.active if begins else ():
             self._record(handle, "active")
         oldest = self._count - len(self._lines)
-        begin = min(max(said.after, oldest), self._count)
+        begin = min(max(request.after, oldest), self._count)
         lines = tuple(islice(self._lines, begin - oldest, begin - oldest + _AT_ONCE))
         end = begin + len(lines)
         return dict(
-            REQUESTS.write(Trace(lines, end, max(oldest - said.after, 0), end < self._count))
+            REQUESTS.write(Trace(lines, end, max(oldest - request.after, 0), end < self._count))
         )
 
     def _fault_changed(self, handle: FaultHandle) -> None:

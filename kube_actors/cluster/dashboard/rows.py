@@ -26,32 +26,34 @@ _WAIT_S = 2.0
 
 
 @frozen
-class _AskedRows:
+class _RowsRequest:
     since: int = 0
     revision: int = 0
     after: str = ""
 
 
 @frozen
-class _AskedHistory:
+class _HistoryRequest:
     key: str
     revision: int = 0
 
 
-async def rows(store: Store, asked: object) -> dict[str, Any]:
+async def rows(store: Store, body: object) -> dict[str, Any]:
     """Return the dashboard's summary rows, one per workload, pod, node or event.
 
-    ``asked`` is the request body. If it has a ``since`` revision, only later changes are returned;
+    ``body`` is the request body. If it has a ``since`` revision, only later changes are returned;
     otherwise a page of all rows at its ``revision`` (0: now). The response has ``rows`` by key
     (null if deleted), their ``revision``, and ``after``, the cursor of the next page. Raises
     ValueError for a compacted revision, and ActorError.
     """
-    said = REQUESTS.read(_AskedRows, asked)
+    request = REQUESTS.read(_RowsRequest, body)
     now = (await store.range(Range(b"/", serializable=True))).revision
     try:
-        if said.since > 0:
-            return await _changes(store, said.since, now)
-        return await _page(store, said.revision if 0 < said.revision < now else now, said.after)
+        if request.since > 0:
+            return await _changes(store, request.since, now)
+        return await _page(
+            store, request.revision if 0 < request.revision < now else now, request.after
+        )
     except Compacted as error:
         raise ValueError(f"nothing before revision {error.compact_revision} is kept") from None
 
@@ -95,36 +97,41 @@ def _row(kv: KeyValue) -> dict[str, Any] | None:
         case "Pod":
             why = pod_unready_reason(obj)
             state = "Terminating" if "deletionTimestamp" in meta else status.get("phase", "")
-            said = {"state": state, "well": not why, "why": why, "node": spec.get("nodeName", "")}
+            summary = {
+                "state": state,
+                "well": not why,
+                "why": why,
+                "node": spec.get("nodeName", ""),
+            }
         case "Node":
             ready: Object = next(
                 (c for c in status.get("conditions", ()) if c["type"] == "Ready"), {}
             )
             well = ready.get("status") == "True"
             why = "" if well else ready.get("message", "")
-            said = {"state": "Ready" if well else "NotReady", "well": well, "why": why}
+            summary = {"state": "Ready" if well else "NotReady", "well": well, "why": why}
         case "Event":
             about = obj.get("involvedObject") or {}
             name = "/".join(filter(None, (about.get("namespace"), about.get("name"))))
             well = obj.get("type") != "Warning"
-            said = {"state": obj.get("reason", ""), "well": well, "why": obj.get("message", "")}
+            summary = {"state": obj.get("reason", ""), "well": well, "why": obj.get("message", "")}
         case _:
             wanted = spec.get("replicas", status.get("desiredNumberScheduled", 0))
             there = status.get("readyReplicas", status.get("numberReady", 0))
-            said = {"state": f"{there}/{wanted} ready", "well": there == wanted, "why": ""}
-    return {"kind": obj["kind"], "name": name, "revision": kv.mod_revision, **said}
+            summary = {"state": f"{there}/{wanted} ready", "well": there == wanted, "why": ""}
+    return {"kind": obj["kind"], "name": name, "revision": kv.mod_revision, **summary}
 
 
-async def history(store: Store, asked: object) -> dict[str, Any]:
+async def history(store: Store, body: object) -> dict[str, Any]:
     """Return the recent versions of one object shown in the dashboard, newest first.
 
-    ``asked`` is the request body, with the object's store key and the newest revision to include.
+    ``body`` is the request body, with the object's store key and the newest revision to include.
     Raises ValueError for kinds that the dashboard does not show, such as Secrets, and ActorError.
     """
-    said = REQUESTS.read(_AskedHistory, asked)
-    key, revision = said.key.encode(), said.revision
+    request = REQUESTS.read(_HistoryRequest, body)
+    key, revision = request.key.encode(), request.revision
     if not key.startswith(_SHOWN) or not 0 <= revision < 1 << 63:
-        raise ValueError(f"there is no row {said.key!r} at revision {revision}")
+        raise ValueError(f"there is no row {request.key!r} at revision {revision}")
     versions = []
     with suppress(Compacted):
         for _ in range(_VERSIONS_MAX):

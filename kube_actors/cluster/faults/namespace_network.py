@@ -43,7 +43,7 @@ class RealNetworkFaults:
         self._on_router = (Endpoint(dns_address, owners("dns")), Endpoint(fabric.address, CLIENT))
         self._changed, self._applied = anyio.Event(), anyio.Event()
         self._interceptors: dict[_Namespace, tuple[Interceptor, anyio.CancelScope]] = {}
-        self._told: tuple[list[int], frozenset[str]] = ([], frozenset())
+        self._applied_state: tuple[list[int], frozenset[str]] = ([], frozenset())
         faults.links_changed, faults.await_links = self._wake, self._await_rules
         for node in nodes.values():
             node.on_attach, node.on_detach = self._pod_attached, self._wake
@@ -90,9 +90,9 @@ class RealNetworkFaults:
     async def _tell_skipped_time(self, holds: AsyncExitStack) -> None:
         """Say what the links do now, since the kernel retransmits on the machine's clock."""
         active, off = self._active(), self._faults.powered_off
-        if (state := ([handle.id for handle in active], off)) == self._told:
+        if (state := ([handle.id for handle in active], off)) == self._applied_state:
             return
-        self._told = state
+        self._applied_state = state
         await holds.aclose()
         if not all(isinstance(handle.fault, Partition | Delay) for handle in active):
             holds.enter_context(real_time_only("a network fault makes TCP retransmit at random"))

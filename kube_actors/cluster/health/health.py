@@ -37,13 +37,17 @@ class Health:
     """
 
     def __init__(
-        self, actor: Actor, masters: int, door: ApiLoadBalancer, engine: Store | None = None
+        self,
+        actor: Actor,
+        masters: int,
+        load_balancer: ApiLoadBalancer,
+        engine: Store | None = None,
     ) -> None:
         self._actor = actor
         self._engine = engine
-        self._door = door
+        self._load_balancer = load_balancer
         self._journal = HealthLogger()
-        door.serving = self._journal.follow
+        load_balancer.serving = self._journal.follow
         self._known: dict[int, MemberStatus | None] = dict.fromkeys(range(1, masters + 1))
         self.serving: frozenset[int] = frozenset()
         """The masters whose API servers responded to the last poll."""
@@ -97,14 +101,14 @@ class Health:
                 await self.refresh()
                 polled_s = anyio.current_time()
             now_s = anyio.current_time()
-            if self._door.requests != requests:
-                requests = self._door.requests
+            if self._load_balancer.requests != requests:
+                requests = self._load_balancer.requests
                 quick_until_s = now_s + STIRRED_S
             if now_s < quick_until_s:
                 await anyio.sleep(self.poll_s)
             else:
                 with anyio.move_on_after(CALM_POLL_S):
-                    await self._door.wait_request()
+                    await self._load_balancer.wait_request()
 
     async def refresh(self) -> None:
         """Poll all members concurrently; one that times out counts as unresponsive."""
@@ -112,18 +116,18 @@ class Health:
         async with anyio.create_task_group() as tasks:
             for number in list(self._known):
                 tasks.start_soon(self._ask, number)
-            for number in self._door.masters():
+            for number in self._load_balancer.masters():
                 tasks.start_soon(self._knock, number, silent)
-        self.serving = frozenset(self._door.masters()) - silent.keys()
+        self.serving = frozenset(self._load_balancer.masters()) - silent.keys()
         self._journal.members(self._known, anyio.current_time())
         # A master is healthy only if its API server responds, not just its store.
-        self._door.set_health({n: s for n, s in self._known.items() if n not in silent})
+        self._load_balancer.set_health({n: s for n, s in self._known.items() if n not in silent})
 
     async def _knock(self, number: int, silent: dict[int, None]) -> None:
         try:
             # Unlike /livez, /readyz also checks that the store is reachable.
-            asked = ApiRequest("GET", "/readyz", user=_USER, groups=_GROUPS)
-            await self._actor.call(f"apiserver/{number}", asked, timeout_s=ANSWER_S)
+            request = ApiRequest("GET", "/readyz", user=_USER, groups=_GROUPS)
+            await self._actor.call(f"apiserver/{number}", request, timeout_s=ANSWER_S)
         except ActorError:
             silent[number] = None
 

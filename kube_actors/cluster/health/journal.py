@@ -39,12 +39,12 @@ class HealthLogger:
                 log_event(_log, level, f"store/{number}", event)
             if before is not None or answers:
                 self._answers[number] = answers
-        said = [status for status in known.values() if status is not None]
-        self._tell_quorum(said, len(known), now_s)
-        if any(not status.read_only for status in said):
+        statuses = [status for status in known.values() if status is not None]
+        self._tell_quorum(statuses, len(known), now_s)
+        if any(not status.read_only for status in statuses):
             self._tell_isolation(known, now_s)
-        if said:
-            self._tell_alarms(max(said, key=lambda status: status.applied_index))
+        if statuses:
+            self._tell_alarms(max(statuses, key=lambda status: status.applied_index))
 
     def _tell_isolation(self, known: Mapping[int, MemberStatus | None], now_s: float) -> None:
         """Log the members that stay read-only for longer than an election while others write."""
@@ -56,10 +56,10 @@ class HealthLogger:
             elif self._isolated_s.pop(number, None) == inf and status is not None:
                 log_event(_log, logging.INFO, f"store/{number}", "member-back")
 
-    def _tell_quorum(self, said: list[MemberStatus], members: int, now_s: float) -> None:
-        heard = max((status.answering for status in said), default=0)
-        counts = {"answering": min(len(said), heard), "members": members}
-        if any(not status.read_only for status in said):
+    def _tell_quorum(self, statuses: list[MemberStatus], members: int, now_s: float) -> None:
+        most_answering = max((status.answering for status in statuses), default=0)
+        counts = {"answering": min(len(statuses), most_answering), "members": members}
+        if any(not status.read_only for status in statuses):
             if not self._writable and self._halted_s is not None:
                 log_event(_log, logging.INFO, "store", "writable-again", **counts)
             self._writable, self._halted_s = True, None

@@ -173,8 +173,8 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
             return self._machine.trouble
         if not self.health.leader:
             answering = sum(1 for each in self.health.members.values() if each is not None)
-            said = f"the store has no leader: {answering} of {self.masters} members answer"
-            return "; ".join((said, *self.network.conflicts.values(), *refusals(self.network)))
+            reason = f"the store has no leader: {answering} of {self.masters} members answer"
+            return "; ".join((reason, *self.network.conflicts.values(), *refusals(self.network)))
         return "" if self.app.masters() else "the API is not served yet"
 
     @property
@@ -391,17 +391,17 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         self.url = f"https://{with_port(connect_host(host), self._reached_at[1])}"
         return listener
 
-    async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
+    async def _debug(self, what: str, body: object) -> dict[str, Any] | AsyncIterator[bytes]:
         if what == "status":
-            REQUESTS.read(Nothing, asked)
+            REQUESTS.read(Nothing, body)
             return await self.status()
         if what.startswith("store/"):
             await self._refresh_store_errors()
-            return await self._administration.answer(what.removeprefix("store/"), asked)
+            return await self._administration.answer(what.removeprefix("store/"), body)
         if what in InspectionHandler.QUESTIONS:
-            return await self._lookout.answer(what, asked)
+            return await self._lookout.answer(what, body)
         if what in ("chaos", "chaos/faults"):
-            return await self._coordinator.handle(what, asked)
+            return await self._coordinator.handle(what, body)
         raise ValueError(f"unknown path {what!r}: use status or store/VERB")
 
 

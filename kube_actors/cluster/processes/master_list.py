@@ -81,8 +81,8 @@ class MasterList:
                     (own.name, own.peer_urls) != (self.name, peer_urls)
                     or tuple(client_urls) not in ((), own.client_urls)
                 ):
-                    said = UpdateMember(own.id, peer_urls, tuple(client_urls), self.name)
-                    await actor.call(address, said, timeout_s=ASK_S)
+                    update = UpdateMember(own.id, peer_urls, tuple(client_urls), self.name)
+                    await actor.call(address, update, timeout_s=ASK_S)
             except ActorError:
                 # The member is restarting or has no quorum: keep the current list.
                 pass

@@ -99,8 +99,8 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
         """Return why the node is not ready."""
         masters = len({*self.options.join.names, *self.network.connected})
         connected = len(self.network.connected)
-        said = f"the node is not Ready: connected to {connected} of {masters} masters"
-        return "; ".join((said, *refusals(self.network)))
+        reason = f"the node is not Ready: connected to {connected} of {masters} masters"
+        return "; ".join((reason, *refusals(self.network)))
 
     async def _is_ready(self) -> bool:
         if not self._machine.kubelet_started:

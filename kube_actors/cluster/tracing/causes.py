@@ -80,7 +80,9 @@ def causal_trace(messages: Sequence[ActorMessage], change: Change | str) -> list
         named = [each for each in every if str(each.object) == f"{kind.lower()}/{name}"]
         if not named:
             latest = list(dict.fromkeys(str(each.object) for each in reversed(every)))
-            known = ", ".join(latest[:_NAMED] + ["…"] * (len(latest) > _NAMED)) or "nothing"
+            known = (
+                ", ".join(latest[:_NAMED] + (["…"] if len(latest) > _NAMED else [])) or "nothing"
+            )
             raise ValueError(f"no change of {change} was recorded, only of {known}")
         change = named[-1]
     return _link([messages[index] for index in sorted(_select(messages, change))])

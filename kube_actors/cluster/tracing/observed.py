@@ -90,7 +90,9 @@ class ActorMessage:
                 words.append(str(value) if bare else f"{name}={to_data(value, name)}")
         names = list(dict.fromkeys(str(each) for each in self.objects if each.name))
         more = len(names) - _OBJECTS_NAMED
-        return " ".join([*words, *names[:_OBJECTS_NAMED], *[f"and {more} more"] * (more > 0)])
+        return " ".join(
+            [*words, *names[:_OBJECTS_NAMED], *([f"and {more} more"] if more > 0 else [])]
+        )
 
     def __str__(self) -> str:
         return f"{self.source} -> {self.target}  {self.kind} {self.summary}"

@@ -36,8 +36,8 @@ def policy_record(obj: Object) -> PolicyRecord:
     if (obj.get("status") or {}).get("observedGeneration") == generation:
         return PolicyRecord(*identity(obj), generation, None)
     found = type_warnings(obj, BUILTIN)
-    told = tuple((each["fieldRef"], each["warning"]) for each in found)
-    return PolicyRecord(*identity(obj), generation, told)
+    warnings = tuple((each["fieldRef"], each["warning"]) for each in found)
+    return PolicyRecord(*identity(obj), generation, warnings)
 
 
 def policy_keys(_view: View, _: PolicyRecord | None, new: PolicyRecord | None) -> tuple[Key, ...]:

@@ -66,12 +66,12 @@ class TokenSecretState:
 
 def token_secret(obj: Object) -> TokenSecret:
     """Build the cache record of a token Secret, without the token itself."""
-    told = obj["metadata"].get("annotations") or {}
+    annotations = obj["metadata"].get("annotations") or {}
     data = obj.get("data") or {}
     return TokenSecret(
         *identity(obj),
-        account=told.get(ACCOUNT, ""),
-        account_uid=told.get(UID, ""),
+        account=annotations.get(ACCOUNT, ""),
+        account_uid=annotations.get(UID, ""),
         certificate=data.get("ca.crt") or "",
         space=data.get("namespace") or "",
         has_token=bool(data.get("token")),

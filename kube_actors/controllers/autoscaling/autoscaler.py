@@ -124,8 +124,8 @@ class _Evaluation:
             raise self._no_scale(str(error)) from None
 
     def _no_scale(self, text: str) -> Stopped:
-        said = f"the HPA controller was unable to get the target's current scale: {text}"
-        return Stopped("AbleToScale", "FailedGetScale", said, event=text)
+        message = f"the HPA controller was unable to get the target's current scale: {text}"
+        return Stopped("AbleToScale", "FailedGetScale", message, event=text)
 
     def scale(self, path: str) -> Object:
         """Read the workload's Scale; raises Stopped."""
@@ -179,8 +179,8 @@ class _Evaluation:
         best = max(proposals, key=lambda one: one.replicas, default=None)
         if best is None or (failures and best.replicas < scale.wanted):
             first = failures[0] if failures else NoProposal("FailedGetMetrics", "there are none")
-            said = f"the HPA was unable to compute the replica count: {first}"
-            stopped = Stopped("ScalingActive", first.reason, said)
+            message = f"the HPA was unable to compute the replica count: {first}"
+            stopped = Stopped("ScalingActive", first.reason, message)
             counted = f"{len(failures)} invalid out of {len(metrics)}"
             text = f"invalid metrics ({counted}), first error is: {first.within}{first}"
             stopped.events = [(one.reason, str(one)) for one in failures]
@@ -265,8 +265,8 @@ def _judge(judged: _Evaluation) -> list[Effect]:
     elif current < least:
         wanted, why = least, "Current number of replicas below Spec.MinReplicas"
     else:
-        asked, metric, events = judged.by_metrics(scale)
-        wanted = judged.paced(current, asked, (least, most))
+        proposed, metric, events = judged.by_metrics(scale)
+        wanted = judged.paced(current, proposed, (least, most))
         why = f"{metric} above target" if wanted > current else "All metrics below target"
     judged.status["desiredReplicas"] = wanted
     return events if wanted == current else [*events, *_resize(judged, path, found, wanted, why)]
@@ -283,15 +283,15 @@ def _resize(judged: _Evaluation, path: str, scale: Object, wanted: int, why: str
         judged.status["lastScaleTime"] = judged.round.timestamp
     moment = Moment(judged.round.now_s, wanted - current)
     judged.past = ScaleHistory(judged.past.recommended, (*judged.past.changed, moment))
-    said = f"New size: {wanted}; reason: {why}"
-    told = Announce(
-        judged.owner, "SuccessfulRescale", said, "FailedRescale", said + "; error: {error}"
+    message = f"New size: {wanted}; reason: {why}"
+    announcement = Announce(
+        judged.owner, "SuccessfulRescale", message, "FailedRescale", message + "; error: {error}"
     )
     # Omit the resourceVersion: every status write of the workload would cause a conflict.
     # Kubernetes overrides such conflicts too.
     meta = {key: value for key, value in scale["metadata"].items() if key != "resourceVersion"}
     new = {**scale, "metadata": meta, "spec": {**(scale.get("spec") or {}), "replicas": wanted}}
-    return [Put(path, new, told)]
+    return [Put(path, new, announcement)]
 
 
 def autoscaler_record(obj: Object) -> Autoscaler:

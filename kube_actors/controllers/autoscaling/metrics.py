@@ -240,7 +240,7 @@ def _of_pods(
     type_, source = metric["type"], metric[SOURCES[metric["type"]]]
     percent, container = _percent(source), source.get("container", "")
     resource = "" if type_ == "Pods" else source["name"]
-    readings = _told(items) if type_ == "Pods" else _used(items, resource, container)
+    readings = _custom_readings(items) if type_ == "Pods" else _used(items, resource, container)
     requests = requests_of(pods, resource, container) if percent and type_ != "Pods" else {}
     target = Target(percent=percent) if requests else Target(_amount(source["target"], _AVERAGE))
     sorted_ = sort_pods(pods, readings, resource, now_s)
@@ -284,7 +284,7 @@ def _window_s(item: Object) -> float:
         return 0.0
 
 
-def _told(items: Sequence[Object]) -> dict[str, Reading]:
+def _custom_readings(items: Sequence[Object]) -> dict[str, Reading]:
     """Parse custom MetricValues into readings by pod name."""
     return {
         item["describedObject"]["name"]: Reading(
@@ -315,8 +315,8 @@ def _of_total(
         replicas = for_total(scale.wanted, count_ready(pods), ratio, tolerance)
         current = {"value": _quantity(total)}
     if type_ == "External":
-        said = f"external metric {name}({_in_go(source)})"
-        return Proposal(replicas, said, _status(metric, current, metric=source["metric"]))
+        description = f"external metric {name}({_in_go(source)})"
+        return Proposal(replicas, description, _status(metric, current, metric=source["metric"]))
     described = source["describedObject"]
     more = {"metric": source["metric"], "describedObject": described}
     return Proposal(

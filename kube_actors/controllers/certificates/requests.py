@@ -76,26 +76,26 @@ class Requested:
 
 def reconcile(state: Requested, round_: Round) -> tuple[Effect, ...]:
     """Approve, sign or delete a CSR, according to its state."""
-    metadata, told = state.request["metadata"], state.conditions
+    metadata, conditions = state.request["metadata"], state.conditions
     left_s = _ends_s(state) - round_.now_s
     if left_s <= 0:
         return (Delete(KIND, "", metadata["name"], metadata["uid"]),)
     waiting = (RequeueAfter(left_s),) if left_s < math.inf else ()
-    if state.certificate or "Denied" in told or "Failed" in told:
+    if state.certificate or "Denied" in conditions or "Failed" in conditions:
         return waiting
-    step = _signed if "Approved" in told else _approved
+    step = _signed if "Approved" in conditions else _approved
     return (*step(state, round_), *waiting)
 
 
 def _ends_s(state: Requested) -> float:
     """Return when to delete a CSR; never while it is approved and waiting for its signer."""
-    told, certificate = state.conditions, state.certificate
-    if not told:
+    conditions, certificate = state.conditions, state.certificate
+    if not conditions:
         return (seconds(state.request["metadata"]["creationTimestamp"]) or math.inf) + _PENDING_S
-    settled = [told[each] for each in ("Denied", "Failed") if each in told]
+    settled = [conditions[each] for each in ("Denied", "Failed") if each in conditions]
     ends = [math.inf]
     if certificate:
-        settled += [told[each] for each in ("Approved",) if each in told]
+        settled += [conditions[each] for each in ("Approved",) if each in conditions]
         ends.append(_expires_s(certificate))
     ends += [(seconds(each.get("lastUpdateTime")) or math.inf) + _SETTLED_S for each in settled]
     return min(ends)
@@ -124,13 +124,13 @@ def _approved(state: Requested, round_: Round) -> tuple[Effect, ...]:
         (allowed,) = round_.need(_review(spec, subresource))
         if allowed:
             text = _AFTER_REVIEW.format(whose)
-            return (_told(state, round_, "approval", "Approved", "AutoApproved", text),)
+            return (_add_condition(state, round_, "approval", "Approved", "AutoApproved", text),)
     # Retry, so that a role bound later takes effect without a change to the CSR.
     return (RequeueAfter(_RETRY_S),)
 
 
 def _review(spec: Object, subresource: str) -> Review:
-    asked = {
+    attributes = {
         "group": "certificates.k8s.io",
         "resource": RESOURCE,
         "subresource": subresource,
@@ -138,7 +138,7 @@ def _review(spec: Object, subresource: str) -> Review:
     }
     who = {"user": spec.get("username", ""), "groups": spec.get("groups") or []}
     also = {key: spec[key] for key in ("uid", "extra") if spec.get(key)}
-    return Review(orjson.dumps({**who, **also, "resourceAttributes": asked}))
+    return Review(orjson.dumps({**who, **also, "resourceAttributes": attributes}))
 
 
 def _signed(state: Requested, round_: Round) -> tuple[Effect, ...]:
@@ -149,18 +149,18 @@ def _signed(state: Requested, round_: Round) -> tuple[Effect, ...]:
     try:
         why = refusal(signer, state.parsed(), usages)
         if not why:
-            asked_s = spec.get("expirationSeconds") or VALID_S
-            valid_s = min(max(asked_s, _SHORTEST_S), VALID_S)
+            requested_s = spec.get("expirationSeconds") or VALID_S
+            valid_s = min(max(requested_s, _SHORTEST_S), VALID_S)
             request = base64.b64decode(spec["request"])
             pem = state.sign(request, usages, now_s=round_.now_s, valid_s=valid_s)
             status = {"certificate": base64.b64encode(pem).decode("ascii")}
             return (_patch(state, "status", status),)
     except ValueError as error:
         why = str(error)
-    return (_told(state, round_, "status", "Failed", "SignerValidationFailure", why),)
+    return (_add_condition(state, round_, "status", "Failed", "SignerValidationFailure", why),)
 
 
-def _told(
+def _add_condition(
     state: Requested, round_: Round, subresource: str, type_: str, reason: str, message: str
 ) -> Effect:
     condition = {"type": type_, "status": "True", "reason": reason, "message": message}

@@ -44,8 +44,8 @@ def reconcile(state: Whole, round_: Round) -> tuple[Effect, ...]:
     definition = state.object()
     served = [each["name"] for each in definition["spec"]["versions"] if each["served"]]
     if not served or not is_true(definition["status"].get("conditions"), "Established"):
-        told = ("NeverEstablished", "resource was never established")
-        return _let_go(state, definition, told, round_)
+        reason_and_message = ("NeverEstablished", "resource was never established")
+        return _let_go(state, definition, reason_and_message, round_)
     plural, _, group = state.name.partition(".")
     survey = Survey(f"{plural}.{served[0]}.{group}", "", errors_ok=True)
     left: Sequence[Object] | StatusError = round_.need(survey)[0]
@@ -53,12 +53,14 @@ def reconcile(state: Whole, round_: Round) -> tuple[Effect, ...]:
         failed = _failed(state, definition, f"could not list instances: {left.message}", round_)
         return (*failed, RequeueAfter(_GROWN_S))
     if not left:
-        told = ("InstanceDeletionCompleted", "removed all instances")
-        return _let_go(state, definition, told, round_)
+        reason_and_message = ("InstanceDeletionCompleted", "removed all instances")
+        return _let_go(state, definition, reason_and_message, round_)
     errors = [each.message for each in round_.failures("delete")]
     if not errors and _terminating(definition).get("reason") != "InstanceDeletionInProgress":
         text = "CustomResource deletion is in progress"
-        begun = _told(state, definition, True, "InstanceDeletionInProgress", text, round_)
+        begun = _set_terminating(
+            state, definition, True, "InstanceDeletionInProgress", text, round_
+        )
         return (begun,)
     untouched = [item["metadata"] for item in left if "deletionTimestamp" not in item["metadata"]]
     namespaces = dict.fromkeys(metadata.get("namespace", "") for metadata in untouched)
@@ -72,14 +74,14 @@ def reconcile(state: Whole, round_: Round) -> tuple[Effect, ...]:
 def _failed(state: Whole, definition: Object, message: str, round_: Round) -> tuple[Effect, ...]:
     if _terminating(definition).get("message") == message:
         return ()
-    return (_told(state, definition, True, "InstanceDeletionFailed", message, round_),)
+    return (_set_terminating(state, definition, True, "InstanceDeletionFailed", message, round_),)
 
 
 def _terminating(definition: Object) -> Object:
     return find_condition(definition["status"].get("conditions"), "Terminating") or {}
 
 
-def _told(
+def _set_terminating(
     state: Whole, definition: Object, holds: bool, reason: str, message: str, round_: Round
 ) -> Patch:
     status = with_condition(
@@ -89,12 +91,12 @@ def _told(
 
 
 def _let_go(
-    state: Whole, definition: Object, told: tuple[str, str], round_: Round
+    state: Whole, definition: Object, reason_and_message: tuple[str, str], round_: Round
 ) -> tuple[Effect, ...]:
     rest = [each for each in definition["metadata"]["finalizers"] if each != CLEANUP]
-    if rest and _terminating(definition).get("reason") != told[0]:
+    if rest and _terminating(definition).get("reason") != reason_and_message[0]:
         # Other finalizers keep the CRD, so first report that its custom resources are gone.
-        return (_told(state, definition, False, *told, round_),)
+        return (_set_terminating(state, definition, False, *reason_and_message, round_),)
     return (state.patch(KIND, metadata={"finalizers": rest or None}),)
 
 

@@ -74,11 +74,11 @@ def reconcile(migration: Object, round_: Round) -> tuple[Effect, ...]:
             < (seconds(migration["metadata"].get("creationTimestamp")) or 0) + PATIENCE_S
         ):
             return (RequeueAfter(_RETRY_S),)
-        return _told(migration, round_, "Failed", "resource does not exist in discovery")
+        return _set_state(migration, round_, "Failed", "resource does not exist in discovery")
     if round_.failure is not None and round_.failure.reason in _REFUSALS:
-        return _told(migration, round_, "Failed", round_.failure.message)
+        return _set_state(migration, round_, "Failed", round_.failure.message)
     if not is_true((migration.get("status") or {}).get("conditions"), "Running"):
-        return _told(migration, round_, "Running")
+        return _set_state(migration, round_, "Running")
     (definition,) = round_.need(Look(DEFINITIONS, "", kind.group_resource))
     return _page(migration, kind, definition, round_)
 
@@ -93,8 +93,8 @@ def _page(
     path = f"{kind.root_path}/{kind.plural}"
     (page,) = round_.need(Fetch(path, (("limit", str(PAGE)), ("continue", token))))
     if isinstance(page, StatusError):
-        told = _told(migration, round_, "Running", str(page))
-        return (*told, Remember(_Position(about)), RequeueAfter(_RETRY_S))
+        status_effects = _set_state(migration, round_, "Running", str(page))
+        return (*status_effects, Remember(_Position(about)), RequeueAfter(_RETRY_S))
     name = kind.qualified
     metadata = [item["metadata"] for item in page["items"]]
     patches = Together(
@@ -110,11 +110,13 @@ def _page(
         patches,
         Remember(_Position(about, token)),
         *trimmed,
-        *_told(migration, round_, "Succeeded"),
+        *_set_state(migration, round_, "Succeeded"),
     )
 
 
-def _told(migration: Object, round_: Round, state: str, message: str = "") -> tuple[Effect, ...]:
+def _set_state(
+    migration: Object, round_: Round, state: str, message: str = ""
+) -> tuple[Effect, ...]:
     status = migration.get("status") or {}
     conditions = status.get("conditions")
     for each in dict.fromkeys(("Running", state)):

@@ -85,7 +85,7 @@ def reconcile(state: Reserved, round_: Round) -> tuple[Effect, ...]:
         for each in before
         if _is_pod(each) and each["uid"] not in pods
     ]
-    if not all(map(round_.asked, looks)):
+    if not all(map(round_.has_answer, looks)):
         return tuple(looks)
     pods |= {
         pod["metadata"]["uid"]: _consumer(pod) for look in looks if (pod := round_.answers[look])

@@ -71,7 +71,7 @@ def _gather(view: View, key: str) -> PodClaimTemplates | None:
 
 def reconcile(state: PodClaimTemplates, _round: Round) -> tuple[Effect, ...]:
     """Create a ResourceClaim from each existing template and record it in the pod's status."""
-    pod, told = state.pod, []
+    pod, claim_statuses = state.pod, []
     about, failed = (
         Reference("v1", "Pod", pod.namespace, pod.name, pod.uid),
         "FailedResourceClaimCreation",
@@ -86,9 +86,9 @@ def reconcile(state: PodClaimTemplates, _round: Round) -> tuple[Effect, ...]:
         effects.append(
             Create(claim, Announce(about, failed_reason=failed, failed_message="{error}"))
         )
-        told.append({"name": own_name, "resourceClaimName": claim["metadata"]["name"]})
-    if told:
-        effects.append(patch_pod_status(pod, {"resourceClaimStatuses": told}))
+        claim_statuses.append({"name": own_name, "resourceClaimName": claim["metadata"]["name"]})
+    if claim_statuses:
+        effects.append(patch_pod_status(pod, {"resourceClaimStatuses": claim_statuses}))
     return tuple(effects)
 
 

@@ -124,7 +124,7 @@ class Round:
         found = (self.failure, *self.failure.others) if self.failure else ()
         return [each for each in found if each.verb in verbs and kind in ("", each.kind)]
 
-    def asked(self, question: Question) -> bool:
+    def has_answer(self, question: Question) -> bool:
         """Check whether the loop has already made this API server read for the reconcile.
 
         This is true even if the read found nothing and its result is None.
@@ -136,7 +136,7 @@ class Round:
 
         Raises Unanswered, listing the missing reads, if the loop has yet to make any of them.
         """
-        if unknown := tuple(each for each in dict.fromkeys(questions) if not self.asked(each)):
+        if unknown := tuple(each for each in dict.fromkeys(questions) if not self.has_answer(each)):
             raise Unanswered(unknown)
         return [self.answers[each] for each in questions]
 

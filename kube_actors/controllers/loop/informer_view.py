@@ -29,7 +29,7 @@ class InformerView:
         self._changed_s: dict[tuple[str, str, str], float] = {}
         self._deleted: OrderedDict[str, None] = OrderedDict()
         self._revision = 0
-        self._unasked: dict[str, tuple[Callable[[], object], bool]] = {}
+        self._unused: dict[str, tuple[Callable[[], object], bool]] = {}
         self._begun: list[Informer[Any]] = []
 
     def defer(self, kind: str, begin: Callable[[], object], *, piecemeal: bool) -> None:
@@ -38,7 +38,7 @@ class InformerView:
         ``begin`` is the function that starts it. Reconciles then wait for the informer to sync,
         unless ``piecemeal`` is true.
         """
-        self._unasked[kind] = begin, piecemeal
+        self._unused[kind] = begin, piecemeal
 
     def incomplete(self) -> Informer[Any] | None:
         """Return an informer that was started on demand and has not synced yet, or None.
@@ -47,10 +47,10 @@ class InformerView:
         """
         return next((each for each in self._begun if not each.synced), None)
 
-    def _asked(self, kind: str) -> Informer[Any]:
+    def _use_informer(self, kind: str) -> Informer[Any]:
         informer = self._informers[kind]
-        if kind in self._unasked:
-            begin, piecemeal = self._unasked.pop(kind)
+        if kind in self._unused:
+            begin, piecemeal = self._unused.pop(kind)
             begin()
             if not piecemeal:
                 self._begun.append(informer)
@@ -67,22 +67,22 @@ class InformerView:
 
     def get(self, kind: str, namespace: str, name: str) -> Any:
         """Return an object's cache record or None; raises KeyError for an unwatched kind."""
-        return self._asked(kind).get(namespace, name)
+        return self._use_informer(kind).get(namespace, name)
 
     def indexed(self, kind: str, index: str, value: str) -> Sequence[Any]:
         """Return the cached objects that the informer index ``index`` lists under ``value``.
 
         Raises KeyError for an unknown index.
         """
-        return self._asked(kind).indexed(index, value)
+        return self._use_informer(kind).indexed(index, value)
 
     def count(self, kind: str, index: str, value: str) -> int:
         """Count the cached objects that the informer index ``index`` lists under ``value``."""
-        return self._asked(kind).count(index, value)
+        return self._use_informer(kind).count(index, value)
 
     def values(self, kind: str) -> Sequence[Any]:
         """Return all records of a kind, in the order they were added."""
-        return self._asked(kind).values()
+        return self._use_informer(kind).values()
 
     def changed_at_s(self, kind: str, namespace: str, name: str) -> float | None:
         """Return the Unix time of an object's last seen heartbeat or deletion; None if unknown."""

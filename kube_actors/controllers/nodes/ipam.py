@@ -88,8 +88,8 @@ def reconcile(state: Allocation, round_: Round) -> tuple[Effect, ...]:
         block = given.get(node.uid) or next((b for b in _free(state, node) if b not in taken), None)
         if block is None:
             about = Reference("v1", "Node", "", node.name, node.uid)
-            told = Emit(about, "CIDRNotAvailable", f"no free /{PREFIX} CIDR was found in {RANGE}")
-            lacking = (told, RequeueAfter(60))
+            event = Emit(about, "CIDRNotAvailable", f"no free /{PREFIX} CIDR was found in {RANGE}")
+            lacking = (event, RequeueAfter(60))
             break
         given[node.uid] = block
         taken.add(block)

@@ -33,9 +33,9 @@ from kube_actors.controllers.objects.pods import (
     ready_since_s,
 )
 from kube_actors.controllers.objects.selection import (
-    asked_exactly,
     chosen_from,
     labelled,
+    required_labels_of,
     selecting,
     selectors_for,
 )
@@ -48,7 +48,6 @@ __all__ = [
     "FINISHED_PHASES",
     "POD_TEMPLATE_HASH",
     "PodRecord",
-    "asked_exactly",
     "availability_wait",
     "chosen_from",
     "claim",
@@ -61,6 +60,7 @@ __all__ = [
     "pod_from",
     "pod_record",
     "ready_since_s",
+    "required_labels_of",
     "safe_suffix",
     "scale_path",
     "scaled_value",

@@ -37,7 +37,7 @@ def labelled(record: Any) -> tuple[str, ...]:
     return (space, *(_place(space, *label) for label in labels if label[0] not in _NO_PLACES))
 
 
-def asked_exactly(selector: LabelSelector) -> dict[str, str]:
+def required_labels_of(selector: LabelSelector) -> dict[str, str]:
     """Return the labels for which a selector requires exactly one value."""
     return {
         one.key: one.values[0]
@@ -46,16 +46,16 @@ def asked_exactly(selector: LabelSelector) -> dict[str, str]:
     }
 
 
-def selecting(namespace: str, asked: Mapping[str, str]) -> tuple[str, ...]:
+def selecting(namespace: str, required_labels: Mapping[str, str]) -> tuple[str, ...]:
     """Return the index key for an object that has a label selector, such as a Service.
 
-    ``asked`` holds the labels that the selector requires. The key is made from the namespace and
-    the alphabetically first of these labels, skipping the few that are not indexed. If no label is
-    left, the key is just the namespace.
+    ``required_labels`` holds the labels that the selector requires. The key is made from the
+    namespace and the alphabetically first of these labels, skipping the few that are not indexed.
+    If no label is left, the key is just the namespace.
     """
-    for key in sorted(asked):
+    for key in sorted(required_labels):
         if key not in _NO_PLACES:
-            return (_place(namespace, key, asked[key]),)
+            return (_place(namespace, key, required_labels[key]),)
     return (namespace,)
 
 
@@ -68,13 +68,15 @@ def selectors_for(view: View, kind: str, index: str, record: Any) -> list[Any]:
 
 
 def chosen_from(
-    view: View, kind: str, index: str, namespace: str, asked: Mapping[str, str]
+    view: View, kind: str, index: str, namespace: str, required_labels: Mapping[str, str]
 ) -> Sequence[Any]:
     """Use the label index to find the cached objects that may match a selector.
 
-    ``asked`` holds the labels that the selector requires. The result is a small superset of the
-    matches, so the caller must still apply the selector.
+    ``required_labels`` holds the labels that the selector requires. The result is a small superset
+    of the matches, so the caller must still apply the selector.
     """
-    places = [_place(namespace, *label) for label in asked.items() if label[0] not in _NO_PLACES]
+    places = [
+        _place(namespace, *label) for label in required_labels.items() if label[0] not in _NO_PLACES
+    ]
     best = min(places, key=lambda place: view.count(kind, index, place), default=namespace)
     return view.indexed(kind, index, best)

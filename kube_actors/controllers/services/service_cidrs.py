@@ -77,12 +77,12 @@ def reconcile(state: Blocks, round_: Round) -> tuple[Effect, ...]:
     if not kept.deleting:
         if FINALIZER not in kept.finalizers:
             return (_finalized(kept, [*kept.finalizers, FINALIZER]),)
-        return _said(kept, round_, "True", "", _READY)
+        return _set_ready(kept, round_, "True", "", _READY)
     if FINALIZER not in kept.finalizers:
         return ()
     for one in state.addresses:
         if _within(one.name, [kept]) and not _within(one.name, state.others):
-            return _said(kept, round_, "False", "Terminating", _HELD)
+            return _set_ready(kept, round_, "False", "Terminating", _HELD)
     return (_finalized(kept, [each for each in kept.finalizers if each != FINALIZER]),)
 
 
@@ -90,7 +90,9 @@ def _finalized(kept: Block, finalizers: list[str]) -> Patch:
     return kept.patch("ServiceCIDR", metadata={"finalizers": finalizers or None})
 
 
-def _said(kept: Block, round_: Round, status: str, reason: str, text: str) -> tuple[Effect, ...]:
+def _set_ready(
+    kept: Block, round_: Round, status: str, reason: str, text: str
+) -> tuple[Effect, ...]:
     condition = new_condition("Ready", status, reason, text, round_.timestamp)
     conditions = set_condition(kept.status.get("conditions"), condition)
     about = Reference("networking.k8s.io/v1", "ServiceCIDR", "", kept.name, kept.uid)

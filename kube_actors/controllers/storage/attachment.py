@@ -135,13 +135,15 @@ def _detach(state: Attachable, round_: Round) -> tuple[list[Effect], list[Effect
         host = state.hosts.get(each.node)
         is_mounted = state.disk.unique_name in host.in_use if host else each.node in known
         if each.node in wanted:
-            mounts += [_Mount(each.node, None)] * is_mounted
+            if is_mounted:
+                mounts.append(_Mount(each.node, None))
             continue
         since_s = known.get(each.node)
         since_s = round_.now_s if since_s is None else since_s
         left_s = since_s + FORCE_DETACH_S - round_.now_s
         is_forced = (host and host.out_of_service) or (left_s <= 0 and not (host and host.ready))
-        mounts += [_Mount(each.node, since_s)] * is_mounted
+        if is_mounted:
+            mounts.append(_Mount(each.node, since_s))
         if is_forced or not is_mounted:
             deletions.append(Delete("VolumeAttachment", "", each.name, each.uid))
         elif left_s > 0:

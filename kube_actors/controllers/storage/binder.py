@@ -40,7 +40,7 @@ from kube_actors.controllers.storage.reclaiming import VolumeState, sync_volume
 from kube_actors.controllers.storage.records import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
-    PROVISIONER_ASKED,
+    PROVISIONER_ANNOTATIONS,
     ClaimRecord,
     ClassRecord,
     VolumeRecord,
@@ -89,12 +89,14 @@ def _gather(view: View, key: str) -> ClaimState | VolumeState | None:
     claim: ClaimRecord | None = view.get(CLAIMS, namespace, name)
     if claim is None:
         return None
-    asked = claim.claim
-    if asked.volume:
-        return ClaimState(claim, view.get(VOLUMES, "", asked.volume), (), None)
-    storage_class = view.get(CLASSES, "", asked.storage_class) if asked.storage_class else None
+    claim_spec = claim.claim
+    if claim_spec.volume:
+        return ClaimState(claim, view.get(VOLUMES, "", claim_spec.volume), (), None)
+    storage_class = (
+        view.get(CLASSES, "", claim_spec.storage_class) if claim_spec.storage_class else None
+    )
     offered = (*view.indexed(VOLUMES, "kept", key), *view.indexed(VOLUMES, "kept", ""))
-    suiting = [record for record in offered if record.volume.suits(asked)]
+    suiting = [record for record in offered if record.volume.suits(claim_spec)]
     is_simulated = storage_class is not None and storage_class.simulated is not None
     nodes = view.values("nodes") if is_simulated else ()
     return ClaimState(claim, None, suiting, storage_class, nodes)
@@ -167,23 +169,28 @@ def _kept_bound(
     # The volume cache may be stale, so confirm with a live read before marking the claim Lost.
     (found,) = round_.need(Look("PersistentVolume", "", claim.volume))
     if found is None:
-        told = "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!"
+        reason_and_message = (
+            "ClaimLost",
+            "Bound claim has lost its PersistentVolume. Data on the volume is lost!",
+        )
     elif (found["spec"].get("claimRef") or {}).get("uid", claim.uid) != claim.uid:
-        told = (
+        reason_and_message = (
             "ClaimMisbound",
             "Two claims are bound to the same volume, this one is bound incorrectly",
         )
     else:
         return ()
     lost = _claim_status(record, {"phase": "Lost", "accessModes": None, "capacity": None})
-    return (lost, Emit(_reference(record), *told, "Warning"))
+    return (lost, Emit(_reference(record), *reason_and_message, "Warning"))
 
 
 def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
     provisioner = found.storage_class.provisioner
     if provisioner not in NODE_PROVISIONERS:
         if record.provisioner != provisioner:
-            body = {"metadata": {"annotations": dict.fromkeys(PROVISIONER_ASKED, provisioner)}}
+            body = {
+                "metadata": {"annotations": dict.fromkeys(PROVISIONER_ANNOTATIONS, provisioner)}
+            }
             return (Patch("PersistentVolumeClaim", record.namespace, record.name, body),)
         text = (
             "Waiting for a volume to be created either by the external provisioner"

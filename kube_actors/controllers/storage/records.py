@@ -19,7 +19,7 @@ from kube_actors.api.storage import (
 )
 from kube_actors.controllers.loop import Record, identity
 
-PROVISIONER_ASKED = (
+PROVISIONER_ANNOTATIONS = (
     "volume.kubernetes.io/storage-provisioner",
     "volume.beta.kubernetes.io/storage-provisioner",
 )
@@ -91,7 +91,7 @@ def claim_record(claim: Object) -> ClaimRecord:
         claim=project_claim(claim),
         phase=status.get("phase") or "",
         capacity=size_of(status.get("capacity")),
-        provisioner=annotations.get(PROVISIONER_ASKED[0], ""),
+        provisioner=annotations.get(PROVISIONER_ANNOTATIONS[0], ""),
         source="dataSourceRef" in claim.get("spec", {}),
         completed=BIND_COMPLETED in annotations,
     )

@@ -243,10 +243,10 @@ def job_for(cronjob: Object, owner: Reference, due_s: float, zone: tzinfo = UTC)
 
 def _remove(job: CronChild, owner: Reference) -> Delete:
     where = (job.namespace, job.name, job.uid)
-    told = Announce(
+    announcement = Announce(
         owner, "SuccessfulDelete", "Deleted job {name}", "FailedDelete", "Deleted job: {error}"
     )
-    return Delete("Job", *where, propagation="Background", announce=told)
+    return Delete("Job", *where, propagation="Background", announce=announcement)
 
 
 def _tidy(state: CronState, owner: Reference) -> list[list[Effect]]:

@@ -40,10 +40,10 @@ from kube_actors.controllers.loop import (
 from kube_actors.controllers.objects import (
     BY_UID,
     PodRecord,
-    asked_exactly,
     chosen_from,
     labelled,
     pod_record,
+    required_labels_of,
     scale_path,
     scaled_value,
     selecting,
@@ -133,14 +133,14 @@ def expected_and_desired(state: BudgetState, round_: Round) -> tuple[int, int]:
     owned = {pod.owner_uid: pod for pod in state.pods if pod.owner_uid}
     known = (state.scales.get(uid) for uid in owned)
     others = [pod for uid, pod in owned.items() if state.scales.get(uid) is None]
-    expected = sum(dict(filter(None, known)).values()) + _asked_replicas(others, round_)
+    expected = sum(dict(filter(None, known)).values()) + _fetched_replicas(others, round_)
     if unavailable is not None:
         allowed = scaled_value(unavailable, expected, round_up=True)
         return expected, max(0, expected - allowed)
     return expected, scaled_value(least if least is not None else 1, expected, round_up=True)
 
 
-def _asked_replicas(pods: Sequence[BudgetPod], round_: Round) -> int:
+def _fetched_replicas(pods: Sequence[BudgetPod], round_: Round) -> int:
     """Sum the desired replicas of uncached controllers by reading their scale subresource."""
     answers = round_.need(*(Fetch(_scale_path(pod, round_)) for pod in pods))
     for pod, found in zip(pods, answers, strict=True):
@@ -174,8 +174,8 @@ def reconcile(state: BudgetState, round_: Round) -> tuple[Effect, ...]:
         conditions = set_condition(old.get("conditions"), condition)
         written = write_status(budget, {**old, "disruptionsAllowed": 0, "conditions": conditions})
         text = f"Failed to calculate the number of expected pods: {error}"
-        told = Emit(owner, "CalculateExpectedPodCountFailed", text, "Warning")
-        return (*written, *((told,) if written else ()), *later)
+        event = Emit(owner, "CalculateExpectedPodCountFailed", text, "Warning")
+        return (*written, *((event,) if written else ()), *later)
     healthy = sum(1 for pod in state.pods if pod.ready and pod.active and pod.name not in disrupted)
     allowed = max(0, healthy - desired) if expected > 0 else 0
     condition = _condition(budget, "SufficientPods" if allowed else "InsufficientPods", "", round_)
@@ -245,7 +245,7 @@ def gather(view: View, key: str) -> BudgetState | None:
     budget, selector = record.object(), record.selector
     pods = tuple(
         pod
-        for pod in chosen_from(view, "pods", "labelled", namespace, asked_exactly(selector))
+        for pod in chosen_from(view, "pods", "labelled", namespace, required_labels_of(selector))
         if selector.matches(pod.labels)
     )
     scales: dict[str, tuple[str, int] | None] = {}
@@ -279,7 +279,7 @@ def _pod_keys(view: View, old: PodRecord | None, new: PodRecord | None) -> list[
 def _selecting(budget: BudgetRecord) -> tuple[str, ...]:
     if budget.selector is None:
         return ()
-    return selecting(budget.namespace, asked_exactly(budget.selector))
+    return selecting(budget.namespace, required_labels_of(budget.selector))
 
 
 def _scale_keys(view: View, old: ScaleRecord | None, new: ScaleRecord | None) -> list[str]:

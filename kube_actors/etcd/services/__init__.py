@@ -19,19 +19,19 @@ from kube_actors.etcd.services.passwords import Entropy
 from kube_actors.etcd.services.watch import WatchService
 
 __all__ = [
-    "AuthService",
     "CLUSTER_ID",
+    "VERSION",
+    "Administration",
+    "AuthService",
+    "Authenticator",
     "ClusterService",
     "ConcurrencyService",
+    "Entropy",
     "HealthService",
     "KvService",
     "LeaderGuard",
     "LeaseService",
     "MaintenanceService",
     "Origin",
-    "Administration",
-    "Entropy",
-    "VERSION",
-    "Authenticator",
     "WatchService",
 ]

@@ -71,8 +71,8 @@ class ClusterService:
 
     async def update(self, request: Any, peer: Peer) -> Any:
         """Handle MemberUpdate: change the peer URLs, which are only informational here."""
-        asked = UpdateMember(_number(request.ID), _urls(request.peerURLs))
-        members = await self._change(peer, asked)
+        update = UpdateMember(_number(request.ID), _urls(request.peerURLs))
+        members = await self._change(peer, update)
         return await self._answer(pb.MemberUpdateResponse(), members)
 
     async def promote(self, request: Any, peer: Peer) -> Any:

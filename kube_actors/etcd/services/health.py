@@ -36,11 +36,11 @@ class HealthService:
         self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
     ) -> None:
         """Send the health status now, and again whenever it changes."""
-        said = 0
+        reported_state = 0
         while True:
             state = await self._state()
-            if state != said:
-                said = state
+            if state != reported_state:
+                reported_state = state
                 await answers.send(pb.HealthCheckResponse(status=state))
             await anyio.sleep(POLL_S)
 

@@ -49,8 +49,8 @@ class LeaseService:
         if request.TTL > TTL_S_MAX:
             raise GrpcError(Code.OUT_OF_RANGE, LEASE_TTL_TOO_LARGE)
         # As in etcd, the sign bit is not part of a lease ID.
-        asked = LeaseGrant(max(TTL_S_MIN, request.TTL), request.ID & (1 << 63) - 1)
-        state = await self._authenticator.ask(peer, asked)
+        grant = LeaseGrant(max(TTL_S_MIN, request.TTL), request.ID & (1 << 63) - 1)
+        state = await self._authenticator.ask(peer, grant)
         return await self._origin.fill(pb.LeaseGrantResponse(ID=state.id, TTL=state.granted_ttl_s))
 
     async def revoke(self, request: Any, peer: Peer) -> Any:

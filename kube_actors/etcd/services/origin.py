@@ -25,17 +25,17 @@ class Origin:
         self._clock = clock
         self._cluster_id = cluster_id
         self._status: MemberStatus | None = None
-        self._asked_s = 0.0
+        self._status_requested_s = 0.0
 
     async def status(self) -> MemberStatus:
         """Fetch and cache the member's current status."""
         self._status = await self._store.status()
-        self._asked_s = self._clock.monotonic()
+        self._status_requested_s = self._clock.monotonic()
         return self._status
 
     async def recent(self) -> MemberStatus:
         """Return the member's status, from the cache if it is at most ``FRESH_S`` old."""
-        if self._status is None or self._clock.monotonic() - self._asked_s > FRESH_S:
+        if self._status is None or self._clock.monotonic() - self._status_requested_s > FRESH_S:
             return await self.status()
         return self._status
 
@@ -45,7 +45,7 @@ class Origin:
         ``revision`` defaults to the member's current revision.
         """
         status = self._status
-        late = self._clock.monotonic() - self._asked_s > FRESH_S
+        late = self._clock.monotonic() - self._status_requested_s > FRESH_S
         if status is None or revision is None or late:
             status = await self.status()
         self.stamp(answer.header, status, status.revision if revision is None else revision)

@@ -101,9 +101,9 @@ class WatchService:
                 return
 
     async def _create(
-        self, session: WatchSessionClient, asked: Any, answers: ResponseWriter, peer: Peer
+        self, session: WatchSessionClient, request: Any, answers: ResponseWriter, peer: Peer
     ) -> None:
-        key, end = asked.key or b"\0", asked.range_end
+        key, end = request.key or b"\0", request.range_end
         try:
             await self._authenticator.ask(peer, MayRead(key, end))
         except AccessRefused as refused:
@@ -115,14 +115,14 @@ class WatchService:
         watch = Watch(
             key=key,
             range_end=end,
-            start_revision=max(0, asked.start_revision),
-            prev_kv=asked.prev_kv,
-            progress_notify=asked.progress_notify,
-            no_put=0 in asked.filters,
-            no_delete=1 in asked.filters,
+            start_revision=max(0, request.start_revision),
+            prev_kv=request.prev_kv,
+            progress_notify=request.progress_notify,
+            no_put=0 in request.filters,
+            no_delete=1 in request.filters,
         )
         try:
-            await session.open(watch, watch_id=asked.watch_id, fragment=asked.fragment)
+            await session.open(watch, watch_id=request.watch_id, fragment=request.fragment)
         except InvalidRequest as error:
             await self._refuse(answers, error.text)
 

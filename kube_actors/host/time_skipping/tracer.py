@@ -43,7 +43,7 @@ _WAKERS: Final = (signal.SIGCHLD, signal.SIGIO)
 _SET_TIMER_SLACK: Final = 29
 _RECEIVE_FLAGS: Final = socket.MSG_DONTWAIT | socket.MSG_CMSG_CLOEXEC
 _DUE: Final = attrgetter("due_ns")
-_ASKED: Final = "asked"
+_HOLD_REQUESTED: Final = "asked"
 
 
 def _target(exact_ns: int, waits: list[Wait]) -> int:
@@ -163,9 +163,9 @@ class Tracer:
     def _other_hold(self) -> str:
         tree = self._tree
         if self._holds:
-            return max(self._holds) or _ASKED
+            return max(self._holds) or _HOLD_REQUESTED
         if any(t.is_paused for t in tree.threads.get(tree.root.pid, {}).values()):
-            return _ASKED
+            return _HOLD_REQUESTED
         locks = [thread.wait.lock for thread in tree.all_threads if thread.wait.lock]
         if hold := self._file_locks.hold(locks):
             return hold if self._all_still_sleep() else WORKS  # The lock may be free by now.
@@ -194,7 +194,7 @@ class Tracer:
         tree = self._tree
         exact_ns = min(tree.timers.next_due_ns(), tree.descriptors.due_ns)
         if (target_ns := _target(exact_ns, [thread.wait for thread in timed])) == NEVER:
-            return _ASKED  # Only something from outside can wake a thread.
+            return _HOLD_REQUESTED  # Only something from outside can wake a thread.
         if hold := tree.prepare_counters():
             return hold
         if not self._all_still_sleep():
@@ -257,7 +257,7 @@ class Tracer:
             held = {
                 reason: held_ns / SECOND
                 for reason, held_ns in (self._held_ns + tree.counters.slowed_ns).most_common(20)
-                if reason not in ("", WORKS, _ASKED)
+                if reason not in ("", WORKS, _HOLD_REQUESTED)
             }
             status = (self._clock.skipped_ns / SECOND, self._jumps, held)
             self._channel.send(json.dumps(status).encode())

@@ -77,16 +77,18 @@ class PodAllocation:
 def allocation_of(spec: Object) -> PodAllocation:
     """Return a pod's requests and host ports; cached, so pods of one template share the result."""
     fields = ("name", "resources", "ports", "restartPolicy")
-    asked: Object = {
+    resource_spec: Object = {
         key: [{field: each.get(field) for field in fields} for each in spec.get(key) or ()]
         for key in ("initContainers", "containers")
     }
-    return _share(kept_json(asked | {key: spec.get(key) for key in ("resources", "overhead")}))
+    return _share(
+        kept_json(resource_spec | {key: spec.get(key) for key in ("resources", "overhead")})
+    )
 
 
 @remembered(2048)
-def _share(asked: bytes) -> PodAllocation:
-    spec = orjson.loads(asked)
+def _share(spec_json: bytes) -> PodAllocation:
+    spec = orjson.loads(spec_json)
     return PodAllocation(
         {"pods": 1, **in_units(pod_requests(spec))}, host_ports_of(spec), resources_by_name(spec)
     )
@@ -139,17 +141,21 @@ class NodeAllocation:
         """Return the shortfall of each resource if this pod were added to the node."""
         return {
             name: more
-            for name, asked in share.requests.items()
-            if asked
+            for name, requested in share.requests.items()
+            if requested
             and name in offer.allocatable
-            and (more := self._used[name] + asked - offer.allocatable[name]) > 0
+            and (more := self._used[name] + requested - offer.allocatable[name]) > 0
         }
 
     def lacking(self, share: PodAllocation, offer: NodeInfo) -> Rejection | None:
         """Return why a pod does not fit, or None; resources the node does not list are ignored."""
         for name in self.missing(share, offer):
-            asked, used, capacity = share.requests[name], self._used[name], offer.allocatable[name]
-            numbers = f"requested: {asked}, used: {used}, capacity: {capacity}"
+            requested, used, capacity = (
+                share.requests[name],
+                self._used[name],
+                offer.allocatable[name],
+            )
+            numbers = f"requested: {requested}, used: {used}, capacity: {capacity}"
             return Rejection(f"OutOf{name}", f"Node didn't have enough resource: {name}, {numbers}")
         if self.has_taken_ports(share):
             return _predicate("NodePorts", "didn't have free ports for the requested pod ports")
@@ -167,9 +173,9 @@ class NodeAllocation:
         Returns None on success. Otherwise nothing changes, and the rejection's reason is Infeasible
         if the node is too small, or Deferred if other pods are in the way.
         """
-        for name, asked in wanted.requests.items():
-            if asked > (capacity := offer.allocatable.get(name, asked)):
-                numbers = f"requested: {asked}, capacity: {capacity}"
+        for name, requested in wanted.requests.items():
+            if requested > (capacity := offer.allocatable.get(name, requested)):
+                numbers = f"requested: {requested}, capacity: {capacity}"
                 return Rejection(
                     "Infeasible", f"Node didn't have enough capacity: {name}, {numbers}"
                 )

@@ -196,8 +196,8 @@ def _to_have(
         return evolve(found, need=Need.PULL, image=spec)
     if image.state is ImageState.PRESENT:
         # The pull backoff entry lasts until the container starts; a volume's, for the pod's life.
-        unasked = policy == "Always" and f"image/{name}" not in observed.backoffs
-        return evolve(found, need=Need.PULL, image=spec) if unasked else found
+        must_pull = policy == "Always" and f"image/{name}" not in observed.backoffs
+        return evolve(found, need=Need.PULL, image=spec) if must_pull else found
     if image.state is ImageState.PULLING:
         return _wait(found, "", "", float("inf"))
     backoff = observed.backoffs.get(f"image/{name}")

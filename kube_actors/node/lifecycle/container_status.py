@@ -70,8 +70,12 @@ def _declared_user(pod: Object, container: Entry, observed: Observed) -> User | 
         container.get("securityContext") or pod["spec"].get("securityContext")
     ):
         return None
-    asked = security_of(pod, container)
-    return None if asked.user is None else User.of(asked.user, asked.group or 0, asked.groups)
+    security = security_of(pod, container)
+    return (
+        None
+        if security.user is None
+        else User.of(security.user, security.group or 0, security.groups)
+    )
 
 
 def finalize(init: list[Entry], apps: list[Entry], *, initialized: bool) -> None:
@@ -90,12 +94,12 @@ def finalize(init: list[Entry], apps: list[Entry], *, initialized: bool) -> None
 
 
 def _mounted(mount: Entry, observed: Observed) -> Entry:
-    said = {"name": mount["name"], "mountPath": mount["mountPath"]}
+    status = {"name": mount["name"], "mountPath": mount["mountPath"]}
     if not mount.get("readOnly"):
-        return said
+        return status
     possible = observed.sandbox is not None and "recursiveReadOnly" in observed.sandbox.enforces
     recursive = possible and mount.get("recursiveReadOnly") in ("Enabled", "IfPossible")
-    return {**said, "readOnly": True, "recursiveReadOnly": "Enabled" if recursive else "Disabled"}
+    return {**status, "readOnly": True, "recursiveReadOnly": "Enabled" if recursive else "Disabled"}
 
 
 def is_ready(found: Assessment, observed: Observed) -> bool:

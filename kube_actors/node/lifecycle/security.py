@@ -8,12 +8,12 @@ from kube_actors.api import Amounts, Object, containers_of, in_units, pod_reques
 from kube_actors.network import HostPort
 from kube_actors.node.runtimes import OF_USER_NAMESPACE, Limits, SandboxConfig, Security
 
-_SAID_PLAINLY = (
+_FEATURES_BY_KEY = (
     *("appArmorProfile", "capabilities", "fsGroup", "hostPID", "localhostProfile", "privileged"),
     *("readOnlyRootFilesystem", "resourceClaims", "seLinuxOptions", "supplementalGroups"),
     *("dnsConfig", "hostAliases", "volumeDevices"),
 )
-_SAID_BY_VALUE = (
+_FEATURES_BY_VALUE = (
     ("recursiveReadOnly", "Enabled", "recursiveReadOnly"),
     ("allowPrivilegeEscalation", False, "allowPrivilegeEscalation"),
     ("hostUsers", False, "hostUsers"),
@@ -23,30 +23,30 @@ _SAID_BY_VALUE = (
     ("supplementalGroupsPolicy", "Strict", "supplementalGroupsPolicy"),
     ("type", "RuntimeDefault", "seccompProfile"),
 )
-_WITH_VALUES = frozenset(key for key, _, _ in _SAID_BY_VALUE)
+_WITH_VALUES = frozenset(key for key, _, _ in _FEATURES_BY_VALUE)
 _OF_NODE = {"hostNetwork": "net", "hostPID": "pid", "hostIPC": "ipc"}
 
 
 def security_of(pod: Object, container: Object) -> Security:
     """Return a container's effective ``securityContext``: its own fields override the pod's."""
-    asked = _context(pod["spec"]) | _context(container)
-    capabilities = asked.get("capabilities") or {}
+    context = _context(pod["spec"]) | _context(container)
+    capabilities = context.get("capabilities") or {}
     add, drop = (
         tuple(name.upper().removeprefix("CAP_") for name in capabilities.get(which) or ())
         for which in ("add", "drop")
     )
-    groups = (asked.get("fsGroup"), *(asked.get("supplementalGroups") or ()))
-    profile = asked.get("seccompProfile") or {}
+    groups = (context.get("fsGroup"), *(context.get("supplementalGroups") or ()))
+    profile = context.get("seccompProfile") or {}
     return Security(
-        user=asked.get("runAsUser"),
-        group=asked.get("runAsGroup"),
+        user=context.get("runAsUser"),
+        group=context.get("runAsGroup"),
         groups=tuple(each for each in groups if each is not None),
-        non_root=bool(asked.get("runAsNonRoot")),
+        non_root=bool(context.get("runAsNonRoot")),
         add=add,
         drop=drop,
-        privileged=bool(asked.get("privileged")),
-        no_new_privileges=asked.get("allowPrivilegeEscalation") is False,
-        read_only_root=bool(asked.get("readOnlyRootFilesystem")),
+        privileged=bool(context.get("privileged")),
+        no_new_privileges=context.get("allowPrivilegeEscalation") is False,
+        read_only_root=bool(context.get("readOnlyRootFilesystem")),
         seccomp=profile.get("type") == "RuntimeDefault",
         seccomp_file=profile.get("localhostProfile"),
     )
@@ -60,8 +60,8 @@ def limits_of(pod: Object, container: Object) -> Limits:
         return own
     pairs = ((own.cpu_m, whole.cpu_m), (own.memory_bytes, whole.memory_bytes))
     cpu_m, memory_bytes = (min(pair) or max(pair) for pair in pairs)
-    asked = read_amounts((container.get("resources") or {}).get("requests"))
-    return Limits(cpu_m, memory_bytes, whole, _cpu_m(asked))
+    requests = read_amounts((container.get("resources") or {}).get("requests"))
+    return Limits(cpu_m, memory_bytes, whole, _cpu_m(requests))
 
 
 def _cpu_m(amounts: Amounts) -> int:
@@ -69,9 +69,9 @@ def _cpu_m(amounts: Amounts) -> int:
 
 
 def _limits(holder: Object) -> Limits:
-    if not (asked := (holder.get("resources") or {}).get("limits")):
+    if not (declared := (holder.get("resources") or {}).get("limits")):
         return Limits()
-    limits = in_units(read_amounts(asked))
+    limits = in_units(read_amounts(declared))
     return Limits(limits.get("cpu", 0), limits.get("memory", 0))
 
 
@@ -90,8 +90,8 @@ def with_namespaces(config: SandboxConfig, spec: Object) -> SandboxConfig:
 
 
 def _sysctls(spec: Object) -> tuple[tuple[str, str], ...]:
-    asked = _context(spec).get("sysctls") or ()
-    return tuple((each["name"].replace("/", "."), each["value"]) for each in asked)
+    declared = _context(spec).get("sysctls") or ()
+    return tuple((each["name"].replace("/", "."), each["value"]) for each in declared)
 
 
 def _host_ports(spec: Object) -> tuple[HostPort, ...]:
@@ -116,22 +116,23 @@ def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
     )
     own = {each["name"] for each in spec.get("volumes") or () if "emptyDir" in each}
     both_ways = {each["name"] for each in places if each.get("mountPropagation") == "Bidirectional"}
-    said = {key for each in places for key, value in each.items() if value}
+    set_keys = {key for each in places for key, value in each.items() if value}
     values = [(key, e[key]) for e in places for key in e.keys() & _WITH_VALUES]
-    asked = {
-        **{key: key in said for key in _SAID_PLAINLY},
-        **{name: (key, value) in values for key, value, name in _SAID_BY_VALUE},
+    features = {
+        **{key: key in set_keys for key in _FEATURES_BY_KEY},
+        **{name: (key, value) in values for key, value, name in _FEATURES_BY_VALUE},
         **{f"{name.partition('.')[0]} sysctls": True for name, _ in _sysctls(spec)},
         "mountPropagation out of the pod": bool(both_ways - own),
         "SYS_PTRACE among other containers": any(_traces_others(spec, each) for each in every),
         "the machine's devices": any(each.get("privileged") for each in contexts),
         "hostPort": bool(_host_ports(spec)),
         "limits": any(_limits(each) != Limits() for each in every),
-        "requests.cpu": "resources" in said and bool(_cpu_m(pod_requests(spec))),
-        "added capabilities": "capabilities" in said and any(_reaches_out(spec, e) for e in every),
+        "requests.cpu": "resources" in set_keys and bool(_cpu_m(pod_requests(spec))),
+        "added capabilities": "capabilities" in set_keys
+        and any(_reaches_out(spec, e) for e in every),
         "the pod's own limits": _limits(spec) != Limits(),
     }
-    return [name for name, is_asked in asked.items() if is_asked and name not in enforced]
+    return [name for name, is_used in features.items() if is_used and name not in enforced]
 
 
 def _reaches_out(spec: Object, container: Object) -> bool:
@@ -141,8 +142,8 @@ def _reaches_out(spec: Object, container: Object) -> bool:
 def _traces_others(spec: Object, container: Object) -> bool:
     if not (spec.get("shareProcessNamespace") or container.get("targetContainerName")):
         return False
-    asked = security_of({"spec": spec}, container)
-    return "SYS_PTRACE" in asked.capabilities and not asked.privileged
+    security = security_of({"spec": spec}, container)
+    return "SYS_PTRACE" in security.capabilities and not security.privileged
 
 
 def _context(holder: Object) -> Object:

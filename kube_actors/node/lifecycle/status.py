@@ -121,8 +121,8 @@ def _has_initialized(containers: Containers, old: dict[str, Status]) -> bool:
 def _shorten(entry: Status, bytes_max: int) -> None:
     for key in ("state", "lastState"):
         ended = entry[key].get("terminated")
-        if ended and len(said := ended.get("message", "").encode()) > bytes_max:
-            message = said[:bytes_max].decode(errors="ignore")
+        if ended and len(encoded := ended.get("message", "").encode()) > bytes_max:
+            message = encoded[:bytes_max].decode(errors="ignore")
             entry[key] = {"terminated": {**ended, "message": message}}
 
 

@@ -177,9 +177,9 @@ class VolumeMounter:
         objects = await referenced.mounted(entry, references(volume))
         bundles = await referenced.bundles(entry) if has_bundles(volume) else ()
         known = Sources(objects, (), config.capacity, config.node_ip, entry.ip, bundles=bundles)
-        asked = tokens(volume)
+        token_requests = tokens(volume)
         try:
-            issued = await referenced.tokens.issue(pod, asked) if asked else {}
+            issued = await referenced.tokens.issue(pod, token_requests) if token_requests else {}
             return contents(pod, volume, known, issued)
         except (TokenUnavailable, MissingReference) as error:
             raise _not_set_up(volume["name"], error) from error

@@ -111,11 +111,11 @@ class PodTokens:
             "boundObjectRef": bound,
         }
         body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
-        asked_s = self._client.actor.clock.now()
+        requested_s = self._client.actor.clock.now()
         response = await self._client.raw(ApiRequest("POST", path, body=Blob(orjson.dumps(body))))
         answer = orjson.loads(response.body)
         if response.status >= 300:
             raise from_status(answer, response.status)
         life_s = float(answer["spec"]["expirationSeconds"])
-        renew_s = asked_s + min(LIFE_USED * life_s, OLDEST_S)
-        return _Issued(answer["status"]["token"], renew_s, asked_s + life_s)
+        renew_s = requested_s + min(LIFE_USED * life_s, OLDEST_S)
+        return _Issued(answer["status"]["token"], renew_s, requested_s + life_s)

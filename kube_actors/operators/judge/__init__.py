@@ -39,8 +39,9 @@ from kube_actors.operators.judge.symptoms import (
 from kube_actors.operators.judge.work import Work, has_done_main_job, real_work
 
 __all__ = [
-    "Cause",
     "DRIFT",
+    "ORACLE",
+    "Cause",
     "Doubt",
     "Drift",
     "Expectations",
@@ -50,7 +51,6 @@ __all__ = [
     "JudgedViolation",
     "Mask",
     "Names",
-    "ORACLE",
     "Ruling",
     "Sign",
     "Symptom",

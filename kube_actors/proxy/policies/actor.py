@@ -39,13 +39,13 @@ async def run_network_policies(
     given: dict[NodeNetwork, list[str]] = {}
     news = anyio.Event()
 
-    def heard(old: object, new: object) -> None:
+    def on_change(old: object, new: object) -> None:
         if old != new:
             news.set()
 
     async with anyio.create_task_group() as tasks:
         for view in views:
-            view.subscribe(heard)
+            view.subscribe(on_change)
             tasks.start_soon(view.run)
             await view.wait_synced()
         while True:

@@ -124,12 +124,12 @@ class Policies:
             lines += (f"{match} accept" for match in _among(own, free))
         return table(f"{self.family} network-policy", chains)
 
-    def _chosen(self, said: Object, namespace: str, peers: Sequence[Peer]) -> list[Peer]:
+    def _chosen(self, policy_peer: Object, namespace: str, peers: Sequence[Peer]) -> list[Peer]:
         names = {namespace}
-        if said.get("namespaceSelector") is not None:
-            fits = from_label_selector(said["namespaceSelector"]).matches
+        if policy_peer.get("namespaceSelector") is not None:
+            fits = from_label_selector(policy_peer["namespaceSelector"]).matches
             names = {name for name, labels in self.namespaces.items() if fits(labels)}
-        fits = from_label_selector(said.get("podSelector") or {}).matches
+        fits = from_label_selector(policy_peer.get("podSelector") or {}).matches
         return [each for each in peers if each.namespace in names and fits(each.labels)]
 
     def _matches(
@@ -138,8 +138,8 @@ class Policies:
         *ends, field = _SIDES[side]
         own, other = (f"{self.family} {each}" for each in ends)
         whom = [] if rule.get(field) else [""]
-        for said in rule.get(field) or ():
-            if block := said.get("ipBlock"):
+        for policy_peer in rule.get(field) or ():
+            if block := policy_peer.get("ipBlock"):
                 # Python accepts any string as an IPv6 zone, so make a stored CIDR with "%" invalid.
                 with suppress(ValueError):
                     cidr, *but = (
@@ -148,7 +148,7 @@ class Policies:
                     )
                     whom.append(f"{other} {cidr}" + "".join(f" {other} != {e}" for e in but))
             else:
-                whom += _among(other, self._chosen(said, namespace, self.peers))
+                whom += _among(other, self._chosen(policy_peer, namespace, self.peers))
         ports = (
             [m for each in rule.get("ports") or () for m in self._port(each)]
             if rule.get("ports")
@@ -156,8 +156,8 @@ class Policies:
         )
         return map(" ".join, product(_among(own, chosen), whom, ports))
 
-    def _port(self, said: Object) -> list[str]:
-        protocol, port = said.get("protocol", "TCP"), said.get("port")
+    def _port(self, policy_port: Object) -> list[str]:
+        protocol, port = policy_port.get("protocol", "TCP"), policy_port.get("port")
         match = f"meta l4proto {protocol.lower()}"
         if isinstance(port, str):
             meant = {
@@ -172,7 +172,9 @@ class Policies:
                 else []
             )
         return [
-            f"{match} th dport >= {port} th dport <= {said.get('endPort', port)}" if port else match
+            f"{match} th dport >= {port} th dport <= {policy_port.get('endPort', port)}"
+            if port
+            else match
         ]
 
 

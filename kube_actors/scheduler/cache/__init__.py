@@ -23,14 +23,13 @@ from kube_actors.scheduler.cache.storage import (
 from kube_actors.scheduler.cache.topology_counts import CountQuery
 
 __all__ = [
-    "project_service",
-    "NodeResult",
-    "NodeResults",
     "Capacity",
+    "CountQuery",
     "FilterFailure",
     "NodeInfo",
+    "NodeResult",
+    "NodeResults",
     "NodeState",
-    "CountQuery",
     "Snapshot",
     "Span",
     "Storage",
@@ -40,4 +39,5 @@ __all__ = [
     "project_driver",
     "project_limits",
     "project_node",
+    "project_service",
 ]

@@ -44,31 +44,31 @@ class NodeResults:
     """The cached filter and score results of all nodes, for pods with the same requirements.
 
     The lists are indexed by the node's position in the cache (its slot). ``fits`` marks the
-    feasible nodes. ``unasked`` holds the nodes that have changed or were never evaluated.
+    feasible nodes. ``unevaluated`` holds the nodes that have changed or were never evaluated.
     ``shunned`` counts the nodes with untolerated PreferNoSchedule taints.
     """
 
-    __slots__ = ("fits", "points", "said", "shunned", "unasked")
+    __slots__ = ("by_slot", "fits", "points", "shunned", "unevaluated")
 
     def __init__(self, slots: Iterable[int], size: int) -> None:
-        self.said: list[NodeResult | None] = [None] * size
+        self.by_slot: list[NodeResult | None] = [None] * size
         self.fits = [False] * size
         self.points = [0] * size
         self.shunned = 0
-        self.unasked = dict.fromkeys(slots)
+        self.unevaluated = dict.fromkeys(slots)
 
     def put(self, slot: int, answer: NodeResult) -> None:
         """Store a node's result."""
-        self.unasked.pop(slot, None)
-        before = self.said[slot]
+        self.unevaluated.pop(slot, None)
+        before = self.by_slot[slot]
         self.shunned += (answer.shunned > 0) - (before is not None and before.shunned > 0)
-        self.said[slot] = answer
+        self.by_slot[slot] = answer
         self.fits[slot] = answer.misfit is None
         self.points[slot] = answer.points
 
     def grow(self, more: int) -> None:
         """Make room in the result lists for additional nodes; ``more`` is their number."""
-        self.said.extend([None] * more)
+        self.by_slot.extend([None] * more)
         self.fits.extend([False] * more)
         self.points.extend([0] * more)
 
@@ -105,5 +105,5 @@ class EquivalenceCache:
         for known in self._kept.values():
             if more > 0:
                 known.grow(more)
-            known.unasked[slot] = None
+            known.unevaluated[slot] = None
         self._slots += max(0, more)

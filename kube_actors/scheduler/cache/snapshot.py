@@ -58,8 +58,8 @@ class Snapshot:
         self._nominated: dict[str, str] = {}
         self._nominees: dict[str, dict[str, PodInfo]] = {}
         self._priorities: dict[int, int] = {}
-        self._said: dict[object, Any] = {}
-        self._said_at = 0
+        self._memo: dict[object, Any] = {}
+        self._memo_version = 0
         self.image_holders: dict[str, int] = {}
         self.budgets = Budgets()
         self.services = Services()
@@ -218,14 +218,14 @@ class Snapshot:
         """Cache the result ``answer`` under the key ``question``, until the cluster state
         changes.
         """
-        self._said[question] = answer
+        self._memo[question] = answer
 
     def recall(self, question: object) -> Any:
         """Return a cached result, or None if there is none or the snapshot has changed."""
-        if self._said_at != self.version:
-            self._said_at = self.version
-            self._said.clear()
-        return self._said.get(question)
+        if self._memo_version != self.version:
+            self._memo_version = self.version
+            self._memo.clear()
+        return self._memo.get(question)
 
     @contextmanager
     def imagine(self, node: NodeState) -> Iterator[Callable[[PodInfo, int], None]]:

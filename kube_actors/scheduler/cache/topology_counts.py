@@ -75,7 +75,7 @@ class TopologyCounts:
         self._groups: dict[tuple[InterPodConstraints, bool], _Group] = {}
         self._shelved: dict[Shelf, dict[_Group, None]] = {}
         self._tallies: OrderedDict[CountQuery, Tally] = OrderedDict()
-        self._asked: dict[Shelf, dict[CountQuery, None]] = {}
+        self._queries_by_index: dict[Shelf, dict[CountQuery, None]] = {}
         self._carried: dict[tuple[str, PodTerm], Carried] = {}
         self._speaking: dict[Shelf, dict[Carried, None]] = {}
 
@@ -128,7 +128,7 @@ class TopologyCounts:
             return known
         tally = Tally(self._region(question.span))
         for shelf in index_keys_of_scope(question.scopes[0]):
-            self._asked.setdefault(shelf, {})[question] = None
+            self._queries_by_index.setdefault(shelf, {})[question] = None
             for group in self._shelved.get(shelf, ()):
                 if self._means(question, group):
                     group.tallies[tally] = None
@@ -169,7 +169,7 @@ class TopologyCounts:
         group = _Group(company, leaving)
         for shelf in index_keys_of_pod(company):
             self._shelved.setdefault(shelf, {})[group] = None
-            for question in self._asked.get(shelf, ()):
+            for question in self._queries_by_index.get(shelf, ()):
                 if self._means(question, group):
                     group.tallies[self._tallies[question]] = None
         for key in _terms(company):
@@ -198,7 +198,7 @@ class TopologyCounts:
 
     def _forget_question(self, question: CountQuery, tally: Tally) -> None:
         for shelf in index_keys_of_scope(question.scopes[0]):
-            remove_member(self._asked, shelf, question)
+            remove_member(self._queries_by_index, shelf, question)
             for group in self._shelved.get(shelf, ()):
                 group.tallies.pop(tally, None)
         self._release(tally)

@@ -120,8 +120,8 @@ def _fit(given: _NodeResourcesFit) -> Settings:
 
 
 def _balance(given: _BalancedAllocation) -> Settings:
-    said = sorted((each.name, each.weight or 1) for each in given.resources)
-    if said not in ([], [("cpu", 1), ("memory", 1)]):
+    weights = sorted((each.name, each.weight or 1) for each in given.resources)
+    if weights not in ([], [("cpu", 1), ("memory", 1)]):
         text = (
             "only cpu and memory with weight 1 each are supported: leave this out, or disable "
             "the score"

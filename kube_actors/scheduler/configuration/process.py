@@ -81,15 +81,15 @@ def election_of(given: GivenElection) -> Election:
     texts = zip(
         _TIMES_S, (given.lease_duration, given.renew_deadline, given.retry_period), strict=True
     )
-    said_s = {name: seconds(text, f"leaderElection.{name}") for name, text in texts}
-    times_s = lease_s, renew_s, retry_s = tuple(said_s[name] or s for name, s in _TIMES_S.items())
+    given_s = {name: seconds(text, f"leaderElection.{name}") for name, text in texts}
+    times_s = lease_s, renew_s, retry_s = tuple(given_s[name] or s for name, s in _TIMES_S.items())
     if not lease_s > renew_s > _JITTER * retry_s or lease_s < 1:
         text = (
             "leaseDuration must be at least 1s and above renewDeadline, which must be above 1.2 "
             "times retryPeriod"
         )
         raise Malformed("leaderElection", text)
-    return Election(True, given.resource_name, times_s if any(said_s.values()) else None)
+    return Election(True, given.resource_name, times_s if any(given_s.values()) else None)
 
 
 def rate_of(given: GivenConnection) -> Rate | None:

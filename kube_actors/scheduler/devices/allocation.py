@@ -51,7 +51,9 @@ def allocate(
     Returns an ``AllocationResult`` per claim, or None if the node cannot satisfy them all. Raises
     ``Unallocatable`` if a request is invalid or the search exceeds its limits.
     """
-    requests = [(claim, each) for claim in claims for each in claim.asked.get("requests") or ()]
+    requests = [
+        (claim, each) for claim in claims for each in claim.devices_spec.get("requests") or ()
+    ]
     if len(requests) > REQUESTS_MAX:
         raise Unallocatable(f"a pod's claims may have at most {REQUESTS_MAX} requests in total")
     grants = _Search(inventory, *inventory.reachable(node, labels)).serve(requests, [])
@@ -97,7 +99,7 @@ class _Search:
         given = {device.id for each in (*own, *others) for device in each.devices}
         bound = {
             index: each["matchAttribute"]
-            for index, each in enumerate(claim.asked.get("constraints") or ())
+            for index, each in enumerate(claim.devices_spec.get("constraints") or ())
             if _is_about(each, name)
         }
         alike: dict[tuple[Any, ...], list[Device]] = {}
@@ -164,7 +166,7 @@ def _result(claim: DeviceClaim, grants: list[_Grant], inventory: Inventory) -> O
         config += [{"source": "FromClass", "requests": [grant.request], **c} for c in of_class]
     config += [
         {"source": "FromClaim", **each}
-        for each in claim.asked.get("config", ())
+        for each in claim.devices_spec.get("config", ())
         if any(_is_about(each, grant.request) for grant in grants)
     ]
     devices = {key: some for key, some in (("results", results), ("config", config)) if some}

@@ -71,16 +71,16 @@ def project_slice(obj: Object) -> Slice:
 class DeviceClaim:
     """The fields of a ResourceClaim that scheduling reads.
 
-    ``asked`` is its ``spec.devices``. ``terms`` are the node selector terms for the nodes that can
-    use the allocated devices. ``consumers`` has the uids in ``status.reservedFor``, and ``owners``
-    those in ``ownerReferences``.
+    ``devices_spec`` is its ``spec.devices``. ``terms`` are the node selector terms for the nodes
+    that can use the allocated devices. ``consumers`` has the uids in ``status.reservedFor``, and
+    ``owners`` those in ``ownerReferences``.
     """
 
     key: tuple[str, str]
     uid: str
     revision: int
     deleting: bool
-    asked: Object
+    devices_spec: Object
     allocation: Object | None
     terms: tuple[NodeTerm, ...] | None
     consumers: tuple[str, ...]
@@ -96,7 +96,7 @@ def project_claim(obj: Object) -> DeviceClaim:
         uid=meta["uid"],
         revision=int(meta["resourceVersion"]),
         deleting="deletionTimestamp" in meta,
-        asked=obj["spec"]["devices"],
+        devices_spec=obj["spec"]["devices"],
         allocation=status.get("allocation"),
         terms=tuple(map(node_term, selector["nodeSelectorTerms"])) if selector else None,
         consumers=tuple(each["uid"] for each in status.get("reservedFor") or ()),

@@ -32,5 +32,5 @@ class Extender:
 
     def cares_for(self, pod: Object) -> bool:
         """Check whether the extender is called for this pod."""
-        asked = (each["resources"].get("requests", ()) for each in containers_of(pod["spec"]))
-        return not self.resources or not all(map(self.resources.isdisjoint, asked))
+        requests = (each["resources"].get("requests", ()) for each in containers_of(pod["spec"]))
+        return not self.resources or not all(map(self.resources.isdisjoint, requests))

@@ -18,8 +18,8 @@ from kube_actors.scheduler.pods.requirements import NodeRequirements
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES
 
 __all__ = [
-    "InterPodConstraints",
     "NO_VOLUMES",
+    "InterPodConstraints",
     "Namespaces",
     "NodeRequirements",
     "PodInfo",

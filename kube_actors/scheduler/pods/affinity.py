@@ -1,6 +1,6 @@
 """A pod's labels, pod (anti-)affinity terms and topology spread constraints.
 
-Pods of one template share one ``InterPodConstraints``, identified by ``said``, the JSON of all
+Pods of one template share one ``InterPodConstraints``, identified by ``spec_json``, the JSON of all
 fields read. Matching follows core/v1, including the labels that ``matchLabelKeys`` and
 ``mismatchLabelKeys`` take from the pod itself.
 """
@@ -97,7 +97,7 @@ class InterPodConstraints:
             count is determined later.
     """
 
-    said: bytes = attrs.field(repr=False)
+    spec_json: bytes = attrs.field(repr=False)
     namespace: str = attrs.field(eq=False)
     labels: Mapping[str, str] = attrs.field(eq=False)
     owner: str = attrs.field(eq=False)
@@ -124,7 +124,7 @@ def constraints_of(
         for reference in metadata.get("ownerReferences") or ()
         if reference.get("controller") and reference.get("kind") in KEEPERS
     ]
-    said = (
+    spec_fields = (
         metadata.get("namespace", "default"),
         metadata.get("labels") or {},
         owners[0] if owners else "",
@@ -133,16 +133,16 @@ def constraints_of(
         spec.get("topologySpreadConstraints") or (),
         default_spread,
     )
-    return _company(kept_json(said))
+    return _company(kept_json(spec_fields))
 
 
 @remembered(8192)
-def _company(said: bytes) -> InterPodConstraints:
-    namespace, labels, owner, near, far, spread, default_spread = orjson.loads(said)
+def _company(spec_json: bytes) -> InterPodConstraints:
+    namespace, labels, owner, near, far, spread, default_spread = orjson.loads(spec_json)
     liked = [_pod_term(t, namespace, labels) for t in near.get(SOFT) or ()]
     disliked = [_pod_term(t, namespace, labels) for t in far.get(SOFT) or ()]
     return InterPodConstraints(
-        said,
+        spec_json,
         sys.intern(namespace),
         labels,
         sys.intern(owner),

@@ -1,7 +1,7 @@
 """A pod's requirements on its node, independent of other pods.
 
 Pods of one template share one ``NodeRequirements``, so a node's cached result for one applies to
-the next. It is identified by ``asked``, the JSON of all fields read.
+the next. It is identified by ``spec_json``, the JSON of all fields read.
 """
 
 from collections.abc import Set
@@ -37,7 +37,7 @@ class NodeRequirements:
     None.
     """
 
-    asked: bytes = attrs.field(repr=False)
+    spec_json: bytes = attrs.field(repr=False)
     requests: Amounts = attrs.field(eq=False)
     checked: Amounts = attrs.field(eq=False, repr=False)
     cpu: int = attrs.field(eq=False, repr=False)
@@ -57,7 +57,7 @@ def needs_of(spec: Object, ignored: Set[str] = frozenset()) -> NodeRequirements:
     ``ignored`` are extended resources, or groups of them, that are not checked.
     """
     affinity = (spec.get("affinity") or {}).get("nodeAffinity")
-    asked = {
+    spec_fields = {
         "containers": [_container(c) for c in spec.get("containers") or ()],
         "initContainers": [_container(c) for c in spec.get("initContainers") or ()],
         "affinity": {"nodeAffinity": affinity} if affinity else None,
@@ -67,7 +67,7 @@ def needs_of(spec: Object, ignored: Set[str] = frozenset()) -> NodeRequirements:
         "resources": spec.get("resources"),
         "ignored": sorted(ignored),
     }
-    return _needs(kept_json(asked))
+    return _needs(kept_json(spec_fields))
 
 
 def _container(container: Object) -> Object:
@@ -85,8 +85,8 @@ def _assuming(container: Object) -> Object:
 
 
 @remembered(8192)
-def _needs(asked: bytes) -> NodeRequirements:
-    spec = orjson.loads(asked)
+def _needs(spec_json: bytes) -> NodeRequirements:
+    spec = orjson.loads(spec_json)
     requests = in_units(pod_requests(spec))
     assumed = {key: list(map(_assuming, spec[key])) for key in ("containers", "initContainers")}
     scored = in_units(pod_requests(spec | assumed))
@@ -96,7 +96,7 @@ def _needs(asked: bytes) -> NodeRequirements:
     required, ignored = required_terms(spec), set(spec["ignored"])
     checked = {name: value for name, value in requests.items() if not _is_among(name, ignored)}
     return NodeRequirements(
-        asked,
+        spec_json,
         requests,
         checked if ignored else requests,
         cpu=scored.get("cpu", 0),

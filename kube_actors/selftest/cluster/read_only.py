@@ -62,7 +62,7 @@ def check_responses(
 async def _status(client: Client, request: ApiRequest) -> str:
     try:
         response = await client.actor.call(
-            client.door.apiservers[0], client.door.signed(request), timeout_s=TIMEOUT_S
+            client.transport.apiservers[0], client.transport.signed(request), timeout_s=TIMEOUT_S
         )
     except ActorError as error:
         return type(error).__name__

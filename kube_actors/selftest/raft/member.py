@@ -106,7 +106,7 @@ class SimulatedMember:
         self.incarnation += 1
         self.digest = int.from_bytes(snapshot.data[:4], "big")
         self.registers = self._registers_of(snapshot)
-        self.heard: dict[int, int] = {}
+        self.last_heard: dict[int, int] = {}
         self.reads: dict[bytes, tuple[Operation, int]] = {}
         self.read_count = 0
         self.waiting_reads: list[tuple[int, Operation]] = []
@@ -142,7 +142,7 @@ class SimulatedMember:
         was_leader = state.role is _LEADER
         self.raft.tick()
         if was_leader and state.role is _LEADER:
-            self.ledger.leadership.ticked(state, self.heard)
+            self.ledger.leadership.ticked(state, self.last_heard)
         elif was_leader:
             self.ledger.coverage["leader without a quorum gone"] += 1
         if self.chunks is not None:
@@ -160,7 +160,7 @@ class SimulatedMember:
         elif self.chunks is not None and type(message) is SnapshotChunkReply:
             self.chunks.on_reply(message)
         else:
-            self.heard[source] = self.state.ticks
+            self.last_heard[source] = self.state.ticks
             self.raft.step(message)
         if self.state.messages or self.state.after_persist or has_ready(self.state):
             self._process_ready()
@@ -169,7 +169,7 @@ class SimulatedMember:
         """Propose a write, or ask for a read index."""
         assert self.raft is not None
         self.out = out
-        request.asked = self.id
+        request.target_member = self.id
         request.incarnation = self.incarnation
         try:
             if request.kind == READ:
@@ -380,7 +380,7 @@ class SimulatedMember:
                 # The ledger's encoding: 2 is added for a first execution, and -1 is no request.
                 digest = check_applied(member_id, entry, digest, 2 + result if executed else result)
                 if (
-                    operation.asked == member_id
+                    operation.target_member == member_id
                     and operation.incarnation == self.incarnation
                     and not operation.outcome
                     and result != NO_SESSION

@@ -39,7 +39,7 @@ class Operation:
     outcome: str = ""
     result: int = 0
     position: int = 0
-    asked: int = 0
+    target_member: int = 0
     incarnation: int = 0
     tries: int = 0
 

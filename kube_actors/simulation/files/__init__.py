@@ -15,6 +15,7 @@ from kube_actors.simulation.files.sources import copy_sources
 from kube_actors.simulation.files.volume import Volume, set_mtime
 
 __all__ = [
+    "PLACEHOLDER",
     "FileEffect",
     "FileFaults",
     "FileSystem",
@@ -22,7 +23,6 @@ __all__ = [
     "HostView",
     "Mount",
     "Operation",
-    "PLACEHOLDER",
     "Undone",
     "Volume",
     "copy_sources",

@@ -56,15 +56,15 @@ class UnixSocket(Socket):
     def events(self) -> int:
         """Return the bits that ``poll`` would report."""
         has_input = self._unread or self._messages or self._backlog or self._read_shut
-        events = READABLE * bool(has_input) | ERROR * bool(self._error)
+        events = (READABLE if has_input else 0) | (ERROR if self._error else 0)
         if self._backlog is not None:
             return events
         if self._kind == socket.SOCK_DGRAM:
             is_full = self._other and self._other._other is self and self._other._is_full()
-            return events | WRITABLE * (not is_full)
+            return events | (0 if is_full else WRITABLE)
         if self._other is None or (self._read_shut and self._write_shut):
             return events | WRITABLE | HANG_UP
-        return events | WRITABLE * (self._write_shut or not self._other._is_full())
+        return events | (WRITABLE if self._write_shut or not self._other._is_full() else 0)
 
     def _is_full(self) -> bool:
         return len(self._unread) >= BUFFER_BYTES or len(self._messages) >= _MESSAGES_MAX

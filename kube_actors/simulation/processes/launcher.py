@@ -147,7 +147,8 @@ class _Template:
         self.control, theirs = _socket_pair()
         script = [str(_SHIM_MAIN), str(theirs.fileno()), invocation.search_path]
         # Where a new user namespace has no capabilities, it only costs guests their user's ID.
-        script += ["no-namespaces"] * bool(NETWORK_NAMESPACES.lack() and NAMESPACES.lack())
+        if NETWORK_NAMESPACES.lack() and NAMESPACES.lack():
+            script.append("no-namespaces")
         self.errors = tempfile.TemporaryFile()  # noqa: SIM115
         with closing(theirs):
             self.process = subprocess.Popen(

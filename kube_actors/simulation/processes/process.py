@@ -191,8 +191,8 @@ class GuestProcess:
         """
         channel = self._launch(files, directory)
         try:
-            for number, (said, answer) in enumerate(self._transcript):
-                again = channel.ask(said if number else marshal.dumps(self._spec, 4))
+            for number, (request, answer) in enumerate(self._transcript):
+                again = channel.ask(request if number else marshal.dumps(self._spec, 4))
                 # Equal values may be marshalled differently.
                 if again != answer and marshal.loads(again) != marshal.loads(answer):
                     return False

@@ -44,8 +44,8 @@ def _set_options(sock: Socket, keepalive: Any, **attributes: Any) -> None:
 
 def socket_state(sock: Socket) -> int:
     """Return the bits by which the shim knows a socket's state."""
-    state = sock.events() | PEER_SHUT * sock.has_input_ended
-    return state | CONNECTED * sock.is_connected | PLAINTEXT * sock.plaintext
+    state = sock.events() | (PEER_SHUT if sock.has_input_ended else 0)
+    return state | (CONNECTED if sock.is_connected else 0) | (PLAINTEXT if sock.plaintext else 0)
 
 
 class SocketTable:

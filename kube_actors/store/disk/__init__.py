@@ -58,8 +58,6 @@ else:
     )
 
 __all__ = [
-    "read_directory",
-    "read_newest_snapshot",
     "BadFrame",
     "CorruptLog",
     "Disk",
@@ -86,7 +84,9 @@ __all__ = [
     "VolatileIdentityStore",
     "lock_directory",
     "pack_frame",
+    "read_directory",
     "read_frames",
+    "read_newest_snapshot",
     "reject_newer_files",
     "unlock_directory",
     "unreadable",

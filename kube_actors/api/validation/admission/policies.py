@@ -120,13 +120,13 @@ def _validation(rule: Tree, environment: Environment, here: str) -> Causes:
     absent = "expression is not specified"
     text = rule.get("expression")
     yield from _expression(text, environment, (BOOL,), f"{here}.expression", absent)
-    told, message = rule.get("messageExpression") or "", rule.get("message") or ""
-    if told and not told.strip():
+    message_expression, message = rule.get("messageExpression") or "", rule.get("message") or ""
+    if message_expression and not message_expression.strip():
         detail = "must be non-empty if specified"
-        yield Cause.invalid(f"{here}.messageExpression", told, detail)
-    elif told:
+        yield Cause.invalid(f"{here}.messageExpression", message_expression, detail)
+    elif message_expression:
         path = f"{here}.messageExpression"
-        yield from _expression(told, without_authorizer(environment), (STRING,), path)
+        yield from _expression(message_expression, without_authorizer(environment), (STRING,), path)
     if message and not message.strip():
         detail = "message must be non-empty if specified"
         yield Cause.invalid(f"{here}.message", message, detail)

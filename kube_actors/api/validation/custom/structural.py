@@ -101,8 +101,10 @@ def _metadata(schema: Schema, level: str, path: str) -> Causes:
     if metadata.get("type") != "object":
         yield Cause.invalid(f"{place}.type", metadata.get("type") or "", "must be object")
     names = set(metadata.get("properties") or {})
-    said = {key for key, value in metadata.items() if value and key not in ("type", "properties")}
-    if level == _ROOT and (said - {"default"} or names - {"name", "generateName"}):
+    specified = {
+        key for key, value in metadata.items() if value and key not in ("type", "properties")
+    }
+    if level == _ROOT and (specified - {"default"} or names - {"name", "generateName"}):
         detail = (
             "must not specify anything other than name and generateName, but metadata is "
             "implicitly specified"
@@ -153,22 +155,22 @@ def _parts(schema: Schema) -> Iterator[tuple[str, Schema]]:
             yield f"{key}[{index}]", each
 
 
-def _complete(asked: Schema, outer: Schema, path: str, place: str) -> Causes:
-    """Check that fields named in the combinators of ``asked`` are also declared in ``outer``."""
-    for name, each in _parts(asked):
+def _complete(schema: Schema, outer: Schema, path: str, place: str) -> Causes:
+    """Check that fields named in the combinators of ``schema`` are also declared in ``outer``."""
+    for name, each in _parts(schema):
         yield from _complete_nested(each, outer, path, f"{place}.{name}")
 
 
-def _complete_nested(asked: Schema, outer: Schema, path: str, place: str) -> Causes:
-    yield from _complete(asked, outer, path, place)
-    if isinstance(asked.get("items"), dict):
+def _complete_nested(schema: Schema, outer: Schema, path: str, place: str) -> Causes:
+    yield from _complete(schema, outer, path, place)
+    if isinstance(schema.get("items"), dict):
         items = outer.get("items")
         if isinstance(items, dict):
-            yield from _complete_nested(asked["items"], items, f"{path}.items", f"{place}.items")
+            yield from _complete_nested(schema["items"], items, f"{path}.items", f"{place}.items")
         else:
             yield Cause.required(f"{path}.items", f"because it is defined in {place}.items")
     properties = outer.get("properties") or {}
-    for key, child in (asked.get("properties") or {}).items():
+    for key, child in (schema.get("properties") or {}).items():
         here, there = f"{path}.properties[{key}]", f"{place}.properties[{key}]"
         if key in properties:
             yield from _complete_nested(child, properties[key], here, there)

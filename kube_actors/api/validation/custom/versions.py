@@ -65,20 +65,20 @@ def version_faults(
     Fields that are equal in all versions are validated only once: ``elsewhere`` names the fields to
     skip here, and ``only``, if given, names the only fields to validate.
     """
-    told = frozenset(_PARTS) - elsewhere if only is None else only
+    checked_parts = frozenset(_PARTS) - elsewhere if only is None else only
     if only is None:
         yield from _deprecation(version, f"{path}.deprecationWarning")
     schema = (version.get("schema") or {}).get("openAPIV3Schema")
     subresources = version.get("subresources") or {}
-    if "schema" in told and schema is not None:
+    if "schema" in checked_parts and schema is not None:
         place = f"{path}.{'schema' if only is None else 'validation'}.openAPIV3Schema"
         yield from _schema(schema, place, "status" in subresources)
-    if "subresources" in told and subresources.get("scale") is not None:
+    if "subresources" in checked_parts and subresources.get("scale") is not None:
         yield from _scale(subresources["scale"], f"{path}.subresources.scale")
-    if "additionalPrinterColumns" in told:
+    if "additionalPrinterColumns" in checked_parts:
         for index, column in enumerate(version.get("additionalPrinterColumns") or ()):
             yield from _column(column, f"{path}.additionalPrinterColumns[{index}]")
-    if "selectableFields" in told and version.get("selectableFields"):
+    if "selectableFields" in checked_parts and version.get("selectableFields"):
         yield from _selectable(
             version["selectableFields"], schema or {}, f"{path}.selectableFields"
         )

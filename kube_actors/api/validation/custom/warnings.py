@@ -25,13 +25,13 @@ def custom_warnings(kind: Kind, new: Object, old: Object | None = None) -> list[
 
 
 def _finalizer(finalizer: str) -> Iterator[str]:
-    said = f"metadata.finalizers: {quote(finalizer)}: "
+    prefix = f"metadata.finalizers: {quote(finalizer)}: "
     for fault in names.qualified_name(finalizer):
-        yield said + fault
+        yield prefix + fault
     if "/" not in finalizer and finalizer not in STANDARD_FINALIZERS:
         path = " including a path (/)" if "." in finalizer else ""
         yield (
-            f"{said}prefer a domain-qualified finalizer name{path} to avoid accidental conflicts "
+            f"{prefix}prefer a domain-qualified finalizer name{path} to avoid accidental conflicts "
             "with other finalizer writers"
         )
 

@@ -21,12 +21,11 @@ from kube_actors.api.validation.pods.updates import differences
 from kube_actors.api.validation.pods.volumes import one_source, token_lifetime
 
 __all__ = [
-    "PROTOCOLS",
     "APP_ARMOR",
     "MIRROR",
+    "PROTOCOLS",
     "SECCOMP",
     "SECCOMP_OF_POD",
-    "profile_of",
     "VOLUME_MODES",
     "access_modes",
     "affinity",
@@ -35,6 +34,7 @@ __all__ = [
     "node_selector",
     "one_source",
     "pods",
+    "profile_of",
     "resources",
     "taints",
     "template",

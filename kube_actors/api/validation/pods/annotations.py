@@ -39,8 +39,15 @@ def as_their_fields(notes: Tree, spec: Tree, path: str) -> Causes:
         pairs += [(SECCOMP + name, own, here, "seccompProfile")]
         pairs += [(APP_ARMOR + name, shared | own, here, "appArmorProfile")]
     for key, context, here, field in pairs:
-        if key in notes and field in context and (said := profile_of(notes[key])) != context[field]:
-            alike = said is not None and said["type"] == context[field]["type"]
+        if (
+            key in notes
+            and field in context
+            and (annotated_profile := profile_of(notes[key])) != context[field]
+        ):
+            alike = (
+                annotated_profile is not None
+                and annotated_profile["type"] == context[field]["type"]
+            )
             part, what = ("localhostProfile", "profile") if alike else ("type", "type")
             noun = field.removesuffix("Profile").lower()
             detail = f"{noun} {what} in annotation and field must match"

@@ -17,10 +17,10 @@ def claim_spec(spec: Tree, path: str) -> Causes:
     yield from access_modes(spec, path, "at least 1 access mode is required")
     if "selector" in spec:
         yield from label_selector(spec["selector"], f"{path}.selector")
-    asked = (spec["resources"].get("requests") or {}).get("storage")
-    if asked is None:
+    requested = (spec["resources"].get("requests") or {}).get("storage")
+    if requested is None:
         yield Cause.required(f"{path}.resources[storage]")
-    yield from positive(asked, f"{path}.resources[storage]")
+    yield from positive(requested, f"{path}.resources[storage]")
     for key in ("storageClassName", "volumeAttributesClassName"):
         yield from named(spec.get(key) or None, f"{path}.{key}", names.dns1123_subdomain)
     yield from one_of(spec, "volumeMode", path, VOLUME_MODES)

@@ -31,8 +31,10 @@ def resources(tree: Tree, path: str) -> Causes:
                 if not isinstance(page, Quantity) or page.nano <= 0 or known.nano % page.nano:
                     detail = f"{amount} is not positive integer multiple of {name}"
                     yield Cause.invalid(here, amount, detail)
-    asked = {*limits, *requests}
-    if asked.isdisjoint(_RESIZED) and any(name.startswith(_PAGES) for name in asked):
+    resource_names = {*limits, *requests}
+    if resource_names.isdisjoint(_RESIZED) and any(
+        name.startswith(_PAGES) for name in resource_names
+    ):
         yield Cause.forbidden(path, "HugePages require cpu or memory")
     for name, amount in requests.items():
         limit = limits.get(name)
@@ -44,12 +46,12 @@ def resources(tree: Tree, path: str) -> Causes:
 
 
 def _within_limit(name: str, amount: str, limit: str, path: str) -> Causes:
-    asked, most = amount_of(amount), amount_of(limit)
-    if amount == limit or not isinstance(asked, Quantity) or not isinstance(most, Quantity):
+    requested, most = amount_of(amount), amount_of(limit)
+    if amount == limit or not isinstance(requested, Quantity) or not isinstance(most, Quantity):
         return
-    if not may_overcommit(name) and asked.nano != most.nano:
+    if not may_overcommit(name) and requested.nano != most.nano:
         yield Cause.invalid(path, amount, f"must be equal to {name} limit of {limit}")
-    elif asked.nano > most.nano:
+    elif requested.nano > most.nano:
         detail = f"must be less than or equal to {name} limit of {limit}"
         yield Cause.invalid(path, amount, detail)
 

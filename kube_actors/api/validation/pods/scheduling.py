@@ -101,11 +101,11 @@ def _label_keys(term: Tree, path: str) -> Causes:
             yield from named(key, here, names.qualified_name)
     if selector is None or "matchLabelKeys" not in term:
         return
-    asked = Counter(each["key"] for each in selector.get("matchExpressions") or ())
-    asked.update(list(selector.get("matchLabels") or ()))
+    key_counts = Counter(each["key"] for each in selector.get("matchExpressions") or ())
+    key_counts.update(list(selector.get("matchLabels") or ()))
     others = set(term.get("mismatchLabelKeys") or ())
     for key, index in {key: index for index, key in enumerate(term["matchLabelKeys"])}.items():
-        if asked[key] > 1:
+        if key_counts[key] > 1:
             yield Cause.invalid(
                 f"{path}[{index}]", key, "exists in both matchLabelKeys and labelSelector"
             )

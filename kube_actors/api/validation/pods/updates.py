@@ -84,7 +84,10 @@ def _narrowed(spec: Tree, before: Tree) -> Causes:
         yield Cause.invalid(path, now or None, detail)
         return
     for index, (term, was) in enumerate(zip(now, were, strict=False)):
-        kept = all(term.get(key, [])[: len(asked)] == asked for key, asked in was.items())
+        kept = all(
+            term.get(key, [])[: len(old_requirements)] == old_requirements
+            for key, old_requirements in was.items()
+        )
         # An empty term matches no node, so adding to it would widen the selection.
         if not kept or (term and not was):
             yield Cause.invalid(f"{path}[{index}]", term, only.format(""))

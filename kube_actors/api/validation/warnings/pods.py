@@ -100,8 +100,8 @@ def _annotations(notes: Tree, spec: Tree, *, of_pod: bool) -> Iterator[tuple[str
         own, name = container.get("securityContext") or {}, container["name"]
         if SECCOMP + name in notes and "seccompProfile" not in own:
             yield SECCOMP + name, _NO_SECCOMP
-        said = "appArmorProfile" in own or "appArmorProfile" in shared
-        if APP_ARMOR + name in notes and (of_pod or not said):
+        has_profile_field = "appArmorProfile" in own or "appArmorProfile" in shared
+        if APP_ARMOR + name in notes and (of_pod or not has_profile_field):
             yield (
                 APP_ARMOR + name,
                 'deprecated since v1.30; use the "appArmorProfile" field instead',

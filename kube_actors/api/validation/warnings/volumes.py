@@ -42,9 +42,9 @@ def _files(holder: Tree) -> Iterator[tuple[str, str]]:
     for key, source in holder.items():
         if key in _NOUNS:
             name = source.get("name") or source.get("secretName")
-            told = f"{_NOUNS[key]} {quote(name)}" if name else _NOUNS[key]
+            description = f"{_NOUNS[key]} {quote(name)}" if name else _NOUNS[key]
             for item in (source,) if "path" in source else source.get("items") or ():
-                yield item["path"].rstrip("/"), told
+                yield item["path"].rstrip("/"), description
 
 
 def _overlaps(files: list[tuple[str, str]]) -> Iterator[tuple[tuple[str, str], ...]]:

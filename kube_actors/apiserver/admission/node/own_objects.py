@@ -5,7 +5,7 @@ from typing import Any
 from cryptography.x509.oid import NameOID
 
 from kube_actors.api import Object, restricted_labels
-from kube_actors.apiserver.admission.certificates import subject_asked
+from kube_actors.apiserver.admission.certificates import requested_subject
 from kube_actors.apiserver.admission.node.errors import NodeRestrictionError
 
 _LEASES = "kube-node-lease"
@@ -90,7 +90,7 @@ def check_signing_request(user: str, obj: Object) -> None:
     if spec.get("signerName") not in _KUBELET_SIGNERS:
         return
     try:
-        subject = subject_asked(obj)
+        subject = requested_subject(obj)
     except ValueError as error:
         raise NodeRestrictionError(f"unable to parse csr: {error}") from None
     names = [each.value for each in subject.get_attributes_for_oid(NameOID.COMMON_NAME)]

@@ -32,11 +32,11 @@ def admit(admission: Admission, pod: Object) -> None:
             "priority admission controller computed "
             f"{value} from the given PriorityClass name",
         )
-    asked = spec.get("preemptionPolicy")
-    if asked is not None and asked != policy:
+    requested = spec.get("preemptionPolicy")
+    if requested is not None and requested != policy:
         raise admission.forbidden(
             pod,
-            f"the string value of PreemptionPolicy ({asked}) must not be provided in pod spec; "
+            f"the string value of PreemptionPolicy ({requested}) must not be provided in pod spec; "
             f"priority admission controller computed {policy} from the given PriorityClass name",
         )
     if chosen:

@@ -23,12 +23,12 @@ def validate(cache: WatchCache, pod: Object, old: Object) -> None:
     if (system := entry.labels.get("kubernetes.io/os", "linux")) != "linux":
         text = f"pod resize is only supported on linux nodes, node {quote(name)} is {quote(system)}"
         raise _refused(pod, text, "UnsupportedPlatform")
-    asked = in_units(pod_requests(spec))
+    requested = in_units(pod_requests(spec))
     room = in_units(read_amounts((entry.decode().get("status") or {}).get("allocatable")))
     lacking = "; ".join(
-        f"{key}, requested: {asked[key]}, allocatable: {room.get(key, 0)}"
+        f"{key}, requested: {requested[key]}, allocatable: {room.get(key, 0)}"
         for key in ("cpu", "memory")
-        if asked.get(key, 0) > room.get(key, 0)
+        if requested.get(key, 0) > room.get(key, 0)
     )
     if lacking:
         text = f"node didn't have enough allocatable resources: {lacking}"

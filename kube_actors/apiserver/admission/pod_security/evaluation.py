@@ -69,8 +69,8 @@ def _evaluate(
 
     def broken(demand: LevelVersion) -> str:
         if demand not in found:
-            told = ", ".join(map(str, findings(demand, metadata, spec)))
-            found[demand] = f'violate PodSecurity "{demand}": {told}' if told else ""
+            violations = ", ".join(map(str, findings(demand, metadata, spec)))
+            found[demand] = f'violate PodSecurity "{demand}": {violations}' if violations else ""
         return found[demand]
 
     notes = {}
@@ -137,19 +137,19 @@ def violations(namespace: str, demand: LevelVersion, pods: Iterable[Object]) -> 
         reasons = ", ".join(each.reason for each in findings(demand, pod["metadata"], pod["spec"]))
         if reasons:
             found.setdefault(reasons, []).append(pod["metadata"]["name"])
-    told = [f"{_first(names)}: {reasons}" for reasons, names in found.items()]
+    pod_warnings = [f"{_first(names)}: {reasons}" for reasons, names in found.items()]
     warnings = []
     if len(ordered) > PODS_MAX:
         warnings.append(
             f"new PodSecurity enforce level only checked against the first {PODS_MAX} of "
             f"{len(ordered)} existing pods"
         )
-    if told:
+    if pod_warnings:
         warnings.append(
             f'existing pods in namespace "{namespace}" violate the new PodSecurity enforce level '
             f'"{demand}"'
         )
-    return (*warnings, *sorted(told))
+    return (*warnings, *sorted(pod_warnings))
 
 
 def _first(names: list[str]) -> str:

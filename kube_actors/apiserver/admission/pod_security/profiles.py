@@ -119,7 +119,7 @@ def _selinux(types: Collection[str]) -> Check:
             wrong = [key for key in ("user", "role") if options.get(key)]
             kind = options.get("type") or ""
             # In the message, types come before users and roles.
-            return [f"type {kind}"] * (kind not in types) + wrong or None
+            return ([f"type {kind}"] if kind not in types else []) + wrong or None
 
         found = in_contexts(spec, look)
         if not found:

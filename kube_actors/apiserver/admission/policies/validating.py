@@ -49,12 +49,12 @@ Values = Callable[[Invocation[Any]], Mapping[str, Any]]
 class Validation:
     """One entry of a ValidatingAdmissionPolicy's ``validations``, compiled.
 
-    ``told`` is its ``messageExpression``, or None.
+    ``message_expression`` is its ``messageExpression``, or None.
     """
 
     expression: Expression
     message: str
-    told: Expression | None
+    message_expression: Expression | None
     reason: str
 
 
@@ -230,9 +230,9 @@ def _denials(policy: ValidatingPolicy, evaluation: Evaluation) -> list[Denial]:
 def _message(rule: Validation, evaluation: Evaluation) -> str:
     """Return the ``messageExpression`` result, else ``message``, else a default message."""
     text = ""
-    if rule.told is not None:
+    if rule.message_expression is not None:
         try:
-            text = evaluation.value(rule.told).strip()
+            text = evaluation.value(rule.message_expression).strip()
         except OutOfBudget as error:
             raise Failed(f"failed messageExpression: {error}") from None
         except Failed:

@@ -32,7 +32,7 @@ class Webhook:
     ignores_failure: bool
     timeout_s: int
     allows_dry_run: bool
-    asked_again: bool
+    may_reinvoke: bool
     annotations: Mapping[str, str] = field(factory=dict, repr=False)
 
     @classmethod
@@ -56,7 +56,7 @@ class Webhook:
             ignores_failure=failure == "Ignore",
             timeout_s=hook.get("timeoutSeconds") or _TIMEOUT_S,
             allows_dry_run=hook.get("sideEffects") in ("None", "NoneOnDryRun"),
-            asked_again=hook.get("reinvocationPolicy") == "IfNeeded",
+            may_reinvoke=hook.get("reinvocationPolicy") == "IfNeeded",
             annotations=annotations or {},
         )
 

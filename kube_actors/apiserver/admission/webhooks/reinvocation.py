@@ -17,19 +17,19 @@ class ReinvocationContext:
     def __init__(self) -> None:
         self.is_second = False
         self._left: Object | None = None
-        self._asked: set[Webhook] = set()
+        self._reinvocable: set[Webhook] = set()
         self._again: set[Webhook] = set()
 
     def passes_over(self, webhook: Webhook) -> bool:
         """Check whether to skip a webhook because this is the second pass and it needs no rerun."""
         return self.is_second and webhook not in self._again
 
-    def asked(self, webhook: Webhook, *, changed: bool) -> None:
+    def record_call(self, webhook: Webhook, *, changed: bool) -> None:
         """Record that a webhook was called, and whether it changed the object."""
         if changed:
             self._ask_again()
-        if webhook.asked_again:
-            self._asked.add(webhook)
+        if webhook.may_reinvoke:
+            self._reinvocable.add(webhook)
 
     def end(self, obj: Object | None) -> None:
         """End the first pass of mutating admission, and remember the object that it produced."""
@@ -45,5 +45,5 @@ class ReinvocationContext:
             self._ask_again()
 
     def _ask_again(self) -> None:
-        self._again |= self._asked
-        self._asked = set()
+        self._again |= self._reinvocable
+        self._reinvocable = set()

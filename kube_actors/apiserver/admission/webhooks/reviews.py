@@ -57,15 +57,15 @@ class Verdict:
 
     def refusal(self, webhook: str) -> errors.StatusError:
         """Return the error for the client, with the webhook's message and status code."""
-        said, message = self.status, f"admission webhook {quote(webhook)} denied the request"
-        told = said.get("message") or said.get("reason")
-        code = said.get("code") or 0
+        status, message = self.status, f"admission webhook {quote(webhook)} denied the request"
+        explanation = status.get("message") or status.get("reason")
+        code = status.get("code") or 0
         return errors.StatusError(
             # Replace a code that is not a valid HTTP error status.
             code if 400 <= code <= 999 else 400,
-            said.get("reason") or "",
-            f"{message}: {told}" if told else f"{message} without explanation",
-            said.get("details"),
+            status.get("reason") or "",
+            f"{message}: {explanation}" if explanation else f"{message} without explanation",
+            status.get("details"),
         )
 
 
@@ -78,13 +78,17 @@ def review(webhook: Webhook, request: AdmissionRequest, matched: Kind, uid: str)
     if version is None:
         text = "webhook does not accept known AdmissionReview versions (v1, v1beta1)"
         raise InvalidWebhookResponse(f"could not create admission objects: {text}")
-    asked = {"uid": uid, "options": None, **review_of(request, matched)}
-    asked |= {"object": request.obj, "oldObject": request.old}
-    body = {"kind": "AdmissionReview", "apiVersion": f"{GROUP}/{version}", "request": asked}
+    review_request = {"uid": uid, "options": None, **review_of(request, matched)}
+    review_request |= {"object": request.obj, "oldObject": request.old}
+    body = {
+        "kind": "AdmissionReview",
+        "apiVersion": f"{GROUP}/{version}",
+        "request": review_request,
+    }
     return Review(version, uid, orjson.dumps(body))
 
 
-def parse_review_response(asked: Review, text: bytes, *, mutating: bool) -> Verdict:
+def parse_review_response(sent_review: Review, text: bytes, *, mutating: bool) -> Verdict:
     """Parse and verify the response to a review; raises ``InvalidWebhookResponse``."""
     try:
         answer = decode_json_body(text, find_duplicates=False).value
@@ -97,13 +101,13 @@ def parse_review_response(asked: Review, text: bytes, *, mutating: bool) -> Verd
     if response is None:
         raise _invalid("webhook response was absent")
     verdict = _verdict(response)
-    if asked.version == "v1beta1":
+    if sent_review.version == "v1beta1":
         # v1beta1 is lenient: uid and kind are not checked, and the patch type is always JSONPatch.
         patch = verdict.patch if mutating else b""
         return evolve(verdict, patch=patch, patch_type=JSON_PATCH)
     given = response.get("uid") or ""
-    if given != asked.uid:
-        raise _invalid(f"expected response.uid={quote(asked.uid)}, got {quote(given)}")
+    if given != sent_review.uid:
+        raise _invalid(f"expected response.uid={quote(sent_review.uid)}, got {quote(given)}")
     wanted = f"{GROUP}/v1, Kind=AdmissionReview"
     found = f"{answer.get('apiVersion') or '/'}, Kind={answer.get('kind') or ''}"
     if found != wanted:

@@ -15,17 +15,17 @@ class NodeAuthorizer(Authorizer):
         super().__init__(cache)
         self.nodes = NodeRules(cache)
 
-    def allows(self, user: User, asked: Attributes) -> bool:
+    def allows(self, user: User, attributes: Attributes) -> bool:
         """Check whether the node rules or RBAC allow a request."""
-        return self._refusal(user, asked) is None or super().allows(user, asked)
+        return self._refusal(user, attributes) is None or super().allows(user, attributes)
 
-    def check(self, user: User, asked: Attributes) -> None:
+    def check(self, user: User, attributes: Attributes) -> None:
         """Raise ``StatusError`` 403 with Kubernetes' message and the reason, unless allowed."""
-        if not self.allows(user, asked):
-            raise forbidden(user, asked, self.refusal(user, asked))
+        if not self.allows(user, attributes):
+            raise forbidden(user, attributes, self.refusal(user, attributes))
 
     async def authorize(
-        self, user: User, asked: Attributes, catch_up: Callable[[], Awaitable[object]]
+        self, user: User, attributes: Attributes, catch_up: Callable[[], Awaitable[object]]
     ) -> None:
         """Raise ``StatusError`` 403 unless the request is allowed.
 
@@ -33,21 +33,23 @@ class NodeAuthorizer(Authorizer):
         cache lags. So before a node is denied, ``catch_up`` is awaited to bring the cache up to
         date.
         """
-        if self.allows(user, asked):
+        if self.allows(user, attributes):
             return
         if user.node is not None:
             await catch_up()
-        self.check(user, asked)
+        self.check(user, attributes)
 
-    def refusal(self, user: User, asked: Attributes) -> str:
+    def refusal(self, user: User, attributes: Attributes) -> str:
         """Return the reason for denying a request, or "" if there is no specific reason."""
-        absent = self.unresolved(user, asked.namespace)
-        return "\n".join(filter(None, (self._refusal(user, asked), absent and f"RBAC: {absent}")))
+        absent = self.unresolved(user, attributes.namespace)
+        return "\n".join(
+            filter(None, (self._refusal(user, attributes), absent and f"RBAC: {absent}"))
+        )
 
-    def _refusal(self, user: User, asked: Attributes) -> str | None:
+    def _refusal(self, user: User, attributes: Attributes) -> str | None:
         node = user.node
         if node is None:
             return ""
         if not node:
             return f'unknown node for user "{user.name}"'
-        return self.nodes.refusal(node, asked)
+        return self.nodes.refusal(node, attributes)

@@ -53,130 +53,134 @@ class NodeRules:
             ("storage.k8s.io", "volumeattachments"): self._attachment,
         }
 
-    def refusal(self, node: str, asked: Attributes) -> str | None:
+    def refusal(self, node: str, attributes: Attributes) -> str | None:
         """Authorize a kubelet's request; return None if allowed, otherwise the reason."""
-        if asked.path:
+        if attributes.path:
             return ""
-        special = self._special.get((asked.group, asked.resource))
+        special = self._special.get((attributes.group, attributes.resource))
         if special is not None:
-            return special(node, asked)
-        return None if asked.verb in _ALIKE.get((asked.group, asked.qualified), ()) else ""
+            return special(node, attributes)
+        return (
+            None
+            if attributes.verb in _ALIKE.get((attributes.group, attributes.qualified), ())
+            else ""
+        )
 
-    def _related(self, node: str, asked: Attributes) -> str | None:
-        if not asked.name:
+    def _related(self, node: str, attributes: Attributes) -> str | None:
+        if not attributes.name:
             return "No Object name found"
-        if self.graph.leads(node, asked.resource, asked.namespace, asked.name):
+        if self.graph.leads(node, attributes.resource, attributes.namespace, attributes.name):
             return None
         return _unrelated(node)
 
-    def _watched(self, node: str, asked: Attributes) -> str | None:
+    def _watched(self, node: str, attributes: Attributes) -> str | None:
         """Authorize reading a Secret or ConfigMap; a list or watch must name a single object."""
-        if asked.verb not in _READ:
+        if attributes.verb not in _READ:
             return "can only read resources of this type"
-        if asked.subresource:
+        if attributes.subresource:
             return "cannot read subresource"
-        if not asked.namespace:
+        if not attributes.namespace:
             return "can only read namespaced object of this type"
-        return self._related(node, asked)
+        return self._related(node, attributes)
 
-    def _gotten(self, node: str, asked: Attributes) -> str | None:
-        refused = _only_get(asked)
-        return self._related(node, asked) if refused is None else refused
+    def _gotten(self, node: str, attributes: Attributes) -> str | None:
+        refused = _only_get(attributes)
+        return self._related(node, attributes) if refused is None else refused
 
-    def _volume_claim(self, node: str, asked: Attributes) -> str | None:
-        if asked.subresource != "status":
-            return self._gotten(node, asked)
-        if asked.verb not in ("update", "patch"):
+    def _volume_claim(self, node: str, attributes: Attributes) -> str | None:
+        if attributes.subresource != "status":
+            return self._gotten(node, attributes)
+        if attributes.verb not in ("update", "patch"):
             return "can only get/update/patch this type"
-        return self._related(node, asked)
+        return self._related(node, attributes)
 
-    def _token(self, node: str, asked: Attributes) -> str | None:
-        if asked.verb == "get" and not asked.subresource:
+    def _token(self, node: str, attributes: Attributes) -> str | None:
+        if attributes.verb == "get" and not attributes.subresource:
             # Image credential providers read the ServiceAccount's annotations (KEP-4412).
-            return self._related(node, asked)
-        if asked.verb != "create" or not asked.name:
+            return self._related(node, attributes)
+        if attributes.verb != "create" or not attributes.name:
             return "can only create tokens for individual service accounts"
-        if asked.subresource != "token":
+        if attributes.subresource != "token":
             return "can only create token subresource of serviceaccount"
-        return self._related(node, asked)
+        return self._related(node, attributes)
 
-    def _node(self, node: str, asked: Attributes) -> str | None:
-        if asked.subresource == "status" and asked.verb in ("update", "patch"):
+    def _node(self, node: str, attributes: Attributes) -> str | None:
+        if attributes.subresource == "status" and attributes.verb in ("update", "patch"):
             return None
-        if asked.subresource:
+        if attributes.subresource:
             return ""
-        if asked.verb in _READ:
+        if attributes.verb in _READ:
             # Check the name, not the graph: a kubelet reads its Node before creating it.
-            if asked.name == node:
+            if attributes.name == node:
                 return None
-            what = f"'{asked.name}'" if asked.name else "all nodes"
+            what = f"'{attributes.name}'" if attributes.name else "all nodes"
             return f"node '{node}' cannot read {what}, only its own Node object"
-        return None if asked.verb in _WRITE else ""
+        return None if attributes.verb in _WRITE else ""
 
-    def _pod(self, node: str, asked: Attributes) -> str | None:
+    def _pod(self, node: str, attributes: Attributes) -> str | None:
         allowed = {
             "": ("create", "delete"),
             "eviction": ("create",),
             "status": ("update", "patch"),
         }
-        if asked.verb in allowed.get(asked.subresource, ()):
+        if attributes.verb in allowed.get(attributes.subresource, ()):
             return None
-        if asked.subresource or asked.verb not in _READ:
+        if attributes.subresource or attributes.verb not in _READ:
             return ""
-        if asked.verb != "get" and asked.fields.required("spec.nodeName") == node:
+        if attributes.verb != "get" and attributes.fields.required("spec.nodeName") == node:
             return None
-        if not asked.name:
+        if not attributes.name:
             return "can only list/watch pods with spec.nodeName field selector"
-        pod = self._pods.get(asked.namespace, asked.name)
+        pod = self._pods.get(attributes.namespace, attributes.name)
         return None if pod is not None and pod.node == node else _unrelated(node)
 
-    def _lease(self, node: str, asked: Attributes) -> str | None:
-        if asked.verb not in _OWN:
+    def _lease(self, node: str, attributes: Attributes) -> str | None:
+        if attributes.verb not in _OWN:
             return "can only get, create, update, patch, or delete a node lease"
-        if asked.namespace != LEASES:
+        if attributes.namespace != LEASES:
             return f'can only access leases in the "{LEASES}" system namespace'
         # For a create, the name is not known yet; admission checks it.
-        if asked.verb != "create" and asked.name != node:
+        if attributes.verb != "create" and attributes.name != node:
             return "can only access node lease with the same name as the requesting node"
         return None
 
-    def _csi_node(self, node: str, asked: Attributes) -> str | None:
-        if asked.verb not in _OWN:
+    def _csi_node(self, node: str, attributes: Attributes) -> str | None:
+        if attributes.verb not in _OWN:
             return "can only get, create, update, patch, or delete a CSINode"
-        if asked.subresource:
+        if attributes.subresource:
             return "cannot authorize CSINode subresources"
-        if asked.verb != "create" and asked.name != node:
+        if attributes.verb != "create" and attributes.name != node:
             return "can only access CSINode with the same name as the requesting node"
         return None
 
-    def _attachment(self, node: str, asked: Attributes) -> str | None:
-        refused = _only_get(asked)
+    def _attachment(self, node: str, attributes: Attributes) -> str | None:
+        refused = _only_get(attributes)
         if refused is not None:
             return refused
-        entry = self._attachments.get("", asked.name)
+        entry = self._attachments.get("", attributes.name)
         owner = entry.decode()["spec"].get("nodeName") if entry is not None else None
         return None if owner == node else _unrelated(node)
 
-    def _slice(self, node: str, asked: Attributes) -> str | None:
-        if asked.subresource:
+    def _slice(self, node: str, attributes: Attributes) -> str | None:
+        if attributes.subresource:
             return "cannot authorize ResourceSlice subresources"
-        if asked.verb == "create":
+        if attributes.verb == "create":
             return None
-        if asked.verb in ("get", "update", "patch", "delete"):
-            entry = self._slices.get("", asked.name)
+        if attributes.verb in ("get", "update", "patch", "delete"):
+            entry = self._slices.get("", attributes.name)
             owner = entry.decode()["spec"].get("nodeName") if entry is not None else None
             return None if owner == node else _unrelated(node)
-        if asked.verb not in ("list", "watch", "deletecollection"):
+        if attributes.verb not in ("list", "watch", "deletecollection"):
             return ""
-        if asked.fields.required("spec.nodeName") == node:
+        if attributes.fields.required("spec.nodeName") == node:
             return None
         return "can only list/watch/deletecollection resourceslices with nodeName field selector"
 
 
-def _only_get(asked: Attributes) -> str | None:
-    if asked.verb != "get":
+def _only_get(attributes: Attributes) -> str | None:
+    if attributes.verb != "get":
         return "can only get individual resources of this type"
-    return "cannot get subresource" if asked.subresource else None
+    return "cannot get subresource" if attributes.subresource else None
 
 
 def _unrelated(node: str) -> str:

@@ -5,8 +5,8 @@ for it.
 """
 
 from kube_actors.apiserver.endpoints.streaming.actors import ChannelSessions
-from kube_actors.apiserver.endpoints.streaming.commands import told
+from kube_actors.apiserver.endpoints.streaming.commands import relay_output
 from kube_actors.apiserver.endpoints.streaming.connection import IDLE_S, MESSAGE_BYTES_MAX
 from kube_actors.apiserver.endpoints.streaming.negotiation import hold
 
-__all__ = ["IDLE_S", "MESSAGE_BYTES_MAX", "ChannelSessions", "hold", "told"]
+__all__ = ["IDLE_S", "MESSAGE_BYTES_MAX", "ChannelSessions", "hold", "relay_output"]

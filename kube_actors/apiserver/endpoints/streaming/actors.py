@@ -9,7 +9,7 @@ import anyio
 import orjson
 
 from kube_actors.actor import Blob, Delivery
-from kube_actors.apiserver.endpoints.streaming.commands import told
+from kube_actors.apiserver.endpoints.streaming.commands import relay_output
 from kube_actors.apiserver.request import SessionResponse, StreamingSession
 from kube_actors.client import ApiRefused, ApiResponse, SessionOpened, SessionOutput, SessionSize
 
@@ -34,7 +34,7 @@ class ChannelSessions:
             writer = delivery.open()
             with suppress(anyio.BrokenResourceError):
                 await writer.send(SessionOpened(number))
-                status = await told(
+                status = await relay_output(
                     talk, lambda name, data: writer.send(SessionOutput(name, Blob(data)))
                 )
                 await writer.send(ApiResponse(200, Blob(orjson.dumps(status))))
@@ -55,12 +55,12 @@ class ChannelSessions:
 
         The message is rejected with a 410 if the session has ended.
         """
-        said, writer = delivery.message, delivery.open()
-        talk = self._held.get((delivery.source, said.session))
-        if talk and isinstance(said, SessionSize):
-            await talk.resize(said.columns & 0xFFFF, said.rows & 0xFFFF)
+        message, writer = delivery.message, delivery.open()
+        talk = self._held.get((delivery.source, message.session))
+        if talk and isinstance(message, SessionSize):
+            await talk.resize(message.columns & 0xFFFF, message.rows & 0xFFFF)
         elif talk:
-            await talk.write(said.data)
-            if said.last:
+            await talk.write(message.data)
+            if message.last:
                 await talk.end_input()
         writer.close(None if talk else ApiRefused(410, Blob(b"")))

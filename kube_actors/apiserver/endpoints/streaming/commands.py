@@ -43,10 +43,10 @@ async def by_channels(
     # Clients treat the first message, whatever it is, as the signal that the session is ready.
     await lanes["stdout"].say(b"")
     status = await converse(talk, lanes)
-    if said := status.get("message", "").encode() if in_words else orjson.dumps(status):
+    if payload := status.get("message", "").encode() if in_words else orjson.dumps(status):
         # Send Close together with the status: some clients disconnect on the status, and a later
         # Close breaks their next connection.
-        await line.say(*lanes["error"].frames(said), closing=True)
+        await line.say(*lanes["error"].frames(payload), closing=True)
 
 
 async def by_streams(
@@ -89,12 +89,14 @@ async def converse(talk: StreamingSession, lanes: Mapping[str, Substream]) -> Ob
                 tasks.start_soon(_type if name == "stdin" else _resize, talk, lane)
             elif lane is not lanes.get("stdin"):
                 lane.deafen()
-        status = await told(talk, say)
+        status = await relay_output(talk, say)
         tasks.cancel_scope.cancel()
     return status
 
 
-async def told(talk: StreamingSession, say: Callable[[str, bytes], Awaitable[None]]) -> Object:
+async def relay_output(
+    talk: StreamingSession, say: Callable[[str, bytes], Awaitable[None]]
+) -> Object:
     """Pass all output of an exec session to the callback ``say``; return its final ``Status``."""
     try:
         async with aclosing(talk.output()) as output:
@@ -115,10 +117,10 @@ async def _resize(talk: StreamingSession, lane: Substream) -> None:
     """Apply resize messages like ``{"Width": 80, "Height": 24}``; ignore malformed ones."""
     rest = b""
     async for data in lane:
-        said, _, rest = (rest + data)[-_SIZE_BYTES_MAX:].rpartition(b"}")
+        complete_json, _, rest = (rest + data)[-_SIZE_BYTES_MAX:].rpartition(b"}")
         try:
             # Go matches field names case-insensitively, and the JavaScript client relies on it.
-            size = orjson.loads(said[said.rfind(b"{") :].lower() + b"}")
+            size = orjson.loads(complete_json[complete_json.rfind(b"{") :].lower() + b"}")
             found = size["width"], size["height"]
         except (ValueError, KeyError, TypeError):
             continue

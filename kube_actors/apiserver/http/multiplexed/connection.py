@@ -176,10 +176,10 @@ class _Connection:
             _log.exception("the application failed on %s %r", request.method, request.target)
             stream.problem = BadRequest(500, "internal error")
         if stream.problem is not None and not stream.started:
-            told, stream.problem = stream.problem, None
+            rejection, stream.problem = stream.problem, None
             with suppress(ClientGone):
-                await stream.send({"type": "http.response.start", "status": told.status})
-                await stream.send({"type": "http.response.body", "body": f"{told}\n".encode()})
+                await stream.send({"type": "http.response.start", "status": rejection.status})
+                await stream.send({"type": "http.response.body", "body": f"{rejection}\n".encode()})
         if stream.finished:
             self.link.leave(stream.number)
         else:

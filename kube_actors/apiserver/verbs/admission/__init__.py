@@ -19,10 +19,10 @@ from kube_actors.apiserver.verbs.admission.renewal import plan_renewal
 
 __all__ = [
     "changed",
-    "mutate_body",
     "connected",
-    "validate",
-    "validate_body",
+    "mutate_body",
     "plan_renewal",
     "resource_quota",
+    "validate",
+    "validate_body",
 ]

@@ -109,14 +109,14 @@ async def _mutated(
     rounds = ReinvocationContext()
     timed = partial(AdmissionTimer, server.metrics, "admit", operation)
 
-    async def go_round(asked: AdmissionRequest, *, again: bool) -> AdmissionRequest:
+    async def go_round(request: AdmissionRequest, *, again: bool) -> AdmissionRequest:
         with timed("MutatingAdmissionPolicy"):
-            asked = await policies.mutated(call, asked, invoked, again=again)
-        asked = await functions.mutate(call, asked)
+            request = await policies.mutated(call, request, invoked, again=again)
+        request = await functions.mutate(call, request)
         if again:
-            rounds.begin_second(asked.obj)
+            rounds.begin_second(request.obj)
         with timed("MutatingAdmissionWebhook"):
-            return await webhooks.mutated(call, asked, rounds)
+            return await webhooks.mutated(call, request, rounds)
 
     made = await go_round(request, again=False)
     if made.obj is not None and made.obj is not obj:

@@ -252,19 +252,19 @@ def _decide(call: Call, check: "PathCheck | ResourceCheck", verb: str) -> "Decis
         groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
         user = User(f"system:serviceaccount:{namespace}:{name}", groups)
     if isinstance(check, PathCheck):
-        asked = Attributes(verb, path=check.path)
+        attributes = Attributes(verb, path=check.path)
     else:
-        asked = Attributes(
+        attributes = Attributes(
             verb, check.group, check.resource, check.subresource, check.namespace, check.name
         )
         # An invalid selector is ignored.
         with contextlib.suppress(errors.StatusError):
-            asked = _narrowed(asked, check.field_selector)
-    allowed = call.server.authorizer.allows(user, asked)
-    return Decision(allowed, call.server.authorizer.reason(user, asked) if allowed else "")
+            attributes = _narrowed(attributes, check.field_selector)
+    allowed = call.server.authorizer.allows(user, attributes)
+    return Decision(allowed, call.server.authorizer.reason(user, attributes) if allowed else "")
 
 
-def _narrowed(asked: Attributes, selector: str) -> Attributes:
+def _narrowed(attributes: Attributes, selector: str) -> Attributes:
     if not selector:
-        return asked
-    return attrs.evolve(asked, fields=parse_field_selector(selector))
+        return attributes
+    return attrs.evolve(attributes, fields=parse_field_selector(selector))

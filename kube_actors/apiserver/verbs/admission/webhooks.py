@@ -85,10 +85,10 @@ async def mutated(
                     raise errors.internal(str(error)) from None
             finally:
                 changed = obj is not request.obj
-                told = {"configuration": webhook.configuration, "webhook": webhook.name}
-                text = orjson.dumps({**told, "mutated": changed}).decode()
+                annotation = {"configuration": webhook.configuration, "webhook": webhook.name}
+                text = orjson.dumps({**annotation, "mutated": changed}).decode()
                 call.annotate(f"{_MUTATION}{place}", text)
-            rounds.asked(webhook, changed=changed)
+            rounds.record_call(webhook, changed=changed)
             request = attrs.evolve(request, obj=obj)
     return request
 
@@ -141,8 +141,8 @@ def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
             raise errors.bad_request("a webhook may not change apiVersion or kind")
         return apply_defaults(kind, structured(made, kind, "Ignore", []))
     except errors.StatusError as error:
-        told = error.causes[0].message if error.causes else error.message
-        raise errors.internal(told.split(f"handled as a {kind.kind}: ", 1)[-1]) from None
+        message = error.causes[0].message if error.causes else error.message
+        raise errors.internal(message.split(f"handled as a {kind.kind}: ", 1)[-1]) from None
 
 
 async def validate(
@@ -229,11 +229,13 @@ async def _ask(
     server, timeout_s = call.server, webhook.timeout_s
     began_s = anyio.current_time()
     try:
-        asked = await call.aside(partial(review, webhook, request, kind, server.uid()))
+        sent_review = await call.aside(partial(review, webhook, request, kind, server.uid()))
         hook, query = Hook.of(webhook.client), f"timeout={timeout_s}s"
         try:
-            answer = await server.webhooks.post(hook, asked.text, timeout_s=timeout_s, query=query)
-            verdict = parse_review_response(asked, answer, mutating=mutating)
+            answer = await server.webhooks.post(
+                hook, sent_review.text, timeout_s=timeout_s, query=query
+            )
+            verdict = parse_review_response(sent_review, answer, mutating=mutating)
         except SimulatedBackend as backend:
             verdict = await _simulate(webhook, backend)
         labels = (

@@ -59,8 +59,8 @@ def make_new(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
         status["collisionCount"] = situation.collisions + 1
         return write_status(deployment, status)
     if statuses.has_deadline(deployment):
-        said = ("True", "NewReplicaSetCreated", f'Created new replica set "{name}"')
-        progress = statuses.condition("Progressing", *said, round_)
+        condition_fields = ("True", "NewReplicaSetCreated", f'Created new replica set "{name}"')
+        progress = statuses.condition("Progressing", *condition_fields, round_)
         if failed and failure is not None:
             progress = statuses.creation_failure(name, failure, round_)
         conditions = status.get("conditions") or ()

@@ -143,18 +143,30 @@ def rollout_status(situation: RolloutState, round_: Round) -> dict[str, Any]:
             else f'ReplicaSet "{new.name}"'
         )
         if is_complete(deployment, status):
-            said = ("True", "NewReplicaSetAvailable", f"{who} has successfully progressed.")
-            conditions = put_condition(conditions, condition("Progressing", *said, round_))
+            condition_fields = (
+                "True",
+                "NewReplicaSetAvailable",
+                f"{who} has successfully progressed.",
+            )
+            conditions = put_condition(
+                conditions, condition("Progressing", *condition_fields, round_)
+            )
         elif _progressed(old, status):
-            said = ("True", "ReplicaSetUpdated", f"{who} is progressing.")
-            better = condition("Progressing", *said, round_)
+            condition_fields = ("True", "ReplicaSetUpdated", f"{who} is progressing.")
+            better = condition("Progressing", *condition_fields, round_)
             if current is not None and current.get("status") == "True":
                 better["lastTransitionTime"] = current.get("lastTransitionTime")
             # The same reason again must still renew lastUpdateTime: the deadline counts from it.
             conditions = [*drop_condition(conditions, "Progressing"), better]
         elif _timed_out(deployment, current, round_.now_s):
-            said = ("False", "ProgressDeadlineExceeded", f"{who} has timed out progressing.")
-            conditions = put_condition(conditions, condition("Progressing", *said, round_))
+            condition_fields = (
+                "False",
+                "ProgressDeadlineExceeded",
+                f"{who} has timed out progressing.",
+            )
+            conditions = put_condition(
+                conditions, condition("Progressing", *condition_fields, round_)
+            )
     status["conditions"] = _with_replica_failure(conditions, situation)
     return status
 
@@ -205,9 +217,9 @@ def paused_condition(deployment: Object, round_: Round) -> Condition | None:
         return None
     paused = bool(deployment["spec"].get("paused"))
     if paused and reason != "DeploymentPaused":
-        said = ("Unknown", "DeploymentPaused", "Deployment is paused")
+        condition_fields = ("Unknown", "DeploymentPaused", "Deployment is paused")
     elif not paused and reason == "DeploymentPaused":
-        said = ("Unknown", "DeploymentResumed", "Deployment is resumed")
+        condition_fields = ("Unknown", "DeploymentResumed", "Deployment is resumed")
     else:
         return None
-    return condition("Progressing", *said, round_)
+    return condition("Progressing", *condition_fields, round_)

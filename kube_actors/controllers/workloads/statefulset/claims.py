@@ -53,10 +53,10 @@ def missing_claims(state: StatefulState, plan: Plan, name: str) -> list[Effect]:
         if claim not in state.claims:
             text = f"create Claim {claim} Pod {name} in StatefulSet {plan.owner.name}"
             failed = f"{text.replace(' Pod ', ' for Pod ')} failed error: {{error}}"
-            told = Announce(
+            announcement = Announce(
                 plan.owner, "SuccessfulCreate", f"{text} success", "FailedCreate", failed
             )
-            made.append(Create(_claim(template, claim, plan, labels), told, exists_ok=True))
+            made.append(Create(_claim(template, claim, plan, labels), announcement, exists_ok=True))
     return [*independent(*([each] for each in made))]
 
 

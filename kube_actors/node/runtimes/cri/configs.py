@@ -162,22 +162,22 @@ def _seccomp(security: Security, root: Path) -> dict[str, Any]:
     return {"profile_type": _RUNTIME_DEFAULT if security.seccomp else _UNCONFINED}
 
 
-def _security(asked: Security, image: Any) -> dict[str, Any]:
-    said: dict[str, Any] = {
-        "capabilities": {"add_capabilities": asked.add, "drop_capabilities": asked.drop},
-        "privileged": asked.privileged,
-        "readonly_rootfs": asked.read_only_root,
-        "supplemental_groups": asked.groups,
-        "no_new_privs": asked.no_new_privileges,
+def _security(security: Security, image: Any) -> dict[str, Any]:
+    context: dict[str, Any] = {
+        "capabilities": {"add_capabilities": security.add, "drop_capabilities": security.drop},
+        "privileged": security.privileged,
+        "readonly_rootfs": security.read_only_root,
+        "supplemental_groups": security.groups,
+        "no_new_privs": security.no_new_privileges,
         "masked_paths": MASKED_PATHS,
         "readonly_paths": READ_ONLY_PATHS,
     }
-    if asked.group is not None:
+    if security.group is not None:
         # The engine rejects a group without a user.
-        said["run_as_group"] = {"value": asked.group}
-        said |= (
+        context["run_as_group"] = {"value": security.group}
+        context |= (
             {"run_as_username": image.username} if image.username else {"run_as_user": image.uid}
         )
-    if asked.user is not None:
-        said |= {"run_as_user": {"value": asked.user}, "run_as_username": ""}
-    return said
+    if security.user is not None:
+        context |= {"run_as_user": {"value": security.user}, "run_as_username": ""}
+    return context

@@ -68,19 +68,21 @@ class CriContainer:
         Raises EngineError.
         """
         try:
-            said = (await engine.call("ContainerStatus", self.id, pb.AboutContainer)).status
+            status = (await engine.call("ContainerStatus", self.id, pb.AboutContainer)).status
             # A started container never returns to CREATED, so any other state means it is lost.
-            if said.state not in (RUNNING, EXITED):
+            if status.state not in (RUNNING, EXITED):
                 # It may still be running: like the upstream kubelet, kill it before restarting it.
                 await engine.call("StopContainer", pb.StopContainer(container_id=self.id))
         except EngineError as error:
             if error.code != "NOT_FOUND":
                 raise
-            said = pb.ContainerStatus(state=UNKNOWN)
-        if said.state not in (RUNNING, EXITED):
-            said = pb.ContainerStatus(state=EXITED, exit_code=137, reason="ContainerStatusUnknown")
-        if said.state == EXITED and not self.ended:
-            self.end(said.exit_code, said.reason, said.text, now)
+            status = pb.ContainerStatus(state=UNKNOWN)
+        if status.state not in (RUNNING, EXITED):
+            status = pb.ContainerStatus(
+                state=EXITED, exit_code=137, reason="ContainerStatusUnknown"
+            )
+        if status.state == EXITED and not self.ended:
+            self.end(status.exit_code, status.reason, status.text, now)
 
     def end(self, code: int, reason: str, message: str, now: float) -> None:
         """Mark the container as exited, with its exit code, reason and termination message."""

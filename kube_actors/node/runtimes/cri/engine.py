@@ -36,10 +36,12 @@ def _is_address(text: str) -> bool:
 # label value; a host-network sandbox has no IP address.
 _is_name = re.compile(r"[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?", re.ASCII).fullmatch
 _MAKES_SENSE: dict[str, Callable[[Any], object]] = {
-    "Version": lambda said: _is_name(said.runtime_name) and len(said.runtime_version) < 256,
-    "RunPodSandbox": lambda said: said.text,
-    "CreateContainer": lambda said: said.text,
-    "PodSandboxStatus": lambda said: _is_address(said.status.network.text or "::1"),
+    "Version": lambda response: (
+        _is_name(response.runtime_name) and len(response.runtime_version) < 256
+    ),
+    "RunPodSandbox": lambda response: response.text,
+    "CreateContainer": lambda response: response.text,
+    "PodSandboxStatus": lambda response: _is_address(response.status.network.text or "::1"),
 }
 
 
@@ -84,20 +86,20 @@ class Engine:
             wait.deadline = self._deadline
 
     async def call(
-        self, method: str, asked: Any, answer: Any = pb.Word, timeout_s: float = CALL_S
+        self, method: str, request: Any, answer: Any = pb.Word, timeout_s: float = CALL_S
     ) -> Any:
         """Make a unary CRI call and return the decoded response. Raises EngineError.
 
-        ``asked`` is the request message, or a string for a request that consists of just an ID.
+        ``request`` is the request message, or a string for a request that consists of just an ID.
         ``answer`` is the message class of the response.
         """
-        data = (pb.Word(text=asked) if isinstance(asked, str) else asked).SerializeToString()
+        data = (pb.Word(text=request) if isinstance(request, str) else request).SerializeToString()
 
         async def ask(channel: Channel, path: str) -> Any:
-            said = answer.FromString(await channel.unary(path, data, timeout_s))
-            if not _MAKES_SENSE.get(method, _anything)(said):
+            response = answer.FromString(await channel.unary(path, data, timeout_s))
+            if not _MAKES_SENSE.get(method, _anything)(response):
                 raise DecodeError
-            return said
+            return response
 
         with anyio.CancelScope(deadline=self._deadline) as wait:
             self._waits[wait] = None
@@ -107,14 +109,14 @@ class Engine:
                 del self._waits[wait]
         raise EngineError("UNAVAILABLE", f"{method}: gave up waiting for {self._path}")
 
-    async def listen(self, heard: Callable[[Any], None]) -> None:
-        """Pass each ``ContainerEvent`` to ``heard`` until the stream ends. Raises EngineError."""
+    async def listen(self, on_event: Callable[[Any], None]) -> None:
+        """Pass each ``ContainerEvent`` of the stream to ``on_event``. Raises EngineError."""
 
         async def hear(channel: Channel, path: str) -> None:
             async with channel.stream(path) as call:
                 call.send_nowait(b"", end=True)
-                while (said := await call.receive()) is not None:
-                    heard(pb.ContainerEvent.FromString(said))
+                while (message := await call.receive()) is not None:
+                    on_event(pb.ContainerEvent.FromString(message))
 
         await self._connected("GetContainerEvents", hear)
 

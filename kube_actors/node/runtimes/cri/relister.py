@@ -71,14 +71,14 @@ class Relister:
     async def _listen(self) -> None:
         while True:
             try:
-                await self._engine.listen(self._heard)
+                await self._engine.listen(self._on_event)
             except EngineError as error:
                 # containerd 1.6 would log each new try as an error.
                 if error.code == "UNIMPLEMENTED":
                     return
             await anyio.sleep(_LISTEN_AGAIN_S)
 
-    def _heard(self, event: Any) -> None:
+    def _on_event(self, event: Any) -> None:
         if event.type != _STOPPED:
             return
         ours: tuple[CriPod | CriContainer, ...] = (*self._containers.values(), *self._pods.values())
@@ -92,8 +92,8 @@ class Relister:
         believed = [p for p in self._pods.values() if p.status.state is SandboxState.READY]
         if not believed:
             return
-        asked = pb.Filtered(filter={**self._ours, "state": {"value": 0}})
-        listed = await self._engine.call("ListPodSandbox", asked, pb.Listed)
+        request = pb.Filtered(filter={**self._ours, "state": {"value": 0}})
+        listed = await self._engine.call("ListPodSandbox", request, pb.Listed)
         ready = {each.text for each in listed.items}
         for pod in (each for each in believed if each.id not in ready):
             await self._stop(pod.id)
@@ -110,8 +110,8 @@ class Relister:
         ]
         if not believed:
             return
-        asked = pb.ListContainers(filter={**self._ours, "state": {"value": RUNNING}})
-        running = {e.text for e in (await engine.call("ListContainers", asked, pb.Listed)).items}
+        request = pb.ListContainers(filter={**self._ours, "state": {"value": RUNNING}})
+        running = {e.text for e in (await engine.call("ListContainers", request, pb.Listed)).items}
         for run in believed:
             await run.rotate(engine)
             if run.id not in running:

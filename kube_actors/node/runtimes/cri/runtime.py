@@ -90,13 +90,13 @@ class CriRuntime(BaseRuntime[CriPod]):
         The first time that it is ready, this removes the node's leftover sandboxes.
         """
         try:
-            said = await self._engine.call("Version", "v1", pb.Version, CHECK_S)
+            response = await self._engine.call("Version", "v1", pb.Version, CHECK_S)
             outage, self.network_outage = await read_problems(self._engine, CHECK_S)
             if not self._cleared and not outage:
                 self._systemd = await uses_systemd(self._engine, CHECK_S)
                 await self._clear(CHECK_S)
-                self.name, self._cleared = said.runtime_name, True
-            self.version, self.outage = said.runtime_version, outage
+                self.name, self._cleared = response.runtime_name, True
+            self.version, self.outage = response.runtime_version, outage
         except EngineError as error:
             self.outage = str(error)
             return False
@@ -169,12 +169,12 @@ class CriRuntime(BaseRuntime[CriPod]):
         async def find() -> None:
             for login in logins or ("",):
                 user, _, password = login.partition(":")
-                asked = pb.AskImage(
+                request = pb.AskImage(
                     image={"text": name}, auth={"username": user, "password": password}
                 )
                 try:
                     if logins:
-                        await self._engine.call("PullImage", asked, timeout_s=_PULL_S)
+                        await self._engine.call("PullImage", request, timeout_s=_PULL_S)
                     ref = (await self._image(name)).id
                     found = ImageStatus(ImageState.PRESENT if ref else ImageState.ABSENT, ref)
                     break
@@ -189,8 +189,8 @@ class CriRuntime(BaseRuntime[CriPod]):
         self._begin(find)
 
     async def _image(self, name: str) -> Any:
-        asked = pb.AskImage(image={"text": name})
-        return (await self._engine.call("ImageStatus", asked, pb.AboutImage)).image
+        request = pb.AskImage(image={"text": name})
+        return (await self._engine.call("ImageStatus", request, pb.AboutImage)).image
 
     async def run_sandbox(self, config: protocol.SandboxConfig, now: float) -> None:
         """Create the sandbox on the engine's network. Raises OSError."""
@@ -200,13 +200,13 @@ class CriRuntime(BaseRuntime[CriPod]):
         if self.network_outage and "net" not in config.of_node:
             raise OSError(f"network is not ready: {self.network_outage}")
         make_private_directory(config.directory)
-        asked = pb.RunSandbox(config=self._sandbox_config(config), runtime_handler=config.handler)
+        request = pb.RunSandbox(config=self._sandbox_config(config), runtime_handler=config.handler)
         # Use a new attempt number: the engine reserves the name even if its response was lost.
-        asked.config.metadata.attempt = next(self._tries)
+        request.config.metadata.attempt = next(self._tries)
         # Shielded: a created sandbox must be recorded even if the kubelet is cancelled.
         with anyio.CancelScope(shield=True):
             try:
-                made = (await self._engine.call("RunPodSandbox", asked)).text
+                made = (await self._engine.call("RunPodSandbox", request)).text
             except EngineError:
                 cgroups.remove(config.pod_uid)
                 raise
@@ -301,8 +301,8 @@ class CriRuntime(BaseRuntime[CriPod]):
             )
             made.labels.extend(self._ours["label_selector"])
             around = self._sandbox_config(pod.config)
-            asked = pb.CreateContainer(pod_sandbox_id=pod.id, config=made, sandbox_config=around)
-            its = (await self._engine.call("CreateContainer", asked)).text
+            request = pb.CreateContainer(pod_sandbox_id=pod.id, config=made, sandbox_config=around)
+            its = (await self._engine.call("CreateContainer", request)).text
             await run_in_thread(log.touch)
         status = protocol.ContainerStatus.of(config, f"{self.name}://{its}", image.id, now)
         self._containers[status.id] = CriContainer(its, config, status, volumes, log)
@@ -324,9 +324,9 @@ class CriRuntime(BaseRuntime[CriPod]):
         """Update the container's resource limits."""
         if (run := self._containers[container_id]).config.limits != limits:
             resources = configs.resources(limits, run.config.oom_score_adj)
-            asked = pb.UpdateResources(container_id=run.id, linux=resources)
+            request = pb.UpdateResources(container_id=run.id, linux=resources)
             with protocol.refused_as("ResizeError"):
-                await self._engine.call("UpdateContainerResources", asked)
+                await self._engine.call("UpdateContainerResources", request)
                 cgroups.set_weight(run.config.pod_uid, limits)
             run.config = evolve(run.config, limits=limits)
 
@@ -345,9 +345,9 @@ class CriRuntime(BaseRuntime[CriPod]):
         async def stop(run: CriContainer) -> None:
             while not run.ended:
                 left_s = max(math.ceil(deadline - self._clock()), 0)
-                asked = pb.StopContainer(container_id=run.id, timeout=left_s)
+                request = pb.StopContainer(container_id=run.id, timeout=left_s)
                 with suppress(EngineError):
-                    await self._engine.call("StopContainer", asked, timeout_s=left_s + CALL_S)
+                    await self._engine.call("StopContainer", request, timeout_s=left_s + CALL_S)
                 await anyio.sleep(2 * RELIST_S)
 
         if container_id in self._containers:
@@ -367,9 +367,9 @@ class CriRuntime(BaseRuntime[CriPod]):
     ) -> protocol.ExecResult:
         """Run a command in the container to completion."""
         its = container_id.partition("://")[2]
-        asked = pb.ExecSync(container_id=its, cmd=argv, timeout=math.ceil(timeout_s))
+        request = pb.ExecSync(container_id=its, cmd=argv, timeout=math.ceil(timeout_s))
         try:
-            done = await self._engine.call("ExecSync", asked, pb.Executed, timeout_s + CALL_S)
+            done = await self._engine.call("ExecSync", request, pb.Executed, timeout_s + CALL_S)
         except EngineError as error:
             late = error.code == "DEADLINE_EXCEEDED"
             return protocol.ExecResult(-1, str(error), timed_out=late, errored=not late)
@@ -386,10 +386,10 @@ class CriRuntime(BaseRuntime[CriPod]):
         if run is None or run.ended:
             raise RuntimeRefused("NotRunning", "container is not running")
         ways = {"stdin": config.stdin, "tty": config.tty, "stdout": True, "stderr": not config.tty}
-        asked = pb.Exec(cmd=config.command, **ways) if config.command else pb.Attach(**ways)
-        asked.container_id = run.id
+        request = pb.Exec(cmd=config.command, **ways) if config.command else pb.Attach(**ways)
+        request.container_id = run.id
         with protocol.refused_as("ExecError"):
-            url = (await self._engine.call(asked.DESCRIPTOR.name, asked)).text
+            url = (await self._engine.call(request.DESCRIPTOR.name, request)).text
         roles = [name.replace("tty", "resize") for name, wanted in ways.items() if wanted]
         async with streamed(url, partial(CommandSession, roles)) as session:
             yield session
@@ -399,9 +399,9 @@ class CriRuntime(BaseRuntime[CriPod]):
         """Have the engine connect to a port on the pod's loopback."""
         if pod_uid not in self._pods:
             raise RuntimeRefused("NotListening", "the pod is gone")
-        asked = pb.PortForward(pod_sandbox_id=self._pods[pod_uid].id, port=[port])
+        request = pb.PortForward(pod_sandbox_id=self._pods[pod_uid].id, port=[port])
         with protocol.refused_as("NotListening"):
-            url = (await self._engine.call("PortForward", asked)).text
+            url = (await self._engine.call("PortForward", request)).text
         async with streamed(url, partial(PortSession, port)) as session:
             yield session
 

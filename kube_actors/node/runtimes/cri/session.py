@@ -27,7 +27,7 @@ _BROKEN = (
 )
 _EXEC_FAILED = "Internal error occurred: error executing command in container: "
 _OPEN_S = 30.0
-_SAID_BYTES_MAX = 64 << 10
+_RESPONSE_BYTES_MAX = 64 << 10
 """The size limit for the HTTP response head and for the error stream's status."""
 
 
@@ -69,7 +69,7 @@ class _Streams:
         self._stream, self._incoming = stream, BufferedByteReceiveStream(stream)
         self._framer = spdy.Framer()
         self._numbers = {role: 2 * place + 1 for place, role in enumerate(("error", *roles))}
-        self._heard: list[spdy.Event | None] = []
+        self._pending_events: list[spdy.Event | None] = []
         self._unsent: list[bytes] = []
         self._news, self._sent = anyio.Event(), anyio.Event()
         self.exit_code = -1
@@ -78,14 +78,16 @@ class _Streams:
         """Upgrade the connection to SPDY and open the streams. Raises RuntimeRefused."""
         with suppress(*_BROKEN), anyio.move_on_after(_OPEN_S):
             await self._stream.send(_UPGRADE.format(path, host, self._protocol).encode())
-            head = await self._incoming.receive_until(b"\r\n\r\n", _SAID_BYTES_MAX)
+            head = await self._incoming.receive_until(b"\r\n\r\n", _RESPONSE_BYTES_MAX)
             if head.startswith(b"HTTP/1.1 101 "):
                 for role, number in self._numbers.items():
                     headers = {"streamtype": role, **self._headers}
                     await self._stream.send(self._framer.open(number, headers))
                 # The engine drops data sent on a stream that it has not accepted yet.
-                while not all(spdy.Accepted(n) in self._heard for n in self._numbers.values()):
-                    self._heard += self._framer.feed(await self._incoming.receive())
+                while not all(
+                    spdy.Accepted(n) in self._pending_events for n in self._numbers.values()
+                ):
+                    self._pending_events += self._framer.feed(await self._incoming.receive())
                 return
         raise RuntimeRefused("ExecError", "the engine's streaming server does not speak SPDY")
 
@@ -103,9 +105,9 @@ class _Streams:
     async def _pieces(self) -> list[tuple[str, spdy.Data]]:
         """Receive data frames, each with its stream's role. Raises ``_BROKEN``, LookupError."""
         roles = {number: role for role, number in self._numbers.items()}
-        heard = self._heard or list(self._framer.feed(await self._incoming.receive()))
-        self._heard = []
-        return [(roles[each.stream], each) for each in heard if isinstance(each, spdy.Data)]
+        events = self._pending_events or list(self._framer.feed(await self._incoming.receive()))
+        self._pending_events = []
+        return [(roles[each.stream], each) for each in events if isinstance(each, spdy.Data)]
 
     async def write(self, data: bytes) -> int:
         """Wait until earlier frames are sent, then queue all of ``data`` as input."""
@@ -139,7 +141,7 @@ class CommandSession(_Streams):
         """Yield stdout and stderr data until the exit status arrives. Raises RuntimeRefused."""
         status = b""
         with suppress(*_BROKEN, LookupError, TypeError, ValueError):
-            while len(status) < _SAID_BYTES_MAX:
+            while len(status) < _RESPONSE_BYTES_MAX:
                 for role, piece in await self._pieces():
                     if role in ("stdout", "stderr") and piece.data:
                         yield role, piece.data
@@ -173,12 +175,12 @@ class PortSession(_Streams):
                     elif piece.data:
                         yield "stdout", piece.data
         if why:
-            raise RuntimeRefused("NotListening", why[:_SAID_BYTES_MAX].decode(errors="replace"))
+            raise RuntimeRefused("NotListening", why[:_RESPONSE_BYTES_MAX].decode(errors="replace"))
         self.exit_code = 0
 
 
-def _exit_code(said: bytes) -> int:
-    status = orjson.loads(said)
+def _exit_code(status_json: bytes) -> int:
+    status = orjson.loads(status_json)
     if status["status"] == "Success":
         return 0
     if status.get("reason") == "NonZeroExitCode":

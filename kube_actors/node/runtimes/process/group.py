@@ -115,7 +115,7 @@ class ProcessGroup:
         is_init: True if the leader is PID 1, so that it gets only the signals that it handles.
         stands_in: True if the leader is a wrapper such as runc, whose children have their own
             groups.
-        kills_when_asked: True if the leader kills its children when it gets ``stop_signal``, even
+        kills_on_sigusr1: True if the leader kills its children when it gets ``stop_signal``, even
             while it is starting them.
         failed_to_start: True if such a leader could not start its children, which it reports by
             dying of SIGUSR1.
@@ -124,7 +124,7 @@ class ProcessGroup:
             background processes are left.
     """
 
-    is_init = stands_in = kills_when_asked = failed_to_start = lost_status = False
+    is_init = stands_in = kills_on_sigusr1 = failed_to_start = lost_status = False
     _code: int | None = None
     stop_signal: int = signal.SIGTERM
 
@@ -221,7 +221,7 @@ class ProcessGroup:
             self._code = self._reap(os.WNOHANG)
         if (code := self._code) is None:
             return None
-        if self.kills_when_asked and code == -signal.SIGUSR1:
+        if self.kills_on_sigusr1 and code == -signal.SIGUSR1:
             self.failed_to_start = True
             return _CANNOT_EXECUTE
         return 128 - code if code < 0 else code

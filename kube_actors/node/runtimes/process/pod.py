@@ -279,23 +279,25 @@ def _server(entry: Image, catalogue: Catalogue, name: str, is_oci: bool) -> "Ser
         raise RuntimeRefused("CreateContainerError", f"the image's base: {error}") from None
 
 
-def _security(asked: Security, image: Image, stored: StoredImage | None) -> Security:
+def _security(requested: Security, image: Image, stored: StoredImage | None) -> Security:
     """Check a container's security context, and fill in the user of its catalogue entry."""
-    uid = stored.user(asked.user, 0)[0] if stored else os.geteuid()
-    effective = asked
-    if asked.user is None and image.user is not None:
+    uid = stored.user(requested.user, 0)[0] if stored else os.geteuid()
+    effective = requested
+    if requested.user is None and image.user is not None:
         try:
             uid, gid = resolve_user(image.user)
         except ValueError as error:
             raise RuntimeRefused("CreateContainerError", f"the image's user: {error}") from None
-        effective = evolve(asked, user=uid, group=gid if asked.group is None else asked.group)
-    if stored and stored.user_name and asked.non_root and asked.user is None:
+        effective = evolve(
+            requested, user=uid, group=gid if requested.group is None else requested.group
+        )
+    if stored and stored.user_name and requested.non_root and requested.user is None:
         raise RuntimeRefused(
             "CreateContainerConfigError",
             f"container has runAsNonRoot and image has non-numeric user ({stored.user_name}), "
             "cannot verify user is non-root",
         )
-    if text := asked.refusal(uid):
+    if text := requested.refusal(uid):
         raise RuntimeRefused("CreateContainerConfigError", text)
     return effective
 

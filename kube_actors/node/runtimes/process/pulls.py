@@ -47,7 +47,7 @@ class Pulls:
         """Each pod, image and logins. Without logins, only the local engines are asked."""
         self._doubts = dict(policy.doubts)
         """By an image's name, why an engine may have a newer one."""
-        self._asked = anyio.Event()
+        self._pull_queued = anyio.Event()
         self._pulling: anyio.CancelScope | None = None
 
     async def held(self) -> Sequence[HeldImage]:
@@ -113,7 +113,7 @@ class Pulls:
     def _queue(self, pod: ProcessPod, name: str, logins: Sequence[str] | None) -> None:
         pod.pulls[name] = ImageStatus(ImageState.PULLING)
         self._waiting.append((pod, name, logins))
-        self._asked.set()
+        self._pull_queued.set()
 
     def give_up(self, pod: ProcessPod) -> None:
         """Cancel a stopped pod's current pull, so that it does not block other pulls."""
@@ -131,8 +131,8 @@ class Pulls:
         """Process queued pulls until cancelled; the next kubelet restarts an unfinished one."""
         while True:
             while not self._waiting:
-                self._asked = anyio.Event()
-                await self._asked.wait()
+                self._pull_queued = anyio.Event()
+                await self._pull_queued.wait()
             pod, name, logins = self._waiting[0]
             try:
                 await self._pull(pod, name, logins)

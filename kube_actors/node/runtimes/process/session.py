@@ -176,7 +176,7 @@ class AttachedSession(ProcessInput):
     def __init__(self, group: ProcessGroup, *, once: bool) -> None:
         super().__init__(group)
         self._once = once
-        self._heard: deque[tuple[str, bytes]] = deque()
+        self._pending_output: deque[tuple[str, bytes]] = deque()
         self._size = 0
         self._news = anyio.Event()
         self._over = False
@@ -191,7 +191,7 @@ class AttachedSession(ProcessInput):
     def hear(self, stream: str, data: bytes) -> None:
         """Buffer the program's output until the client reads it."""
         if self._size <= BEHIND_BYTES_MAX:
-            self._heard.append((stream, data))
+            self._pending_output.append((stream, data))
             self._size += len(data)
         self._news.set()
 
@@ -202,14 +202,14 @@ class AttachedSession(ProcessInput):
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
         """Yield the buffered output; raises RuntimeRefused if the client falls too far behind."""
-        while self._heard or not self._over:
-            if not self._heard:
+        while self._pending_output or not self._over:
+            if not self._pending_output:
                 self._news = anyio.Event()
                 await self._news.wait()
                 continue
             if self._size > BEHIND_BYTES_MAX:
                 text = f"more than {BEHIND_BYTES_MAX} bytes of output were not read in time"
                 raise RuntimeRefused("AttachError", text)
-            stream, data = self._heard.popleft()
+            stream, data = self._pending_output.popleft()
             self._size -= len(data)
             yield stream, data

@@ -83,7 +83,7 @@ def prepare(
         **server.env,
         "PATH": ":".join((commands, *([str(program.parent)] if program else ()), pod.path)),
         "KUBE_ACTORS_BIND": bind,
-        "KUBE_ACTORS_OWN_PORTS": "1" * pod.has_own_ports,
+        "KUBE_ACTORS_OWN_PORTS": "1" if pod.has_own_ports else "",
         **entry.env,
     }
     image = Image(
@@ -124,13 +124,13 @@ def _user_of(server: Server, entry: Image, pod: Surroundings) -> int | str | Non
     return entry.user
 
 
-def _identity(asked: Security, user: int | str | None) -> tuple[int, int]:
+def _identity(security: Security, user: int | str | None) -> tuple[int, int]:
     """Return the UID and GID with which a container starts."""
-    uid, gid = asked.user, None
+    uid, gid = security.user, None
     if uid is None and user is not None:
         with suppress(ValueError):  # The pod reports it.
             uid, gid = resolve_user(user)
-    gid = gid if asked.group is None else asked.group
+    gid = gid if security.group is None else security.group
     return os.geteuid() if uid is None else uid, os.getegid() if gid is None else gid
 
 

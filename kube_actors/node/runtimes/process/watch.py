@@ -81,7 +81,7 @@ class GroupWatch:
 
     def abandon(self, group: ProcessGroup) -> None:
         """Kill a running command whose result is no longer needed."""
-        if group.kills_when_asked:
+        if group.kills_on_sigusr1:
             self.kill_after(group, REAP_S_MAX)
         else:
             group.signal(signal.SIGKILL)

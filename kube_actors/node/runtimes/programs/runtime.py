@@ -156,7 +156,7 @@ class ProgramRuntime(SimulatedRuntime):
         for sandbox in self._sandboxes.values():
             sandbox.volumes.close()
         if spared := self._programs.storage.power_off(self._host.ip, self._random):
-            files = spared[0] + " and other files" * (len(set(spared)) > 1)
+            files = spared[0] + (" and other files" if len(set(spared)) > 1 else "")
             text = f"a power cut loses nothing of {files}: writes by C code count as synced"
             self._log_note("volumes", f"{text}, except on skipped time")
 

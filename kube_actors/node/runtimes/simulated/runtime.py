@@ -255,8 +255,8 @@ class SimulatedRuntime(BaseRuntime[_Pod]):
         key = f"{config.pod_uid}/{config.name}/{config.attempt}/{pod.status.created_at}"
         container_id = f"simulated://{hashlib.sha256(key.encode()).hexdigest()}"
         status = ContainerStatus.of(config, container_id, f"simulated://{config.image}", now)
-        said = of_init_container(pod.annotations) if config.init else pod.annotations
-        script = annotated(self._for_image(config.image), said)
+        annotations = of_init_container(pod.annotations) if config.init else pod.annotations
+        script = annotated(self._for_image(config.image), annotations)
         if script.run is None and (config.init or config.of_job):
             script = evolve(script, run=BRIEFLY)
         container = _Container(status, script, config.live_when_ready)
@@ -328,12 +328,12 @@ class SimulatedRuntime(BaseRuntime[_Pod]):
                 return
         script = container.script
         if config.command:
-            said = scripted(script.exec_output)
-            yield SimulatedSession(said, script.exec_exit_code)
+            output = scripted(script.exec_output)
+            yield SimulatedSession(output, script.exec_exit_code)
         else:
-            said = self.read_log(container_id, LogQuery(follow=True))
-            yield SimulatedSession(said, 0)
-        await said.aclose()
+            output = self.read_log(container_id, LogQuery(follow=True))
+            yield SimulatedSession(output, 0)
+        await output.aclose()
 
     # Fault injection
 

@@ -8,18 +8,18 @@ import anyio
 class SimulatedSession:
     """An exec or attach session of a simulated container, which ignores its input.
 
-    It outputs the chunks that the generator ``said`` yields, then exits with ``exit_code``.
+    It outputs what the generator ``chunks`` yields, then exits with ``exit_code``.
     """
 
     def __init__(
-        self, said: AsyncGenerator[bytes, None], exit_code: int, stderr: bytes = b""
+        self, chunks: AsyncGenerator[bytes, None], exit_code: int, stderr: bytes = b""
     ) -> None:
-        self._said, self._stderr = said, stderr
+        self._chunks, self._stderr = chunks, stderr
         self.exit_code = exit_code
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
         """Yield the scripted output as stdout, and then ``stderr``."""
-        async for data in self._said:
+        async for data in self._chunks:
             yield "stdout", data
         if self._stderr:
             yield "stderr", self._stderr

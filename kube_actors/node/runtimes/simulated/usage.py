@@ -19,7 +19,7 @@ def simulated_usage(pod: dict[str, Any]) -> tuple[str, dict[str, tuple[float, in
     "requested" for the containers' requests.
     """
     annotations = pod["metadata"].get("annotations") or {}
-    said = {
+    scripted = {
         resource: annotations[ANNOTATION_PREFIX + resource]
         for resource in ("cpu", "memory")
         if ANNOTATION_PREFIX + resource in annotations
@@ -28,9 +28,9 @@ def simulated_usage(pod: dict[str, Any]) -> tuple[str, dict[str, tuple[float, in
     usage = {}
     for container in containers_of(spec, ephemeral=True):
         requests = (container.get("resources") or {}).get("requests") or {}
-        cores, size = (_amount({**requests, **said}.get(name, 0)) for name in ("cpu", "memory"))
+        cores, size = (_amount({**requests, **scripted}.get(name, 0)) for name in ("cpu", "memory"))
         usage[container["name"]] = (cores, int(size))
-    return SCRIPTED if said else REQUESTED, usage
+    return SCRIPTED if scripted else REQUESTED, usage
 
 
 def _amount(text: str | int) -> float:

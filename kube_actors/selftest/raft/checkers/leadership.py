@@ -38,8 +38,8 @@ class Leadership:
         self._leaders: dict[int, LeaderState] = {}
         self._transfers: set[tuple[int, int]] = set()
 
-    def ticked(self, state: RaftState, heard: Mapping[int, int]) -> None:
-        """Check a leader after a tick; ``heard`` has the tick of each member's last message."""
+    def ticked(self, state: RaftState, last_heard: Mapping[int, int]) -> None:
+        """Check a leader after a tick; ``last_heard`` has each member's last message tick."""
         leader = self._leaders.get(state.id)
         voters = state.config_state
         if leader is None or leader.term != state.term:
@@ -54,7 +54,7 @@ class Leadership:
         if not state.config.check_quorum or state.ticks <= leader.since_tick + ticks + 1:
             return
         since_tick = state.ticks - ticks - 1
-        recent = {member for member, tick in heard.items() if tick >= since_tick}
+        recent = {member for member, tick in last_heard.items() if tick >= since_tick}
         if not agree(voters, {state.id, *recent}, self._system):
             raise violated(
                 "a leader has a quorum",

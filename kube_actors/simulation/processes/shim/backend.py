@@ -176,7 +176,7 @@ class _Real(_Remote):
     def call(self, name: str, *arguments: Any) -> Any:
         flags = _socket.MSG_DONTWAIT
         if name in ("recv", "recvfrom"):
-            flags |= _socket.MSG_PEEK * arguments[1]
+            flags |= _socket.MSG_PEEK if arguments[1] else 0
         elif name != "send":
             backend.refuse(f"{name} on a socket pair")
         return getattr(_socket.socket, name)(self._socket, arguments[0], flags)

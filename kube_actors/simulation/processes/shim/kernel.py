@@ -107,7 +107,7 @@ class Kernel(Scheduler):
         if self.channel >= 0 and not importing_library():  # That may have been preloaded.
             self._step()
             # Programs divide by the time that their code took, or use it as an identifier.
-            self._read_s = max(self._read_s + TICK_S * (not self.is_operator), self.now_s)
+            self._read_s = max(self._read_s + (0.0 if self.is_operator else TICK_S), self.now_s)
         return max(self._read_s, self.now_s)
 
     def wall_time(self) -> float:

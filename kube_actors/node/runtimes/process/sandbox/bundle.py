@@ -46,8 +46,8 @@ def oci_version(handler: str) -> str:
     if program := oci_program(handler):
         with suppress(OSError, IndexError, subprocess.SubprocessError):
             # Pass an existing --root: crun creates its state directory even for --version.
-            asked = [program, "--root", "/", "--version"]
-            return subprocess.check_output(asked, text=True, timeout=5).split()[2]
+            command = [program, "--root", "/", "--version"]
+            return subprocess.check_output(command, text=True, timeout=5).split()[2]
     return ""
 
 
@@ -117,14 +117,14 @@ class BundleSandbox:
         name = f"{hashlib.sha256(process).hexdigest()}.json"
         (staged := self._directory / f"{threading.get_ident()}.new").write_bytes(process)
         staged.replace(self._directory / name)
-        terminal = ("--tty",) * (stdin is Stdin.TERMINAL)
+        terminal = ("--tty",) if stdin is Stdin.TERMINAL else ()
         # With --log, runc prints errors without a timestamp and level.
         order = self._order("--log", os.devnull, "exec", *terminal, "--process", name, "container")
         order["argv"][:0] = _ONCE_MADE
         order["detached"] = not terminal
-        joined = (*self._pod.beside(running), (running.pidfd, ("user",) * self._rootless))
+        joined = (*self._pod.beside(running), (running.pidfd, ("user",) if self._rootless else ()))
         group = self._pod.launcher.start(order, stdin, joined)
-        group.stands_in, group.kills_when_asked = True, not terminal
+        group.stands_in, group.kills_on_sigusr1 = True, not terminal
         return group
 
     def is_made(self) -> bool:
@@ -159,10 +159,10 @@ class BundleSandbox:
         return {"argv": argv, "env": {"PATH": DEFAULT_PATH}, "directory": str(self._directory)}
 
     def _process(self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin) -> dict[str, Any]:
-        asked, user = self._config.security, self.user
+        security, user = self._config.security, self.user
         ours = int(Path("/proc/self/status").read_text().partition("CapBnd:")[2].split()[0], 16)
         held = [
-            f"CAP_{name}" for name in asked.capabilities if ours >> CAPABILITIES.index(name) & 1
+            f"CAP_{name}" for name in security.capabilities if ours >> CAPABILITIES.index(name) & 1
         ]
         return {
             # JSON cannot hold other bytes; containerd, too, hands runc U+FFFD for each.
@@ -176,17 +176,17 @@ class BundleSandbox:
                 "additionalGids": [] if self._rootless else user.groups,
             },
             "capabilities": dict.fromkeys(("bounding", "effective", "permitted"), held),
-            "noNewPrivileges": asked.no_new_privileges,
+            "noNewPrivileges": security.no_new_privileges,
         }
 
     def _spec(self) -> dict[str, Any]:
-        asked = self._config.security
+        security = self._config.security
         volumes = (
             (
                 path,
                 "bind",
                 f"{self._directory}/mounts/{number}",
-                f"rbind,{_propagation([each])}" + ",ro" * each.read_only,
+                f"rbind,{_propagation([each])}" + (",ro" if each.read_only else ""),
             )
             for number, (path, each) in enumerate(self._volumes.mounts.items())
         )
@@ -196,7 +196,7 @@ class BundleSandbox:
         )
         by_depth = sorted((*declared, *volumes), key=lambda mount: mount[0].count("/"))
         alone = self._pod.is_alone(self._config)
-        own = ("mount", "uts", *("pid",) * alone)
+        own = ("mount", "uts", *(("pid",) if alone else ()))
         processes = (
             ("/proc", "proc", "proc", "nosuid") if alone else ("/proc", "bind", "/proc", "rbind")
         )
@@ -204,14 +204,14 @@ class BundleSandbox:
             "namespaces": [{"type": name} for name in own],
             "rootfsPropagation": _propagation(self._config.mounts),
         }
-        if not asked.privileged:
+        if not security.privileged:
             linux |= {"maskedPaths": MASKED_PATHS, "readonlyPaths": READ_ONLY_PATHS}
-        if asked.denied_calls:
-            denied = {"names": asked.denied_calls, "action": "SCMP_ACT_ERRNO"}
+        if security.denied_calls:
+            denied = {"names": security.denied_calls, "action": "SCMP_ACT_ERRNO"}
             linux["seccomp"] = {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [denied]}
         return {
             "ociVersion": "1.0.2",
-            "root": {"path": "rootfs", "readonly": asked.read_only_root},
+            "root": {"path": "rootfs", "readonly": security.read_only_root},
             "hostname": self._pod.hostname,
             "mounts": [
                 {"destination": path, "type": kind, "source": source, "options": options.split(",")}

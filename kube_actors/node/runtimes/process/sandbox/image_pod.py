@@ -54,17 +54,17 @@ def pod_command(
 def _order(
     config: ContainerConfig, image: StoredImage, place: Path, hostname: str
 ) -> dict[str, Any]:
-    asked, program = config.security, image.program
-    uid, gid, groups = image.user(asked.user, asked.group)
+    security, program = config.security, image.program
+    uid, gid, groups = image.user(security.user, security.group)
     env = {"PATH": DEFAULT_PATH, "HOME": image.home(uid), "HOSTNAME": hostname}
     env |= {**program.env, **dict(config.env)}
     arguments = expand_all(config.args, env) or (() if config.command else program.arguments)
     argv = [*(expand_all(config.command, env) or program.entrypoint), *arguments]
-    if refusal := asked.refusal(uid) or ("" if argv else "no command specified"):
+    if refusal := security.refusal(uid) or ("" if argv else "no command specified"):
         raise RuntimeRefused("CreateContainerError", refusal)
     volumes = Volumes(config, place / "message")
     root, owners = owned_root(image) if has_subordinate_ids() else (image.root, "")
-    user = User.of(uid, gid, (*groups, *asked.groups))
+    user = User.of(uid, gid, (*groups, *security.groups))
     return {
         "name": config.name,
         "place": str(place),
@@ -80,8 +80,8 @@ def _order(
         "hostname": hostname,
         "hidden": MASKED_PATHS,
         "protected": READ_ONLY_PATHS,
-        "sealed": asked.read_only_root,
+        "sealed": security.read_only_root,
         "own_terminals": True,
         **dict.fromkeys(("host", "layered", "owned", "join", "layer", "skeleton"), ()),
-        **identity_order(asked, user, has_users=has_other_ids()),
+        **identity_order(security, user, has_users=has_other_ids()),
     }

@@ -228,17 +228,17 @@ class Launcher:
         self, order: Mapping[str, Any], streams: Streams, beside: Sequence[int]
     ) -> "LaunchedProcess":
         source = self._lifeline_path() if "holds" in order else os.devnull
-        report, told = os.pipe2(os.O_CLOEXEC)
+        report, report_write_end = os.pipe2(os.O_CLOEXEC)
         try:
             with open(source, "rb", buffering=0) as no_input:
                 stdin = streams.gate if streams.stdin is Stdin.PIPE else no_input.fileno()
-                given = [streams.gate, told, stdin, streams.out, streams.err, *beside]
+                given = [streams.gate, report_write_end, stdin, streams.out, streams.err, *beside]
                 *forebears, pid = self.ask(order, given)
         except BaseException:
             os.close(report)
             raise
         finally:
-            os.close(told)
+            os.close(report_write_end)
         for each in forebears:
             with suppress(ChildProcessError):
                 os.waitpid(each, 0)

@@ -29,10 +29,10 @@ class LinkedSandbox:
     def __init__(
         self, root: Path, config: ContainerConfig, working_dir: str, namespace: str
     ) -> None:
-        asked = config.security
+        security = config.security
         for field, value, ours in (
-            ("User", asked.user, os.geteuid()),
-            ("Group", asked.group, os.getegid()),
+            ("User", security.user, os.geteuid()),
+            ("Group", security.group, os.getegid()),
         ):
             if value not in (None, ours):
                 text = (

@@ -52,10 +52,10 @@ class MountedSandbox:
         bare: bool = False,
     ) -> None:
         self._pod, self._directory, self._config = pod, directory, config
-        asked, has_users = config.security, "users" in pod.launcher.can
-        uid = os.geteuid() if asked.user is None else asked.user
-        gid = os.getegid() if asked.group is None else asked.group
-        self.user = User.of(uid, gid, asked.groups if has_users else ())
+        security, has_users = config.security, "users" in pod.launcher.can
+        uid = os.geteuid() if security.user is None else security.user
+        gid = os.getegid() if security.group is None else security.group
+        self.user = User.of(uid, gid, security.groups if has_users else ())
         shown, closed = host_paths(config, image, self.user if has_users else None, bare=bare)
         ours = [Mount(path, Path(path), True) for path in shown]
         covers = [Mount(path, directory / f"cover-{n}") for n, path in enumerate(closed)]
@@ -74,22 +74,22 @@ class MountedSandbox:
         homes = (image.env.get("HOME"), image.working_dir) if image.user is not None else ()
         self._program = {
             "directory": clean(config.working_dir or image.working_dir),
-            **identity_order(asked, self.user, has_users=has_users),
+            **identity_order(security, self.user, has_users=has_users),
         }
         self._root = {
             "root": str(directory / "root"),
             "host": host,
             "layer": pod.launcher.layer,
-            "layered": [] if bare or asked.read_only_root else layered,
+            "layered": [] if bare or security.read_only_root else layered,
             "skeleton": "" if has_users else str(hidden / "skeleton"),
             "skeleton_trees": list(trees) if pod.launcher.layer and not bare else [],
             "owned": [clean(path) for path in homes if path],
             "own_terminals": bare,
             "layers": str(directory / "layers"),
             "hostname": pod.hostname,
-            "hidden": [str(hidden), *MASKED_PATHS * guarded],
+            "hidden": [str(hidden), *(MASKED_PATHS if guarded else ())],
             "mounts": volumes.order,
-            "protected": READ_ONLY_PATHS * guarded,
+            "protected": READ_ONLY_PATHS if guarded else (),
             "is_init": pod.has_pids and pod.is_alone(config),
             "sealed": config.security.read_only_root,
         }
@@ -114,14 +114,14 @@ class MountedSandbox:
         remove_tree(self._directory)
 
 
-def identity_order(asked: Security, user: User, *, has_users: bool) -> dict[str, Any]:
+def identity_order(security: Security, user: User, *, has_users: bool) -> dict[str, Any]:
     """Return the launcher's user and privilege settings; without root, the UID is only mapped."""
-    uid, gid, held = user.uid, user.gid, asked.capabilities
+    uid, gid, held = user.uid, user.gid, security.capabilities
     return {
         **({"become": (uid, gid, list(user.groups))} if has_users else {"map_user": (uid, gid)}),
         "dropped": [number for number, name in enumerate(CAPABILITIES) if name not in held],
-        "no_new_privileges": asked.no_new_privileges,
-        "seccomp": compiled(asked.denied_calls),
+        "no_new_privileges": security.no_new_privileges,
+        "seccomp": compiled(security.denied_calls),
     }
 
 

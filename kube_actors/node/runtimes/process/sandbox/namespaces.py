@@ -36,8 +36,8 @@ class PodNamespaces:
     def __init__(self, launcher: Launcher, config: SandboxConfig, network: str) -> None:
         self.launcher, self._config, self.network = launcher, config, network
         self.has_pids = "pid" in launcher.can and "pid" not in config.of_node
-        self._ipc = ("ipc",) * ("ipc" not in config.of_node)
-        self._pid = ("pid",) * self.has_pids
+        self._ipc = ("ipc",) if "ipc" not in config.of_node else ()
+        self._pid = ("pid",) if self.has_pids else ()
         self._in_network = {"network": network} if network else {}
         self._holders: dict[str, ProcessGroup] = {}
         self._inits: dict[str, ProcessGroup] = {}
@@ -122,7 +122,7 @@ class PodNamespaces:
 
     def beside(self, running: ProcessGroup) -> Joined:
         """Return the namespaces that an exec command must join to enter a running container."""
-        net = ("net",) * bool(self.network)
+        net = ("net",) if self.network else ()
         return ((running.pidfd, ("mnt", "uts", *self._ipc, *self._pid, *net)),)
 
     def end(self, config: ContainerConfig | None = None) -> None:
@@ -159,8 +159,10 @@ class PodNamespaces:
     def _sysctls(self) -> list[tuple[str, str]]:
         """Return the pod's sysctls, except those for namespaces that it shares with the host."""
         own_net = bool(self.network) and "net" not in self._config.of_node
-        asked = self._config.sysctls
-        return [each for each in asked if (own_net if each[0].startswith("net.") else self._ipc)]
+        requested = self._config.sysctls
+        return [
+            each for each in requested if (own_net if each[0].startswith("net.") else self._ipc)
+        ]
 
     def _living(self, name: str) -> ProcessGroup | None:
         holder = self._holders.get(name)
@@ -176,8 +178,8 @@ class PodNamespaces:
             "holds": str(self._empty),
             "directory": "/",
             "no_new_privileges": True,
-            "new": (*self._ipc * is_first, *self._pid),
-            "sysctls": self._sysctls() * is_first,
+            "new": (*(self._ipc if is_first else ()), *self._pid),
+            "sysctls": self._sysctls() if is_first else [],
             **self._in_network,
         }
         joined = () if is_first else ((self._ipc_descriptor, self._ipc),)

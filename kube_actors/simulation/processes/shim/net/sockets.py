@@ -111,7 +111,11 @@ class _Call:
         peek = bool(flags & _PEEK)
         if not sock.is_stream:
             data, source = self._transfer(READABLE, flags, "recvfrom", size + 1, peek)
-            return data[:size], _TRUNC * (len(data) > size), source and address_of(sock, source)
+            return (
+                data[:size],
+                _TRUNC if len(data) > size else 0,
+                source and address_of(sock, source),
+            )
         data = self._transfer(READABLE, flags, "recv", size, peek)
         if flags & _WAITALL and self._timeout_s is None:
             data = self._receive_rest(data, size, flags)

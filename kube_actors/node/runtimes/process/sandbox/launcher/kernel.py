@@ -110,7 +110,7 @@ def bind_tree(path: str, place: str, read_only: bool, propagation: str) -> int:
 
 
 def _adjusted(tree: int, path: str, read_only: bool, propagation: str) -> int:
-    wanted = (ctypes.c_uint64 * 4)(MS_RDONLY * read_only, 0, _PROPAGATIONS[propagation], 0)
+    wanted = (ctypes.c_uint64 * 4)(MS_RDONLY if read_only else 0, 0, _PROPAGATIONS[propagation], 0)
     flags = _AT_EMPTY_PATH | _AT_RECURSIVE
     check(libc.syscall(_SYS_MOUNT_SETATTR, tree, b"", flags, wanted, 32), path)
     return tree

@@ -109,7 +109,9 @@ def _leave_host() -> list[str]:
         finally:
             os._exit(1)
     with open("/proc/self/setgroups") as groups:
-        return ["users"] * ("allow" in groups.read()) + ["pid"] * (os.wait()[1] == 0)
+        return (["users"] if "allow" in groups.read() else []) + (
+            ["pid"] if os.wait()[1] == 0 else []
+        )
 
 
 def _way_home() -> int | None:
@@ -168,10 +170,10 @@ def _fork(order: dict[str, Any], received: list[int], forks: _Forks) -> list[int
         if (child := fork_sibling(*order.get("new", ()))) == 0:
             _become(order, received, forks, -1)
         return [child]
-    heard, told = os.pipe()
-    with open(heard, "rb") as heirs, open(told, "wb") as ours:
+    read_end, write_end = os.pipe()
+    with open(read_end, "rb") as heirs, open(write_end, "wb") as ours:
         if (child := fork_sibling()) == 0:
-            _become(order, received, forks, told)
+            _become(order, received, forks, write_end)
         ours.close()
         return [child, *map(int, heirs.read().split())]
 
