@@ -132,8 +132,13 @@ def _translate_keywords(function: F, *, old_wins: bool) -> F:
             keywords = old_keywords(function.__qualname__, keywords, old_wins=old_wins)
         return function(*args, **keywords)
 
+    @wraps(function)
+    async def call_async(*args: Any, **keywords: Any) -> Any:
+        return await call(*args, **keywords)
+
+    wrapper = call_async if inspect.iscoroutinefunction(function) else call
     old = inspect.Parameter("old_keywords", inspect.Parameter.VAR_KEYWORD)
-    vars(call)["__signature__"] = signature.replace(
+    vars(wrapper)["__signature__"] = signature.replace(
         parameters=[*signature.parameters.values(), old]
     )
-    return cast("F", call)
+    return cast("F", wrapper)
