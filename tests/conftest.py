@@ -63,7 +63,7 @@ _soft, _hard = resource.getrlimit(resource.RLIMIT_NOFILE)
 if 0 <= _soft < 1024:
     resource.setrlimit(resource.RLIMIT_NOFILE, (1024, _hard))
 
-pytest_plugins = ["tests.suites", "tests.time_limit"]
+pytest_plugins = ["tests.support.suites", "tests.support.time_limit"]
 
 
 def pytest_generate_tests(metafunc):

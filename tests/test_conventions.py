@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.syntax_trees import parsed
+from tests.support.syntax_trees import parsed
 from tests.test_structure import statements
 
 pytestmark = pytest.mark.system

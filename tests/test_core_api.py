@@ -23,7 +23,14 @@ from kube_actors.faults import Delay, Entry, Kill
 from kube_actors.lab import LabError, Node, load_protocol
 from kube_actors.operators import Program
 from kube_actors.plugins import Result
-from tests.core_api import CONFIG_MAP, calls, idle, parameters, valid_arguments, valid_values
+from tests.support.core_api import (
+    CONFIG_MAP,
+    calls,
+    idle,
+    parameters,
+    valid_arguments,
+    valid_values,
+)
 
 pytestmark = pytest.mark.anyio
 

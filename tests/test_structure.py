@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.syntax_trees import parsed
+from tests.support.syntax_trees import parsed
 
 pytestmark = pytest.mark.system
 

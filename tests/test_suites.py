@@ -9,13 +9,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.suites import pytest_ignore_collect, pytest_itemcollected
+from tests.support.suites import pytest_ignore_collect, pytest_itemcollected
+from tests.support.time_limit import PROPERTY_S, SEARCH_S, in_turns, slice_s
 from tests.testing.suites import run_suite
-from tests.time_limit import PROPERTY_S, SEARCH_S, in_turns, slice_s
 
 TESTS = """
 import pytest
-from tests.suites import ALLOWED_SKIPS
+from tests.support.suites import ALLOWED_SKIPS
 
 def test_unmarked():
     pytest.skip(ALLOWED_SKIPS[0])
@@ -31,11 +31,13 @@ def test_kernel():
 
 
 def run(directory: Path, source: str, *options: str, **variables: str) -> str:
-    (directory / "tests").mkdir()
+    support = directory / "tests" / "support"
+    support.mkdir(parents=True)
+    (support.parent / "__init__.py").touch()
     for name in ("__init__.py", "suites.py", "programs.py", "polling.py", "time_limit.py"):
-        shutil.copy(Path(__file__).with_name(name), directory / "tests")
+        shutil.copy(Path(__file__).with_name("support") / name, support)
     files = {"test_it.py": source, "pytest.ini": "[pytest]\nmarkers =\n system\n soak"}
-    return run_suite(directory, files, "-rf", "-p", "tests.suites", *options, **variables)
+    return run_suite(directory, files, "-rf", "-p", "tests.support.suites", *options, **variables)
 
 
 @pytest.mark.system
@@ -89,9 +91,9 @@ def test_soak_draws_new_examples_in_ci_too():
 
 
 SEARCHES = """
-import os, signal, pytest, tests.time_limit
-tests.time_limit.GRACE_S = 0.2
-tests.time_limit.PROPERTY_S = 60
+import os, signal, pytest, tests.support.time_limit
+tests.support.time_limit.GRACE_S = 0.2
+tests.support.time_limit.PROPERTY_S = 60
 
 def test_passes(): pass
 def test_finds(): assert not "a bug"
@@ -106,7 +108,7 @@ def test_endless(case):
 
 @pytest.mark.system
 def test_a_time_limit_keeps_findings_and_lists_what_did_not_finish(tmp_path):
-    output = run(tmp_path, SEARCHES, "-p", "tests.time_limit", "--minutes=0.1", "--forks=2")
+    output = run(tmp_path, SEARCHES, "-p", "tests.support.time_limit", "--minutes=0.1", "--forks=2")
     assert "2 failed, 1 passed" in output
     assert "assert not 'a bug'" in output
     assert "ended without a result" in output

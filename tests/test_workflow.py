@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 ROOT = Path(__file__).parents[1]
 WORKFLOW = ROOT / ".github" / "workflows" / "test.yml"

@@ -22,7 +22,7 @@ from kube_actors.faults import ApiChaos, FaultRule
 from kube_actors.serialization import Malformed
 from tests.cluster.test_faults import works
 from tests.cluster.test_store_administration import simulated
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 KINDS = (
     AddedMember,

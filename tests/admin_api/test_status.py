@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from kube_actors.admin_api import ClusterStatus, MemberState, StoreState
 from kube_actors.serialization import Malformed
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 SILENT = {"members": {"1": {"answers": False}}, "leader": 0, "readOnly": True, "engine": False}
 

@@ -9,7 +9,7 @@ import pytest
 
 from kube_actors.api import BUILTIN
 from tests.api.discovery_server import serving
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 pytestmark = [pytest.mark.system("kubectl"), pytest.mark.real_time]
 Kubectl = Callable[..., str]

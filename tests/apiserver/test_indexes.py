@@ -14,7 +14,7 @@ from kube_actors.api.selectors import parse_field_selector, parse_label_selector
 from kube_actors.apiserver.cache import Entry, ResourceCache, Selection, WatchCache
 from kube_actors.apiserver.objects import object_key
 from kube_actors.store.messages import KeyValue
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 PODS = BUILTIN.find("pods")
 LABELS = ("", "a=1", "a in (1,2,1)", "a!=1", "a=", "a=1,b=2", *(f"{key}=1" for key in "bcdefghij"))

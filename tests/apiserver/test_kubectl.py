@@ -31,7 +31,7 @@ from kube_actors.apiserver.auth import (
 from kube_actors.apiserver.auth.pki import client_context
 from kube_actors.apiserver.http import serve
 from tests.apiserver.world import World, world
-from tests.programs import KUBECTL, KUBECTL_1_36
+from tests.support.programs import KUBECTL, KUBECTL_1_36
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 

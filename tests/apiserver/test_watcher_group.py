@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 from kube_actors.apiserver.cache.change import BOOKMARK, SERVED, Bookmark, Form
 from kube_actors.apiserver.cache.selection import Selection
 from kube_actors.apiserver.cache.watcher_group import Listener, News, WatcherGroup
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 
 class Alone:

@@ -12,7 +12,7 @@ from kube_actors.chaos.plan import Workload
 from kube_actors.chaos.report import remedies
 from kube_actors.chaos.report.causes import Weakness
 from tests.chaos.test_verdict import app
-from tests.programs import HELM
+from tests.support.programs import HELM
 
 pytestmark = pytest.mark.system("helm")
 DEPLOYMENT = """

@@ -13,7 +13,7 @@ from kube_actors.chaos.run.installation import chart_admission
 from kube_actors.cli.pod_programs import Choice, apply_choice, survey
 from tests.chaos.test_verdict import app
 from tests.fork_server import offline_module
-from tests.programs import HELM
+from tests.support.programs import HELM
 
 SCHEDULE = {
     "format": 1,

@@ -12,7 +12,7 @@ from kube_actors.chaos.plan import API, ClientFile, Group, sweep
 from kube_actors.chaos.record import read_record
 from tests.chaos.test_groups import application
 from tests.fork_server import offline_module
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 POSTGRES = max(Path("/usr/lib/postgresql").glob("*/bin"), default=None)
 GROUP = Group(("statefulset/default/db",), ("pod/default/db-0", "pod/default/db-1"), (API,))

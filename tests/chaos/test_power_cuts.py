@@ -16,8 +16,8 @@ from kube_actors.host.features import FUSE
 from kube_actors.node.runtimes import disks_unavailable
 from tests.chaos.test_verdict import CLAIM, PROBE, app
 from tests.fork_server import offline_module
-from tests.ordinary_user import as_user
-from tests.programs import ETCD
+from tests.support.ordinary_user import as_user
+from tests.support.programs import ETCD
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(300)]
 

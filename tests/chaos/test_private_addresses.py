@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.fork_server import offline_module
-from tests.ordinary_user import as_user
+from tests.support.ordinary_user import as_user
 
 ALERTMANAGER = """
 apiVersion: v1

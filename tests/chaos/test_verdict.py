@@ -15,7 +15,7 @@ from kube_actors.chaos.plan.experiments import combination
 from kube_actors.chaos.record.traffic import Failure, Traffic
 from kube_actors.chaos.run.load import Load
 from kube_actors.cli import main
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 SLOW = {"simulate.kube-actors.dev/ready-s": "8"}
 PROBE = {"readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1}}

@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.checkers import Write, audit_writes
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 FATES = st.tuples(st.booleans(), st.sampled_from(["once", "once", "lost", "twice", "thrice"]))
 TIMES = {"lost": 0, "once": 1, "twice": 2, "thrice": 3}

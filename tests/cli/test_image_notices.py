@@ -8,7 +8,7 @@ import yaml
 
 from kube_actors.cli.image_notices import Failure, failures, notice
 from kube_actors.node.images import parse_images
-from tests.namespaces import offline
+from tests.support.namespaces import offline
 
 
 @pytest.mark.parametrize(

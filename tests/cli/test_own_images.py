@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.examples.manual import PATH
-from tests.ordinary_user import UID, as_user
+from tests.support.ordinary_user import UID, as_user
 
 pytestmark = [
     pytest.mark.system("podman", "newuidmap", "docker-registry", "helm", "kubectl", "redis-server"),

@@ -11,8 +11,8 @@ from click.testing import CliRunner
 
 from kube_actors.cli import main
 from tests.fork_server import run_forked
-from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
-from tests.programs import KUBECTL
+from tests.support.namespaces import UNPRIVILEGED, offline, without_namespaces
+from tests.support.programs import KUBECTL
 
 pytestmark = pytest.mark.system
 

@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from tests.etcd.real_etcd import START_S, free_port, real_etcd
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 
 @contextmanager

@@ -10,7 +10,7 @@ from kube_actors.api import StatusError, errors
 from kube_actors.client import ApiRequest, Informer, Record
 from kube_actors.client.remote import connect
 from tests.client.http_peers import Response, scripted
-from tests.polling import until
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}

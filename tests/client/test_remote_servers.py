@@ -27,7 +27,7 @@ from kube_actors.testing import BlockingCluster
 from tests.client.real_apiserver import real_apiserver
 from tests.client.test_against_apiserver import WEB
 from tests.plugins.test_controllers import SHELVES, Shelf, shelf
-from tests.polling import NotYet, eventually, until
+from tests.support.polling import NotYet, eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 REAL_SERVER = pytest.mark.system("kube-apiserver", "etcd", "etcdctl")

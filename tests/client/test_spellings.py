@@ -13,7 +13,7 @@ from kube_actors.client import split_target
 from kube_actors.invariants import InvariantViolation
 from kube_actors.operators.plan.steps import parse_entry
 from kube_actors.plugins import crd_of
-from tests.core_api import CONFIG_MAP, Widget
+from tests.support.core_api import CONFIG_MAP, Widget
 
 pytestmark = pytest.mark.anyio
 

@@ -9,7 +9,7 @@ from kube_actors import BlockingCluster, Cluster
 from kube_actors.api import UnknownKind
 from kube_actors.client import WatchEvent
 from kube_actors.plugins import CustomController, Result, crd_of
-from tests.core_api import CONFIG_MAP, Widget
+from tests.support.core_api import CONFIG_MAP, Widget
 
 pytestmark = pytest.mark.anyio
 WIDGET = "{apiVersion: example.com/v1, kind: Widget, metadata: {name: a}, spec: {size: 1}}"

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.kubectl.conftest import Kubectl
-from tests.programs import HELM
+from tests.support.programs import HELM
 
 pytestmark = [
     pytest.mark.real_time,

@@ -13,7 +13,7 @@ import sniffio
 import trio
 from attrs import frozen
 
-from tests.descriptors import descriptor_types
+from tests.support.descriptors import descriptor_types
 
 
 @frozen

@@ -12,8 +12,8 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.apiserver.auth import KeyPair, encode_key, kubeconfig
 from tests.controllers.certificates.test_requests import CLIENT, KEY, request
-from tests.polling import NotYet, eventually
-from tests.programs import KUBECTL
+from tests.support.polling import NotYet, eventually
+from tests.support.programs import KUBECTL
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system("kubectl")]
 

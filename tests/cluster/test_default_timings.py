@@ -24,7 +24,7 @@ from kube_actors.node.runtimes.cri.engine import CALL_S
 from kube_actors.node.serving.usage import WINDOW_S
 from kube_actors.scheduler import queue
 from kube_actors.scheduler.configuration.process import _TIMES_S
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 
 def default(cls: Any, name: str) -> Any:

@@ -14,7 +14,7 @@ from kube_actors.api import StatusError
 from kube_actors.cluster.addresses import announce_dns, dns_sockets, pods_dns, real_plan
 from kube_actors.dns import PORT
 from tests.controllers.plane import plane
-from tests.polling import NotYet, eventually
+from tests.support.polling import NotYet, eventually
 
 
 @pytest.mark.anyio

@@ -11,7 +11,7 @@ from kube_actors import Cluster, Timings
 from kube_actors.api import Object
 from kube_actors.cluster.stale_status import is_ready
 from tests.cluster.few_controllers import DEPLOYMENTS, EVICTION, SERVICES, only
-from tests.polling import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.anyio
 WORKLOAD = """

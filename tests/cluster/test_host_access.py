@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors import Cluster, InvalidConfig
 from tests.cli.test_run import run
-from tests.namespaces import UNPRIVILEGED, offline
+from tests.support.namespaces import UNPRIVILEGED, offline
 
 COMMAND = """
 import anyio, socket

@@ -15,7 +15,7 @@ from kube_actors.serialization import OutputError
 from tests.cluster import test_kubeconfig_file
 from tests.cluster.test_kubeconfig_file import THEIRS, read
 from tests.cluster.test_up import kube_actors
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 WORK = THEIRS.replace(", certificate-authority: ca.crt", "")
 ours = partial(test_kubeconfig_file.ours, server="https://cluster.invalid")

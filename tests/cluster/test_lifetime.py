@@ -22,7 +22,7 @@ from kube_actors.cluster.addresses import hold_block
 from kube_actors.host import runs_processes
 from tests.cluster.few_controllers import DEPLOYMENTS, only
 from tests.cluster.leftovers import nothing_left, traces
-from tests.polling import NotYet, eventually, turns
+from tests.support.polling import NotYet, eventually, turns
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 

@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.api import StatusError
-from tests.polling import NotYet, eventually
+from tests.support.polling import NotYet, eventually
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system]
 

@@ -13,8 +13,8 @@ from kube_actors.apiserver.bootstrap.former_addresses import Move
 from kube_actors.cluster import ClusterConfig, NoFreeBlock, PreferPrivate
 from kube_actors.cluster.addresses import private
 from kube_actors.cluster.addresses.claiming import address_kind, claimed_plan
-from tests.namespaces import offline
-from tests.programs import KUBECTL
+from tests.support.namespaces import offline
+from tests.support.programs import KUBECTL
 
 RFC_1918 = [IPv4Network(cidr) for cidr in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16")]
 needs_loopback = pytest.mark.linux("addresses in 127.0.0.0/8")

@@ -17,7 +17,7 @@ import pytest
 import yaml
 
 from tests.cluster.test_up import Up, ups
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 __all__ = ["ups"]
 

@@ -9,7 +9,7 @@ from kube_actors import Cluster
 from kube_actors.admin_api import ClusterStatus
 from kube_actors.cli.status import render_status
 from tests.cluster.few_controllers import only
-from tests.polling import NotYet, eventually
+from tests.support.polling import NotYet, eventually
 
 
 def status(

@@ -21,7 +21,7 @@ from click.testing import CliRunner
 from kube_actors.cli import main
 from tests.cluster.leftovers import processes_below
 from tests.fork_server import Forked
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 MANIFEST = """
 apiVersion: apps/v1

@@ -8,7 +8,7 @@ from kube_actors.lab.real import Replicated, connect, serve
 from kube_actors import Cluster
 from kube_actors.actor import ActorError
 from kube_actors.lab import load_protocol
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 PROTOCOLS = ("raft", "multi-paxos", "abd")
 STORE_PROTOCOLS = ("raft", "multi-paxos", "epaxos")

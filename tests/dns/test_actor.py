@@ -20,7 +20,7 @@ from kube_actors.cluster import claim_block
 from kube_actors.cluster.addresses import dns_objects
 from kube_actors.dns import DnsConfig, DnsSockets, open_sockets, run_dns
 from tests.controllers.plane import Plane, plane
-from tests.polling import NotYet, eventually
+from tests.support.polling import NotYet, eventually
 
 pytestmark = [
     pytest.mark.anyio,

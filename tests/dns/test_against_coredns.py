@@ -14,9 +14,9 @@ from kube_actors import BlockingCluster
 from kube_actors.dns.zone import Zone
 from tests.cluster.few_controllers import only
 from tests.dns.records import Known, endpoints, service
-from tests.polling import until
-from tests.ports import free_ports
-from tests.programs import find_program
+from tests.support.polling import until
+from tests.support.ports import free_ports
+from tests.support.programs import find_program
 
 pytestmark = pytest.mark.system("coredns")
 

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.docker.engine import REGISTRY, Engine
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 _ROOT = Path(__file__).parents[2]
 _UNUSED = ("site-packages", "dist-packages", "test", "config-*", "*.opt-?.pyc", "_tkinter*", "man")

@@ -19,8 +19,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
-from tests.ordinary_user import UID
-from tests.programs import SEARCH_PATH, find_program
+from tests.support.ordinary_user import UID
+from tests.support.programs import SEARCH_PATH, find_program
 
 STORES = ("overlay2", "containerd")
 """Docker's two image stores. Docker Desktop and new installations of Engine 29 use the second."""
@@ -101,7 +101,7 @@ def _prefix() -> Path:
 def _configure(directory: Path, store: str, has_registry: bool) -> None:
     daemon = {
         "hosts": [f"unix://{directory}/docker.sock"],
-        "group": str(UID),  # The user of tests/ordinary_user.py may use the socket.
+        "group": str(UID),  # The user of tests/support/ordinary_user.py may use the socket.
         "data-root": str(directory / "data"),
         "features": {"containerd-snapshotter": store == "containerd"},
         "registry-mirrors": [f"http://{REGISTRY}"],

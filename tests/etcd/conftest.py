@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.etcd.real_etcd import RealEtcd, real_etcd
-from tests.programs import ETCDCTL_3_5
+from tests.support.programs import ETCDCTL_3_5
 
 
 @pytest.fixture

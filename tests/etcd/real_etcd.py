@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.ports import free_ports
-from tests.programs import ETCD, ETCDCTL
+from tests.support.ports import free_ports
+from tests.support.programs import ETCD, ETCDCTL
 
 START_S = 120.0
 PATIENT = ("--dial-timeout=60s", "--command-timeout=60s")

@@ -15,7 +15,7 @@ from kube_actors.invariants import InvariantViolation
 from tests.cluster.test_checks import ON, flag
 from tests.cluster.test_engine import DEPLOYMENT
 from tests.etcd.real_etcd import RealEtcd, etcdctl, real_etcd
-from tests.polling import eventually
+from tests.support.polling import eventually
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 

@@ -17,7 +17,7 @@ from kube_actors.grpc import Channel, GrpcError
 from tests.etcd.real_etcd import RealEtcd
 from tests.etcd.requests import ANSWERS, Step, shift, steps
 from tests.etcd.wires import etcd_world
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 

@@ -21,7 +21,7 @@ from tests.etcd.real_etcd import RealEtcd, real_etcd
 from tests.etcd.requests import shift
 from tests.etcd.test_differential import empty
 from tests.etcd.wires import etcd_world
-from tests.programs import ETCD_3_5
+from tests.support.programs import ETCD_3_5
 
 pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd3.5", "etcdctl")]
 

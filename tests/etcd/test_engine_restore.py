@@ -34,7 +34,7 @@ from tests.cluster.test_engine import DEPLOYMENT
 from tests.etcd.members import members, put
 from tests.etcd.real_etcd import etcdctl, real_etcd
 from tests.etcd.wires import HERE, etcd_world
-from tests.polling import eventually
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.anyio
 MAPS = "/api/v1/namespaces/default/configmaps"

@@ -16,7 +16,7 @@ from attrs import frozen
 
 from tests.cluster.test_up import Up, invoke
 from tests.etcd.real_etcd import PATIENT, etcdctl
-from tests.programs import ETCDCTL
+from tests.support.programs import ETCDCTL
 
 pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 

@@ -23,7 +23,7 @@ from kube_actors.store import Range
 from tests.etcd.json_client import JsonClient, b64
 from tests.etcd.real_etcd import PATIENT, etcdctl
 from tests.etcd.wires import pipe
-from tests.programs import ETCDCTL
+from tests.support.programs import ETCDCTL
 
 pytestmark = pytest.mark.real_time
 

@@ -12,8 +12,8 @@ from typing import NamedTuple
 import anyio
 
 from tests.docs.markdown import GENERATED
-from tests.polling import until
-from tests.programs import SEARCH_PATH
+from tests.support.polling import until
+from tests.support.programs import SEARCH_PATH
 
 ROOT = Path(__file__).parents[2]
 TIMEOUT_S = 500

@@ -12,7 +12,7 @@ import click
 
 from kube_actors.cli import main
 from tests.examples.manual import LAB_GUIDES, PAGES, ROOT, Terminal, blocks_in
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 _COMMANDS = set(main.list_commands(click.Context(main)))
 _CI_STEP = re.compile(r"^\s*(?:- )?run: (?:[|>]-?\n((?: +.*\n)+)|(.*))", re.MULTILINE)

@@ -21,8 +21,8 @@ from tests.docker.base_images import import_databases, publish_python
 from tests.docker.engine import Engine, docker_engine
 from tests.examples.manual import ROOT, TUTORIALS, Block, Terminal, read_blocks
 from tests.examples.suggestions import follow_suggestions, suggestions_of
-from tests.ordinary_user import UID, as_user
-from tests.programs import INSTALL, find_program
+from tests.support.ordinary_user import UID, as_user
+from tests.support.programs import INSTALL, find_program
 
 
 class InstalledTerminal(Terminal):

@@ -12,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.namespaces import offline
+from tests.support.namespaces import offline
 
 HERE = Path(__file__).parent
 KUBE_ACTORS = Path(sys.executable).with_name("kube-actors")

@@ -21,7 +21,7 @@ from kube_actors.grpc.link import Link, LinkBroken
 from kube_actors.simulation import backend_options
 from tests.etcd.wires import pipe, wired
 from tests.grpc.echo import Echo
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 pytestmark = pytest.mark.both_loops
 

@@ -9,8 +9,8 @@ import pytest
 from kube_actors.host import user_ids
 from kube_actors.host.features import FEATURES, namespaces
 from kube_actors.host.user_ids import parse_ranges
-from tests.namespaces import offline, without_namespaces
-from tests.powerless import powerless
+from tests.support.namespaces import offline, without_namespaces
+from tests.support.powerless import powerless
 
 
 def test_subordinate_id_ranges_match_by_user_name_or_uid_and_do_not_overlap():

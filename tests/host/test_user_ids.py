@@ -8,7 +8,7 @@ import tempfile
 
 import pytest
 
-from tests.ordinary_user import as_user
+from tests.support.ordinary_user import as_user
 
 pytestmark = pytest.mark.system("newuidmap", "podman")
 

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from kube_actors.kubeconfig import BadKubeconfig, load_config
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 NAMES = ["a", "b"]
 

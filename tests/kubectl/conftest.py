@@ -15,9 +15,9 @@ import orjson
 import pytest
 
 from tests.fork_server import Forked
-from tests.polling import until
 from tests.processes.masters import Api
-from tests.programs import KUBECTL
+from tests.support.polling import until
+from tests.support.programs import KUBECTL
 
 _NUMBERS = itertools.count(1)
 

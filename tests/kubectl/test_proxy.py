@@ -13,7 +13,7 @@ import pytest
 import websocket
 
 from tests.kubectl.conftest import Kubectl
-from tests.polling import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.system("kubectl")
 

@@ -8,7 +8,7 @@ import anyio
 import pytest
 
 from tests.kubectl.conftest import Kubectl, Up, in_new_namespace
-from tests.polling import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.system("kubectl")
 

@@ -14,7 +14,7 @@ from kube_actors.actor import ActorError
 from kube_actors.cli import main
 from kube_actors.lab import Node, Registers, Rejected, connect, load_protocol, serve
 from kube_actors.store.disk import DiskError
-from tests.ports import free_ports
+from tests.support.ports import free_ports
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 

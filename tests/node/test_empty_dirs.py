@@ -3,7 +3,7 @@
 import pytest
 
 from kube_actors import Cluster
-from tests.polling import until
+from tests.support.polling import until
 
 pytestmark = [
     pytest.mark.anyio,

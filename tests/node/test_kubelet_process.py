@@ -19,7 +19,7 @@ from kube_actors.node import ProcessRuntime
 from kube_actors.node.runtimes.process.group import marked_processes
 from tests.client.fake_apiserver import config_map
 from tests.node.kubelet_world import NODE, Node, open_node
-from tests.polling import NotYet, eventually, until
+from tests.support.polling import NotYet, eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.linux("real pods")]
 

@@ -14,7 +14,7 @@ from kube_actors.cli import main
 from kube_actors.operators import Command, OperatorBroken, OperatorTest, run_once
 from tests.cluster.test_up import invoke, kube_actors
 from tests.operators.corpus import FOLDER, SETUP
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 CLIENT = f"{KUBECTL} --cache-dir=$KUBECONFIG.cache"
 HALF_DONE = f"""

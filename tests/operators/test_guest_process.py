@@ -24,8 +24,8 @@ from kube_actors.simulation.processes import (
     parse_invocation,
     process,
 )
-from tests.programs import find_program
 from tests.simulation.harness import running_timers
+from tests.support.programs import find_program
 
 Client = Callable[[GuestProcess, OperatorNetwork], Awaitable[None]]
 

@@ -22,8 +22,8 @@ from kube_actors.operators import (
 )
 from kube_actors.operators.run_cache.fingerprint import fingerprint
 from tests.node.real.archives import busybox, layout, saved, tar
-from tests.ordinary_user import UID, as_user
-from tests.programs import SEARCH_PATH, find_program
+from tests.support.ordinary_user import UID, as_user
+from tests.support.programs import SEARCH_PATH, find_program
 
 pytestmark = [pytest.mark.system("go", "helm", "runc", "busybox", "nft"), pytest.mark.timeout(600)]
 

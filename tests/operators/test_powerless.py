@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.operators.test_real_pods import DEPLOYMENT, OPERATOR, READY, SITE
-from tests.powerless import powerless
+from tests.support.powerless import powerless
 
 pytestmark = pytest.mark.system("unshare")
 

@@ -24,7 +24,7 @@ from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.run_cache.fingerprint import fingerprint
 from kube_actors.operators.search.acceptance import conclude
 from tests.node.real.archives import busybox, layout, saved, tar
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 OPERATOR = Path(__file__).with_name("site_operator.py")
 SITE = "{apiVersion: v1, kind: ConfigMap, metadata: {name: main, labels: {site: a}}, data: {%s}}"

@@ -33,7 +33,7 @@ from tests.operators.corpus import FOLDER, SETUP
 from tests.operators.deployment.test_pod import as_process
 from tests.operators.scripts import QUICK, script
 from tests.operators.widgets import CHART, OPERATOR, widget
-from tests.programs import HELM, KUBECTL
+from tests.support.programs import HELM, KUBECTL
 
 
 def config(name, metadata=(), **fields):

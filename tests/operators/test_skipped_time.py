@@ -6,7 +6,7 @@ from kube_actors.host import skipping_obstacle
 from kube_actors.host.time_skipping import session
 from kube_actors.operators import Command, OperatorTest, run_once
 from kube_actors.operators.record import Remark
-from tests.programs import KUBECTL, find_program
+from tests.support.programs import KUBECTL, find_program
 
 LEASE = "{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: lock}, spec: %s}"
 

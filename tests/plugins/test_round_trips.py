@@ -13,7 +13,7 @@ from kube_actors.plugins import CustomController, ObjectMeta, Result, crd_of
 from tests.client.real_apiserver import real_apiserver
 from tests.plugins.generated_classes import STYLES, catalogue, resources
 from tests.plugins.test_class_fields import small_cluster
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 pytestmark = pytest.mark.anyio
 LABELS = {"changed": "even-if-the-spec-is-equal"}

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.test_up import invoke
-from tests.polling import pause
 from tests.processes.masters import BUSY, PATIENCE_S, Api, Process, free_ports
-from tests.programs import KUBECTL
+from tests.support.polling import pause
+from tests.support.programs import KUBECTL
 
 
 def insist(attempt):

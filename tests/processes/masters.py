@@ -23,9 +23,9 @@ from attrs import evolve, frozen
 from kube_actors.cluster import claim_block
 from kube_actors.cluster.processes import PkiDirectory
 from tests.fork_server import Forked
-from tests.polling import pause
-from tests.ports import free_ports
-from tests.programs import KUBECTL
+from tests.support.polling import pause
+from tests.support.ports import free_ports
+from tests.support.programs import KUBECTL
 
 PATIENCE_S = 120.0
 BUSY = (OSError, http.client.HTTPException, ssl.SSLError)

@@ -6,10 +6,10 @@ import time
 import pytest
 
 from tests.cluster.test_up import invoke
-from tests.polling import pause
 from tests.processes.masters import PATIENCE_S, Masters
 from tests.processes.test_master_replacement import Growing, store, wait_members
 from tests.processes.writing import Writing, stored
+from tests.support.polling import pause
 
 pytestmark = [pytest.mark.real_time, pytest.mark.system]
 

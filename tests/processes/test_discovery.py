@@ -17,8 +17,8 @@ from kube_actors.cluster.processes import (
     parse_join,
 )
 from tests.node.whole import pod
-from tests.polling import eventually, until
 from tests.processes.masters import free_ports
+from tests.support.polling import eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system("kubectl")]
 

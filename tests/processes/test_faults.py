@@ -21,8 +21,8 @@ from kube_actors.cluster.processes import (
     PkiDirectory,
     parse_join,
 )
-from tests.polling import NotYet, eventually, until
-from tests.ports import free_ports
+from tests.support.polling import NotYet, eventually, until
+from tests.support.ports import free_ports
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system("kubectl")]
 
@@ -36,7 +36,7 @@ POD = {
 
 @pytest.fixture(autouse=True)
 def _poll_slowly(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tests.polling.LOOK_AGAIN_S", 0.1)
+    monkeypatch.setattr("tests.support.polling.LOOK_AGAIN_S", 0.1)
 
 
 class Processes:

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.polling import pause
 from tests.processes.links import HOSTS, Links, why_not
 from tests.processes.masters import Masters
+from tests.support.polling import pause
 
 pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 

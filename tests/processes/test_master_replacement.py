@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from tests.cluster.test_up import invoke
-from tests.polling import pause
 from tests.processes.masters import (
     PATIENCE_S,
     Api,
@@ -17,6 +16,7 @@ from tests.processes.masters import (
     free_ports,
 )
 from tests.scheduler.test_configuration import HEAD
+from tests.support.polling import pause
 
 pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 

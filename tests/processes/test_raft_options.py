@@ -17,8 +17,8 @@ from kube_actors.cluster.processes.master import _keep_place
 from kube_actors.faults import DiskLoss, UnsupportedFault
 from kube_actors.raft import RaftOptions
 from kube_actors.store import MembershipRefused, RemoveMember
-from tests.polling import until
 from tests.processes.masters import free_ports
+from tests.support.polling import until
 
 THREE = ("m1=h:1", "m2=h:2", "m3=h:3")
 NUMBERED = ("m1@1=h:1", "m2@2=h:2", "m3@3=h:3")

@@ -4,8 +4,8 @@ import threading
 from collections.abc import Sequence
 from types import TracebackType
 
-from tests.polling import pause
 from tests.processes.masters import BUSY, CONFIGMAPS, Api, Masters, configmap
+from tests.support.polling import pause
 
 
 class Writing:

@@ -9,7 +9,7 @@ import pytest
 from anyio.abc import SocketStream
 
 from kube_actors.actor.tcp import listening as tcp_listening
-from tests.descriptors import descriptor_types
+from tests.support.descriptors import descriptor_types
 
 
 def free_port(address: str) -> int:

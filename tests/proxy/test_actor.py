@@ -15,8 +15,8 @@ from kube_actors.cluster import claim_block
 from kube_actors.cluster.addresses import AddressPlan
 from kube_actors.proxy import ProxyConfig, run_proxy
 from tests.controllers.plane import Plane, plane
-from tests.polling import NotYet, eventually
 from tests.proxy.sockets import free_port, greeter, open_sockets, talk, until
+from tests.support.polling import NotYet, eventually
 
 pytestmark = [
     pytest.mark.anyio,

@@ -38,8 +38,8 @@ from kube_actors.raft import (
     decode_config,
 )
 from kube_actors.raft.rules.membership import encode_config
-from tests.property_examples import examples
 from tests.raft.raft_group import Group
+from tests.support.property_examples import examples
 
 NUMBERS = st.one_of(
     st.integers(0, 12), st.sampled_from([-1, 1 << 31, (1 << 63) - 1, 1 << 63, 1 << 80])

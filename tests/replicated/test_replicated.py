@@ -12,8 +12,8 @@ from kube_actors.lab import LabError
 from kube_actors.replicated import Change, NodeInfo, Replicated, streams
 from kube_actors.store import DiskInUse
 from tests.actor.tcp.worlds import Certificates
-from tests.ports import free_ports
 from tests.replicated import member
+from tests.support.ports import free_ports
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 

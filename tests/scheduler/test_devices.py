@@ -20,7 +20,7 @@ from kube_actors.scheduler.devices import (
 from tests.api.objects import stored
 from tests.cluster.few_controllers import CLAIMS, small_cluster
 from tests.node.whole import events, pod, run, until
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 DRIVER = "gpu.example.com"
 OWN = f"device.attributes['{DRIVER}']"

@@ -13,7 +13,7 @@ from kube_actors import Cluster
 from kube_actors.scheduler import read_scheduler
 from tests.cluster.few_controllers import only
 from tests.node.whole import condition, container, pod, run
-from tests.polling import until
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 

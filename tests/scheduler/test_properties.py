@@ -22,7 +22,7 @@ from kube_actors.scheduler import (
     schedule,
 )
 from kube_actors.scheduler.preemption import Preemption, preempt
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 Object = dict[str, Any]
 

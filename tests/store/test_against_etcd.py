@@ -41,7 +41,7 @@ from kube_actors.store.state import (
     read_range,
 )
 from tests.etcd.real_etcd import real_etcd
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 from .etcd_gateway import EtcdGateway
 

@@ -12,7 +12,7 @@ from kube_actors.api import StatusError
 from kube_actors.cluster import AlreadyRunning, NotRunning
 from kube_actors.testing import BlockingCluster
 from tests.fork_server import preloaded_pytest
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 from tests.testing.suites import outcome, run_suite
 
 pytestmark = pytest.mark.real_time

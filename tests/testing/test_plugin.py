@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from tests.fork_server import preloaded_pytest
-from tests.programs import INSTALL
+from tests.support.programs import INSTALL
 from tests.testing.suites import outcome, run_suite
 
 MARKED = """

@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from tests.fork_server import offline_module, preloaded_pytest
-from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
+from tests.support.namespaces import UNPRIVILEGED, offline, without_namespaces
 from tests.testing.suites import outcome, run_suite
 
 pytestmark = pytest.mark.system

@@ -21,7 +21,7 @@ from tests.actor.messaging.wire_messages import (
     Refused,
     Term,
 )
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 numbers = st.integers(-(2**63), 2**63 - 1)
 leaves = st.builds(Leaf, numbers, st.text(max_size=8))

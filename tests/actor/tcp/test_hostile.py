@@ -20,7 +20,7 @@ from kube_actors.actor.tcp.handshake import Hello
 from kube_actors.actor.tcp.schema import schema_digests
 from tests.actor.messaging.wire_messages import Leaf, Node
 from tests.actor.tcp.worlds import PATIENT, Certificates, End, answer_of, process, until
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 

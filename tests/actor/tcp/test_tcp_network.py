@@ -12,8 +12,8 @@ from attrs import evolve
 from kube_actors.actor import Actor, ActorCrashed, Blob, Child, Delivery, Supervisor, Unreachable
 from tests.actor.messaging.wire_messages import Leaf, Node, Refused
 from tests.actor.tcp.worlds import PATIENT, Certificates, End, process, until
-from tests.polling import eventually
 from tests.proxy.sockets import open_sockets
+from tests.support.polling import eventually
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 

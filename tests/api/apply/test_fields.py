@@ -19,7 +19,7 @@ from kube_actors.api.apply.fields import (
     union,
     without,
 )
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 steps = st.sampled_from(["f:a", "f:b", 'k:{"name":"x"}', 'v:"y"', "i:0"])
 some_paths = st.frozensets(st.lists(steps, min_size=1, max_size=4).map(tuple), max_size=8)

@@ -15,7 +15,7 @@ from kube_actors.api.apply.managers import to_objects
 from kube_actors.api.apply.ownership import after_update
 from kube_actors.api.apply.shapes import newborn, shape_of
 from tests.api.apply.objects import WIDGETS, applied, by, created, held, stored, updated, widget
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 letters = st.sampled_from("abc")
 numbers = st.integers(0, 3)

@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.api.apply import packed, unpacked
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 text = st.text(min_size=1, max_size=12)
 trees = st.recursive(st.just({}), lambda below: st.dictionaries(text, below, max_size=3))

@@ -17,7 +17,7 @@ from kube_actors.api.cel import (
 )
 from kube_actors.api.cel.types import DYN
 from tests.api.cel.test_upstream import DATA, ENVIRONMENTS, LINES
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 PIECES = [
     *("self", "self.a", "x", "1", "-1", "2u", "1.5", "'a'", "b'a'", "null", "true", "[]", "{}"),

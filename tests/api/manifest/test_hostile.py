@@ -17,8 +17,8 @@ from kube_actors.api.manifest import (
     decode_json,
     decode_yaml,
 )
-from tests.calls import grows_as_its_size
-from tests.property_examples import examples
+from tests.support.calls import grows_as_its_size
+from tests.support.property_examples import examples
 
 
 def doubled(count: int) -> bytes:

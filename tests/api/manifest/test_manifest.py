@@ -12,7 +12,7 @@ from kube_actors.api.manifest import (
     dump_yaml,
     parse_manifest,
 )
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 
 @pytest.mark.parametrize(

@@ -13,8 +13,8 @@ from kube_actors.api.errors import StatusError
 from kube_actors.api.patches import json_patch, strategic_merge_patch
 from kube_actors.api.patches.equality import identity, same
 from kube_actors.api.patches.keyed_lists import Positions, position
-from tests.calls import calls_of, grows_as_its_size
-from tests.property_examples import examples
+from tests.support.calls import calls_of, grows_as_its_size
+from tests.support.property_examples import examples
 
 
 def told(work: Callable[[], Any]) -> Any:

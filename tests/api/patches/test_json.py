@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from kube_actors.api import StatusError
 from kube_actors.api.patches import json_patch, merge_patch
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 
 @pytest.mark.parametrize(

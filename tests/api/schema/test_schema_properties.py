@@ -13,7 +13,7 @@ from kube_actors.api.data import definitions
 from kube_actors.api.schema import (
     validate_structure,
 )
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 json_values = st.recursive(
     st.none() | st.booleans() | st.integers(-5, 2**40) | st.text(max_size=8) | st.just(1.5),

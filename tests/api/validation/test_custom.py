@@ -11,7 +11,7 @@ from kube_actors.api import Kind
 from kube_actors.api.schema import validate_structure
 from kube_actors.api.validation import validate_create, validate_update
 from kube_actors.api.validation.custom.fast_path import obviously_valid
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 SPEC: dict[str, Any] = {
     "type": "object",

@@ -12,7 +12,7 @@ from kube_actors.api.schema import validate_structure
 from kube_actors.api.strategy import prepare_for_update
 from kube_actors.api.validation import validate_create, validate_update
 from tests.api.objects import RICH_POD, VALID, admitted, kind_of, stored
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 
 def _places(value: Any, path: tuple[Any, ...] = ()) -> list[tuple[Any, ...]]:

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from kube_actors.apiserver.auth.authorization import Attributes, Rule
 from kube_actors.apiserver.auth.covering import atoms, described, uncovered
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 VERBS = ("get", "list")
 GROUPS = ("", "apps")

@@ -33,7 +33,7 @@ from kube_actors.campaign.report import (
 from kube_actors.campaign.report.campaign import SeedResult
 from kube_actors.campaign.report.spans import Span, lanes_in_order, spans
 from kube_actors.faults import Evidence
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 NASTY = "</script><script>throw 1</script><!-- ' \" & $data ${x} \u2028 é"
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.fork_server import offline_module
-from tests.programs import ETCD
+from tests.support.programs import ETCD
 
 pytestmark = pytest.mark.timeout(900)
 

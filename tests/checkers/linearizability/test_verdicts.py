@@ -32,7 +32,7 @@ from kube_actors.checkers.linearizability import (
 )
 from kube_actors.checkers.linearizability.search import Search
 from kube_actors.checkers.linearizability.shrink import _Shrinker
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 HISTORIES = Path(__file__).parent / "histories"
 STRICT = CasRegister(strict=True)

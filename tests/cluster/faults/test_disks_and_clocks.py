@@ -15,7 +15,7 @@ from kube_actors.raft import Entry, HardState
 from kube_actors.store import CorruptLog, FileDisk, MemoryDisk
 from tests.cluster.few_controllers import only
 from tests.cluster.test_faults import simulated, works
-from tests.polling import NotYet, eventually, until
+from tests.support.polling import NotYet, eventually, until
 
 pytestmark = pytest.mark.anyio
 

@@ -10,8 +10,8 @@ from kube_actors import Cluster
 from kube_actors.cluster import Timings, UnknownTarget
 from kube_actors.faults import UnsupportedFault
 from kube_actors.node import ProcessRuntime
-from tests import polling
 from tests.cluster.few_controllers import only
+from tests.support import polling
 
 pytestmark = pytest.mark.anyio
 

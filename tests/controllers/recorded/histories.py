@@ -1,8 +1,8 @@
 """Histories of workloads, each drawn from a seed, and how they stand after every round.
 
-A subject is a file of choices in ``drawn/`` (see ``tests.drawing``): how each workload is made at
-``first``, and what is ``then`` done to it in each round, in the steps of ``telling``. Of its
-``kinds`` the fields are compared whose paths match ``told``.
+A subject is a file of choices in ``drawn/`` (see ``tests.support.drawing``): how each workload is
+made at ``first``, and what is ``then`` done to it in each round, in the steps of ``telling``. Of
+its ``kinds`` the fields are compared whose paths match ``told``.
 """
 
 import re
@@ -19,7 +19,7 @@ from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from tests.controllers.recorded.facts import lines_of, masked
 from tests.controllers.recorded.telling import FOLDER, NAMESPACE, do, whole
-from tests.drawing import Drawing, choices_in
+from tests.support.drawing import Drawing, choices_in
 
 SUBJECTS = sorted(path.stem for path in (FOLDER / "drawn").glob("*.yaml"))
 NODES = 5

@@ -10,7 +10,7 @@ from kube_actors.controllers.workloads.deployment import DEPLOYMENT
 from kube_actors.controllers.workloads.deployment.rollout import strategy_of
 from tests.controllers.objects import condition, deployment, replicaset, template
 from tests.controllers.world import World
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 REVISION = "deployment.kubernetes.io/revision"
 

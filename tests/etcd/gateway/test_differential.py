@@ -10,7 +10,7 @@ import pytest
 
 from tests.etcd.json_client import JsonClient, b64, json_world
 from tests.etcd.real_etcd import real_etcd
-from tests.programs import ETCD_3_5
+from tests.support.programs import ETCD_3_5
 
 pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd3.5", "etcdctl")]
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.host.time_skipping.driver import skipped
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 PROGRAMS = Path(__file__).with_name("programs")
 C = f"-w {PROGRAMS}/waits.c -o waits -pthread -lrt"

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.host.time_skipping.driver import skipped
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 pytestmark = pytest.mark.system("gcc")
 

@@ -11,7 +11,7 @@ import pytest
 
 from kube_actors.host import skipping_obstacle
 from kube_actors.host.features import FUSE
-from tests.ordinary_user import as_user
+from tests.support.ordinary_user import as_user
 
 PROGRAM = Path(__file__).with_name("programs") / "fuse_cluster.py"
 THEN_LEFTOVERS = """

@@ -10,7 +10,7 @@ import pytest
 from kube_actors.host import is_skipping, skipped_time
 from kube_actors.host.time_skipping import session
 from tests.host.time_skipping.driver import command, skipped
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 pytestmark = pytest.mark.system
 

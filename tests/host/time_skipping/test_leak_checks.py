@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from tests.host.time_skipping.driver import skipped
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 SOURCE = """
 #include <pthread.h>

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from kube_actors.host.time_skipping.syscalls import Syscall, syscall_name
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 NEWER_THAN_LINUX_5_10 = {"EPOLL_PWAIT2", "FUTEX_WAITV", "FUTEX_WAIT"}
 

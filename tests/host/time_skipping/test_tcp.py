@@ -4,7 +4,7 @@ import pytest
 
 from kube_actors.host.time_skipping.tcp import next_retry_ns
 from tests.host.time_skipping.driver import skipped
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 LINK = f"""
 import ctypes, errno

@@ -14,7 +14,7 @@ from kube_actors.lab import Effects, Setup, load_protocol, replay
 from kube_actors.lab.randomized.write_log import WriteLog
 from tests.lab.randomized import forgetful
 from tests.lab.randomized.forgetful import NASTY, Hasty, schedule
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 
 def record(fault: str, at_s: float = 4.5, **fields: object) -> Recording:

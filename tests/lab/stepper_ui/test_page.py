@@ -15,7 +15,7 @@ from kube_actors.faults import Schedule
 from kube_actors.lab import Effects, Node, Setup, Status, Stepper, explore, load_protocol, replay
 from kube_actors.lab.stepper_ui import StepperServer
 from tests.lab.randomized.forgetful import Hasty
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 TIMEOUT_MS = 120_000
 MARKUP = "<img src=x onerror=alert(1)>"

@@ -17,7 +17,7 @@ from tests.cluster.few_controllers import DEPLOYMENTS, QUIET_MASTER, SERVICES, o
 from tests.node.real.archives import BUSYBOX, busybox, layout, saved, web_image
 from tests.node.real.site import IMAGE, Site
 from tests.node.runtimes.namespaces import namespaces_refused
-from tests.polling import until
+from tests.support.polling import until
 
 IMAGES = {
     "echo": Image(

@@ -14,7 +14,7 @@ import yaml
 from kube_actors.api import Object, StatusError
 from kube_actors.apiserver.auth.pki import client_context
 from kube_actors.testing import BlockingCluster
-from tests.polling import until
+from tests.support.polling import until
 
 IMAGE, PATIENCE_S = "docker.io/library/box:1", 120
 SERVE = "hostname > /tmp/index.html; exec httpd -f -p 80 -h /tmp"

@@ -16,7 +16,7 @@ from kube_actors.host.features import find_parents
 from kube_actors.serialization import remove_tree
 from tests.node.real.site import IMAGE, Site, box
 from tests.node.real.test_network import node_address
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 pytestmark = pytest.mark.system
 

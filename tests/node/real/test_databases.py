@@ -12,8 +12,8 @@ import pytest
 from kube_actors import Cluster, Timings
 from kube_actors.node.runtimes.process.disks import disks_unavailable
 from kube_actors.outbound import connect_tcp
-from tests.polling import NotYet, eventually
-from tests.programs import find_program
+from tests.support.polling import NotYet, eventually
+from tests.support.programs import find_program
 
 pytestmark = [
     pytest.mark.anyio,
@@ -109,7 +109,7 @@ spec:
 
 @pytest.fixture(autouse=True)
 def _poll_slowly(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tests.polling.LOOK_AGAIN_S", 0.5)
+    monkeypatch.setattr("tests.support.polling.LOOK_AGAIN_S", 0.5)
 
 
 def program(name: str) -> Path:

@@ -10,7 +10,7 @@ from kube_actors.node.images import SCRIPTED_IMAGE
 from kube_actors.testing import BlockingCluster
 from tests.node.real.site import Site, parsed
 from tests.node.runtimes.namespaces import namespaces_refused
-from tests.programs import SEARCH_PATH
+from tests.support.programs import SEARCH_PATH
 
 pytestmark = pytest.mark.system(
     "redis-server", "valkey-server", "memcached", "nginx", "curl", "busybox"

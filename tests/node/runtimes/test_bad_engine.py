@@ -18,7 +18,7 @@ from kube_actors.node.runtimes.cri.engine import CALL_S
 from kube_actors.node.runtimes.cri.messages import pb
 from tests.cluster.few_controllers import only
 from tests.node.whole import container, pod
-from tests.polling import NotYet, eventually, until
+from tests.support.polling import NotYet, eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system]
 PATIENCE_S, LONG = 60, "x" * (4 << 20)

@@ -23,7 +23,7 @@ from tests.docker.engine import docker_engine
 from tests.node.real.archives import BUSYBOX
 from tests.node.runtimes.test_bad_engine import serving
 from tests.node.whole import events, pod, run
-from tests.polling import NotYet, eventually, until
+from tests.support.polling import NotYet, eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 DOCKER = pb.Version(runtime_name="docker", runtime_version="26.1.5")

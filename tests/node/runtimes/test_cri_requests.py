@@ -11,7 +11,7 @@ from kube_actors.node.runtimes.cri import cgroups
 from kube_actors.node.runtimes.cri.messages import pb
 from tests.node.runtimes.test_bad_engine import PATIENCE_S, hurried, serving, status  # noqa: F401
 from tests.node.whole import asking, condition, container, events, pod, run
-from tests.polling import until
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 RUNTIMES = {"defaultRuntimeName": "r", "runtimes": {"r": {"options": {"SystemdCgroup": True}}}}

@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.programs import HELM
+from tests.support.programs import HELM
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ from kube_actors.operators import (
     run_once,
 )
 from tests.operators.widgets import OPERATOR, manifests, widget
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 EXPECTED = """
 {kind: Widget, metadata: {namespace: ops, labels: {admitted: "yes"}}, spec: {size: 3}}

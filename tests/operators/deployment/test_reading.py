@@ -14,7 +14,7 @@ from kube_actors.operators.deployment.arguments import program_arguments
 from tests.operators import widgets
 from tests.operators.scripts import manifests
 from tests.operators.widgets import CHART, CRD, OPERATOR, widget
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 
 def workload(name: str, *containers: str, **spec: Any) -> dict[str, Any]:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from kube_actors.operators.deployment import render
-from tests.programs import HELM
+from tests.support.programs import HELM
 
 TEMPLATE = """
 apiVersion: policy/{{ ternary "v1beta1" "v1" (.Capabilities.APIVersions.Has "policy/v1beta1") }}

@@ -30,7 +30,7 @@ from kube_actors.operators.judge.goal import Sign, Unmet, unfinished_work
 from kube_actors.operators.record import Change, Key, Moment, Record
 from tests.operators.scripts import ORDER, PRELUDE, manifests
 from tests.operators.widgets import CRD, widget
-from tests.programs import HELM
+from tests.support.programs import HELM
 
 HANDLERS = "import kopf\n@kopf.on.create('widgets')\ndef create(**_): pass\n"
 MAIN = "package main\n\nfunc main() { %s }\n"

@@ -23,7 +23,7 @@ from kube_actors.raft import (
     SnapshotReceiving,
     SnapshotSending,
 )
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 DATA = bytes(range(256)) * 4
 METADATA = SnapshotMetadata(9, 2, ConfigState((1, 2, 3)))

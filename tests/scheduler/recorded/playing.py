@@ -10,7 +10,7 @@ import orjson
 
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
-from tests.drawing import Drawing, choices_in
+from tests.support.drawing import Drawing, choices_in
 
 FOLDER = Path(__file__).parent
 OUTCOMES = FOLDER / "outcomes.json.xz"

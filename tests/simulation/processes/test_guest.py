@@ -10,8 +10,8 @@ import pytest
 from kube_actors.simulation.network import Network, connect
 from kube_actors.simulation.processes import Unsupported, channel, process
 from kube_actors.simulation.processes.shim import location
-from tests.polling import until
 from tests.simulation.harness import Guest, running_timers
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.linux("seccomp")]
 IMPORTS = "import asyncio, os, signal, socket, sqlite3, sys, threading, time\n"

@@ -25,7 +25,7 @@ from kube_actors.store.disk.records import BadRecord, unpack_records
 from kube_actors.store.disk.wal import WriteAheadLog
 from kube_actors.store.messages import ActivateAlarm, AlarmKind, Batch, Command, encode_batch
 from kube_actors.store.state import BadSnapshot, State, decode_state, encode_state
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 SEGMENT = 8192
 LAST = 60

@@ -26,7 +26,7 @@ from kube_actors.store.disk.sectors import (
     unescape_sectors,
 )
 from kube_actors.store.disk.wal import WriteAheadLog
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 LOG = 7
 UNWRITTEN = 4096

@@ -29,7 +29,7 @@ from kube_actors.store.disk.wal import WriteAheadLog
 from kube_actors.store.messages import Batch, Command, encode_batch
 from kube_actors.store.state import State
 from tests.host.failing_sync import replace_sync
-from tests.property_examples import examples
+from tests.support.property_examples import examples
 
 SEGMENT = 8192
 

@@ -45,9 +45,9 @@ from kube_actors.store.messages import (
     ListMembers,
 )
 from kube_actors.store.state import State, check_grant, check_txn, decode_state, encode_state
-from tests.property_examples import examples
 from tests.store.groups import Group, open_group, put
 from tests.store.member.absurd import absurd
+from tests.support.property_examples import examples
 
 REQUESTS = [
     Txn,

@@ -14,8 +14,8 @@ from kube_actors.store.messages import (
     Txn,
 )
 from kube_actors.store.state import BadSnapshot, State, decode_state, encode_state, read_range
-from tests.property_examples import examples
 from tests.store.state.keyspace_model import Model, assert_same, drive, ends, keys, steps, txns
+from tests.support.property_examples import examples
 
 
 @settings(max_examples=examples(50), deadline=None)

@@ -17,8 +17,8 @@ from kube_actors.store.state import (
     read_page,
     read_range,
 )
-from tests.property_examples import examples
 from tests.store.state.keyspace_model import Model, drive, ends, keys, txns
+from tests.support.property_examples import examples
 
 requests = st.builds(
     Range,

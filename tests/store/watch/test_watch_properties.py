@@ -28,8 +28,8 @@ from kube_actors.store import (
     Watch,
     WatchSessionClient,
 )
-from tests.property_examples import examples
 from tests.store.groups import Group, open_group
+from tests.support.property_examples import examples
 
 Keys = dict[bytes, KeyValue]
 

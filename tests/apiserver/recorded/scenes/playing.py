@@ -1,8 +1,8 @@
 """Scenes: what an administrator has made, and what somebody then asks. Each is drawn from a seed.
 
-A subject is a file of choices (see ``tests.drawing``): ``fixed`` objects for all its scenes, those
-``given`` in each, and what is ``asked``. ``$n`` is the scene's name and that of its namespace,
-``$i`` the number of the question.
+A subject is a file of choices (see ``tests.support.drawing``): ``fixed`` objects for all its
+scenes, those ``given`` in each, and what is ``asked``. ``$n`` is the scene's name and that of its
+namespace, ``$i`` the number of the question.
 """
 
 import re
@@ -18,7 +18,7 @@ import orjson
 
 from kube_actors.api import BUILTIN, Object
 from tests.apiserver.recorded.requests import JSON, MERGE, STRATEGIC
-from tests.drawing import Drawing, choices_in
+from tests.support.drawing import Drawing, choices_in
 
 FOLDER = Path(__file__).parent
 SUBJECTS = sorted(path.stem for path in FOLDER.glob("*.yaml"))

@@ -19,9 +19,9 @@ from typing import NamedTuple
 import psutil
 
 from kube_actors.node.runtimes.process.sandbox.launcher import kernel
-from tests.polling import pause
-from tests.programs import ETCDCTL_3_5
 from tests.simulation.files.fuse.disks import Ext4Disk, FuseDisk
+from tests.support.polling import pause
+from tests.support.programs import ETCDCTL_3_5
 
 POSTGRES = max(Path("/usr/lib/postgresql").glob("*/bin/postgres"), default=None)
 LATEST_WRITES = 4

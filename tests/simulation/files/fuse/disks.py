@@ -20,7 +20,7 @@ from kube_actors.node.runtimes.process.sandbox.launcher import kernel
 from kube_actors.node.runtimes.process.sandbox.launcher.fuse import flush, mount_fuse
 from kube_actors.simulation.files import Undone
 from kube_actors.simulation.files.fuse import Channel, server_command
-from tests.namespaces import offline
+from tests.support.namespaces import offline
 
 _CAPACITY_BYTES = 1 << 30
 _EXT4_BYTES = 64 << 20

@@ -2,7 +2,6 @@
 
 import pytest
 
-from tests.programs import ETCD, ETCD_3_5
 from tests.simulation.files.fuse.databases import (
     LATEST_WRITES,
     POSTGRES,
@@ -12,6 +11,7 @@ from tests.simulation.files.fuse.databases import (
     cut_repeatedly,
 )
 from tests.simulation.files.fuse.disks import isolated
+from tests.support.programs import ETCD, ETCD_3_5
 
 pytestmark = [pytest.mark.system, pytest.mark.linux("FUSE and loop devices")]
 

@@ -13,7 +13,7 @@ from functools import cache
 import pytest
 
 from kube_actors.host import runs_processes
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 ALLOWED_SKIPS = (
     "this machine gives no cgroups",
@@ -94,7 +94,9 @@ def _reject_skip(report, is_system: bool) -> None:
     if not is_system:
         advice = "make test skips nothing: mark the test as system, or do not generate the case"
     elif os.environ.get("CI") == "true" and reason not in ALLOWED_SKIPS:
-        advice = "under CI=true only the reasons in ALLOWED_SKIPS of tests/suites.py may skip"
+        advice = (
+            "under CI=true only the reasons in ALLOWED_SKIPS of tests/support/suites.py may skip"
+        )
     else:
         return
     report.outcome, report.longrepr = "failed", f"skipped because {reason}; {advice}"

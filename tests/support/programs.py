@@ -8,7 +8,7 @@ import shutil
 import sys
 from pathlib import Path
 
-INSTALL = (str(Path(__file__).parents[1] / ".ci" / "install"), sys.prefix)
+INSTALL = (str(Path(__file__).parents[2] / ".ci" / "install"), sys.prefix)
 """The command that installs packages; an interpreter and pip's arguments follow."""
 SEARCH_PATH = (f"{sys.prefix}/programs/bin", *os.get_exec_path(), "/usr/sbin", "/sbin")
 

@@ -1,6 +1,6 @@
 """Measures how many random one-line changes of the package each test suite catches.
 
-    python -m tests.mutation_trial --seed 1 --count 30
+    python -m tests.support.mutation_trial --seed 1 --count 30
 
 Each suite runs once with a probe on every chosen line, to learn which tests reach it. Each change
 then meets only those tests, the cheapest first, until one fails or ``--limit`` is spent. So the
@@ -21,7 +21,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 RECORDS = ROOT / "build/mutation-trial"
 SUITES = {"test": "not system and not soak", "test-system": "system and not soak"}
 SWAPPED = {ast.Lt: ast.LtE, ast.Gt: ast.GtE, ast.Eq: ast.NotEq, ast.In: ast.NotIn}
@@ -129,7 +129,15 @@ def pytest_runtest_logreport(report) -> None:
 def run_pytest(*arguments: str) -> tuple[Counter[str], list[str]]:
     """Return the seconds that each test took, and the tests that failed."""
     (RECORDS / "reports").write_text("")
-    command = [sys.executable, "-m", "pytest", "-q", "-p", "tests.mutation_trial", *arguments]
+    command = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-q",
+        "-p",
+        "tests.support.mutation_trial",
+        *arguments,
+    ]
     with (RECORDS / "output").open("a") as output:
         code = subprocess.run(command, cwd=ROOT, stdout=output, check=False).returncode
     seconds, failed = Counter(), []

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 NAME, UID = "tester", 61_000
-_ROOT = Path(__file__).parents[1]
+_ROOT = Path(__file__).parents[2]
 _OFFLINE = ("--net", "--pid", "--fork", "--kill-child", "--mount-proc")
 
 

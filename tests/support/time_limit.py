@@ -21,8 +21,8 @@ import pytest
 from _pytest.runner import runtestprotocol
 from hypothesis.internal.conjecture import providers
 
-from tests.polling import pause
-from tests.suites import FIRST_SEED
+from tests.support.polling import pause
+from tests.support.suites import FIRST_SEED
 
 SEARCH_S = 15.0
 """The shortest slice for a search by seeds: enough for a few runs of a cluster."""
