@@ -2,10 +2,11 @@
 
 Calls that differ between Linux, macOS and Windows have one portable form here, and descriptors that
 are registered here are closed in a forked child. ``time_skipping`` lets processes skip their idle
-time. This package imports no other of the project.
+time. This package imports no other package of the project.
 
-It covers syncs, locks, limits and children's exit codes, and has the init process of ``run`` with
-the redirection of its connections. ``features`` finds out what the machine allows.
+The package covers file syncs, file locks, resource limits and the exit codes of child processes. It
+also has the init process of ``kube-actors run``, which redirects a command's connections to pods.
+``features`` finds out what the machine allows.
 """
 
 from typing import TYPE_CHECKING
@@ -128,24 +129,38 @@ else:
 __all__ = [
     "FORWARDED",
     "LOST_STATUS",
+    "Child",
     "Listener",
     "ReportingCommand",
+    "ShiftedClocks",
+    "adjust_clock",
     "allocate",
+    "as_namespace_root",
+    "as_real_user",
     "blocking_socket_pair",
+    "can_shift_now",
     "close_descriptor",
     "close_on_fork",
     "coarse_jumps",
     "delayed_by_fault",
     "descriptors_max",
+    "enter_user_namespace",
     "exit_child",
     "exit_code",
     "file_server_obstacle",
     "find_listeners",
+    "has_other_ids",
     "has_posix_processes",
+    "has_subordinate_ids",
     "init_command",
     "is_readable",
+    "is_real_root",
+    "is_skipping",
     "keep_on_fork",
+    "links_changed",
     "lock_file",
+    "mapped_ranges",
+    "mapping_command",
     "new_epoll",
     "on_fork",
     "open_file",
@@ -153,36 +168,22 @@ __all__ = [
     "read_at",
     "real_monotonic",
     "real_time",
+    "real_time_only",
     "redirect_this_thread",
     "rename_open",
+    "resolver_files",
     "run_child",
     "runs_processes",
+    "shifting_obstacle",
+    "skipped_time",
+    "skipping_obstacle",
+    "skipping_status",
+    "start_file_server",
+    "start_outside",
     "sync_data",
     "sync_directory",
     "sync_file",
     "unlock_file",
     "with_default_signals",
     "write_at",
-    "adjust_clock",
-    "is_skipping",
-    "links_changed",
-    "real_time_only",
-    "skipped_time",
-    "skipping_obstacle",
-    "skipping_status",
-    "start_file_server",
-    "ShiftedClocks",
-    "can_shift_now",
-    "shifting_obstacle",
-    "Child",
-    "as_namespace_root",
-    "as_real_user",
-    "enter_user_namespace",
-    "has_other_ids",
-    "has_subordinate_ids",
-    "is_real_root",
-    "mapped_ranges",
-    "mapping_command",
-    "resolver_files",
-    "start_outside",
 ]

@@ -13,7 +13,7 @@ from kube_actors.chaos.run.installation import chart_admission
 from kube_actors.cli.pod_programs import Choice, apply_choice, survey
 from tests.chaos.test_verdict import app
 from tests.fork_server import offline_module
-from tests.programs import HELM
+from tests.support.programs import HELM
 
 SCHEDULE = {
     "format": 1,
@@ -103,7 +103,7 @@ def test_hooks_run_in_order_with_lookups_volumes_and_scripted_images(tmp_path):
     code, output = run_chart(tmp_path, templates, "-n", "shop", "-f", "before.yaml")
     assert code == 0, output
     assert "image example/unknown: scripted" in output
-    assert (output.count("is scripted, so"), "the hook pod/c is scripted" in output) == (1, True)
+    assert (output.count("is scripted and"), "the hook pod/c is scripted" in output) == (1, True)
     assert "StorageClass efs-sc, so it gets directories that all nodes share" in output
     assert "pd.csi.storage.gke.io does not run, so the StorageClass standard gets" in output
     assert "pod/shop/c" not in output

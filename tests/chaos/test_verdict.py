@@ -15,7 +15,7 @@ from kube_actors.chaos.plan.experiments import combination
 from kube_actors.chaos.record.traffic import Failure, Traffic
 from kube_actors.chaos.run.load import Load
 from kube_actors.cli import main
-from tests.programs import KUBECTL
+from tests.support.programs import KUBECTL
 
 SLOW = {"simulate.kube-actors.dev/ready-s": "8"}
 PROBE = {"readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1}}
@@ -221,7 +221,7 @@ def test_a_failure_of_the_sweep_replays_and_its_patch_cures_it(tmp_path, monkeyp
     ("flags", "message"),
     [
         ("--max-errors lots", "a count or a share"),
-        ("--set a=b", "names none"),
+        ("--set a=b", "no -f argument is a chart"),
         ("--config real.yaml", "needs --real-time"),
         ("--sweep-only --fault loss", "the sweep is empty"),
         pytest.param(

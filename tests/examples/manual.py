@@ -11,8 +11,9 @@ from typing import NamedTuple
 
 import anyio
 
-from tests.polling import until
-from tests.programs import SEARCH_PATH
+from tests.docs.markdown import GENERATED
+from tests.support.polling import until
+from tests.support.programs import SEARCH_PATH
 
 ROOT = Path(__file__).parents[2]
 TIMEOUT_S = 500
@@ -81,10 +82,12 @@ def blocks_in(page: str, text: str) -> list[Block]:
 
 
 def read_blocks() -> list[Block]:
+    """Return the code blocks of the README and of all pages that are not generated."""
     blocks = [
         block
         for page in (ROOT / "README.md", *sorted(ROOT.glob("docs/*.md")))
-        for block in blocks_in(page.name, page.read_text(encoding="utf-8"))
+        if GENERATED not in (text := page.read_text(encoding="utf-8"))
+        for block in blocks_in(page.name, text)
     ]
     assert [each for each in blocks if not _NOTE.fullmatch(each.note)] == []
     return blocks

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.operators.test_real_pods import DEPLOYMENT, OPERATOR, READY, SITE
-from tests.powerless import powerless
+from tests.support.powerless import powerless
 
 pytestmark = pytest.mark.system("unshare")
 
@@ -29,7 +29,7 @@ def search(directory: Path, *options: str, as_user: bool, more: str = "") -> tup
     done = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
     output = done.stdout + done.stderr
     assert "Traceback" not in output
-    assert "(to mend it: " in output
+    assert "(to fix it: " in output
     return done.returncode, output
 
 

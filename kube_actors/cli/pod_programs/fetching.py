@@ -111,7 +111,7 @@ def _fetch(
             fetch.from_anywhere("Never")  # Another pod's pull may well be on another node.
         origin = fetch.from_anywhere(policy, logins)
     if (image := store.open(name)) is None:
-        raise BadImage("another command removed it from the image store meanwhile")
+        raise BadImage("another command removed the image from the image store meanwhile")
     if fetch.copy_failure and fetch.copy_failure not in fetch.doubt:
         echo(f"image {name}: {fetch.copy_failure}; its registry has the same image", err=True)
     return image, origin, fetch.doubt
@@ -119,7 +119,7 @@ def _fetch(
 
 def _advice(error: str, policies: set[str]) -> str:
     if is_disk_full(error):
-        return "make room, or set KUBE_ACTORS_IMAGES to a directory on another disk"
+        return "free disk space, or set KUBE_ACTORS_IMAGES to a directory on another disk"
     middle = "load it" if "Never" in policies else "log in to its registry"
     return f"build it, {middle}, or give it an entry in --images"
 
