@@ -26,8 +26,6 @@ from kube_actors.admin_api.status import (
 )
 
 __all__ = [
-    "REQUESTS",
-    "REQUEST_BYTES_MAX",
     "AddedMember",
     "AskedMember",
     "ChaosVerb",
@@ -38,6 +36,8 @@ __all__ = [
     "MemberState",
     "NodeState",
     "Nothing",
+    "REQUESTS",
+    "REQUEST_BYTES_MAX",
     "RebuiltStore",
     "StoreState",
     "UpdatedMember",

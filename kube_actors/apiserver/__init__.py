@@ -21,16 +21,16 @@ from kube_actors.apiserver.target import parse_target
 
 __all__ = [
     "EVENT_TTL_S",
+    "parse_target",
     "AdmissionContext",
     "AdmissionFunction",
     "ApiServerConfig",
     "Mutating",
+    "Validating",
     "Request",
+    "decode_body",
     "Server",
     "StaticToken",
-    "Validating",
     "create_app",
-    "decode_body",
-    "parse_target",
     "run_apiserver",
 ]

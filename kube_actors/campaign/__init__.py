@@ -67,8 +67,9 @@ else:
     )
 
 __all__ = [
-    "Budget",
     "Channel",
+    "StatefulPool",
+    "Budget",
     "Check",
     "Corpus",
     "Exempted",
@@ -83,7 +84,6 @@ __all__ = [
     "Repetitions",
     "Round",
     "State",
-    "StatefulPool",
     "WorkerPool",
     "captured_logs",
     "check_failure",

@@ -7,4 +7,4 @@ This package imports nothing of Kubernetes, and no event loop.
 from kube_actors.checkers.reads import ReadAudit, SetRead, audit_reads
 from kube_actors.checkers.writes import Write, WriteAudit, audit_writes
 
-__all__ = ["ReadAudit", "SetRead", "Write", "WriteAudit", "audit_reads", "audit_writes"]
+__all__ = ["ReadAudit", "SetRead", "audit_reads", "Write", "WriteAudit", "audit_writes"]

@@ -30,25 +30,25 @@ from kube_actors.controllers.registry import controllers, enabled_controllers, s
 from kube_actors.controllers.switches import LOAD_BALANCER
 
 __all__ = [
-    "LOAD_BALANCER",
-    "NODE_MONITOR_GRACE_S",
-    "NODE_MONITOR_PERIOD_S",
     "Context",
     "Controller",
-    "ControllersConfig",
     "CustomController",
     "Result",
+    "crd_of",
+    "custom_resource",
+    "enabled_controllers",
+    "generation_changed",
+    "LOAD_BALANCER",
+    "select_controllers",
+    "ControllersConfig",
+    "NODE_MONITOR_GRACE_S",
+    "NODE_MONITOR_PERIOD_S",
     "Round",
     "SignToken",
     "View",
     "Watch",
     "controllers",
-    "crd_of",
-    "custom_resource",
-    "enabled_controllers",
-    "generation_changed",
     "run_controllers",
-    "select_controllers",
 ]
 
 if not TYPE_CHECKING:

@@ -12,10 +12,10 @@ from kube_actors.dns.upstreams import machine_servers
 from kube_actors.dns.zone import Zone
 
 __all__ = [
+    "Resolve",
     "PORT",
     "DnsConfig",
     "DnsSockets",
-    "Resolve",
     "ServiceRecord",
     "SliceRecord",
     "Zone",

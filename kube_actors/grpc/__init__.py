@@ -35,7 +35,9 @@ from kube_actors.grpc.status import Code, GrpcError, Headers
 from kube_actors.grpc.tables import messages_of
 
 __all__ = [
-    "MESSAGE_BYTES_MAX",
+    "link",
+    "Signal",
+    "ResponseWriter",
     "Call",
     "Certificate",
     "Channel",
@@ -45,10 +47,9 @@ __all__ = [
     "GrpcError",
     "GrpcServer",
     "Headers",
+    "MESSAGE_BYTES_MAX",
     "Methods",
     "Peer",
-    "ResponseWriter",
-    "Signal",
     "Spawn",
     "Streaming",
     "Subchannel",
@@ -56,7 +57,6 @@ __all__ = [
     "common_name",
     "dial_tcp",
     "health",
-    "link",
     "messages_of",
 ]
 

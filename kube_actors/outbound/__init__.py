@@ -25,9 +25,9 @@ from kube_actors.outbound.routes import (
 
 __all__ = [
     "HOMES",
-    "ROUTES",
     "HttpConnection",
     "MalformedResponse",
+    "ROUTES",
     "SimulatedAddress",
     "StaleConnection",
     "connect_socket",

@@ -20,6 +20,7 @@ from kube_actors.proxy.routing import Frontend, Route, make_routes, project_serv
 from kube_actors.proxy.tcp import run_host_ports
 
 __all__ = [
+    "route_services",
     "AddressesExhausted",
     "Balancer",
     "Frontend",
@@ -35,7 +36,6 @@ __all__ = [
     "on_loopback",
     "project_service",
     "project_slice",
-    "route_services",
     "run_host_ports",
     "run_load_balancer",
     "run_proxy",

@@ -25,19 +25,19 @@ from kube_actors.actor.supervision.system import ActorSystem
 from kube_actors.actor.supervision.workers import Workers
 
 __all__ = [
+    "Workers",
     "Actor",
     "ActorSystem",
+    "OnDemandHandler",
     "Child",
     "ChildStatistics",
     "Escalated",
     "InjectedCrash",
-    "OnDemandHandler",
     "Restart",
     "State",
     "Strategy",
     "Supervisor",
     "SupervisorStatistics",
     "Tasks",
-    "Workers",
     "serve_metrics",
 ]

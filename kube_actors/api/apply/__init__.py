@@ -16,9 +16,9 @@ from kube_actors.api.apply.versions import Convert, unconverted
 from kube_actors.api.apply.writing import applied, created, is_same, rechecked, updated
 
 __all__ = [
+    "Convert",
     "REPLICAS",
     "SCALE",
-    "Convert",
     "Unmergeable",
     "Writer",
     "applied",

@@ -45,6 +45,8 @@ else:
     )
 
 __all__ = [
+    "go_json",
+    "kept_json",
     "CONTAINERS_MAX",
     "MANIFEST_SUFFIXES",
     "NODES_MAX",
@@ -55,19 +57,17 @@ __all__ = [
     "check_nodes",
     "decode_json",
     "decode_json_body",
-    "decode_yaml",
     "dump_json",
+    "load_json",
+    "valid_utf8",
+    "decode_yaml",
     "dump_yaml",
     "flatten_manifest",
-    "go_json",
-    "kept_json",
     "load_configuration",
-    "load_json",
     "load_manifest",
     "malformed",
     "nested_deeper",
     "parse_manifest",
     "read_configuration",
     "too_many_nodes",
-    "valid_utf8",
 ]

@@ -24,10 +24,10 @@ from kube_actors.api.selectors.nodes import NAME_FIELD, NodeTerm, allows, node_t
 
 __all__ = [
     "EVERYTHING",
-    "NAME_FIELD",
-    "NOTHING",
     "FieldSelector",
     "LabelSelector",
+    "NAME_FIELD",
+    "NOTHING",
     "NodeTerm",
     "Operator",
     "aggregated_rules",

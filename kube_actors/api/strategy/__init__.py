@@ -15,9 +15,9 @@ from kube_actors.api.strategy.preparation import (
 
 __all__ = [
     "LOCALLY_AVAILABLE",
+    "normalized",
     "counts_generation",
     "graceful_deletion_s",
-    "normalized",
     "prepare_for_create",
     "prepare_for_update",
 ]

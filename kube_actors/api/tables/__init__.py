@@ -24,4 +24,4 @@ else:
         },
     )
 
-__all__ = ["SCALES", "Printer", "human_duration", "to_table"]
+__all__ = ["Printer", "SCALES", "human_duration", "to_table"]

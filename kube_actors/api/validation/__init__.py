@@ -18,11 +18,12 @@ from kube_actors.api.validation.pods import APP_ARMOR, MIRROR, affinity, profile
 from kube_actors.api.validation.warnings import warnings_on_write
 
 __all__ = [
-    "APP_ARMOR",
-    "MIRROR",
     "SET_OPERATORS",
     "access_review",
     "affinity",
+    "APP_ARMOR",
+    "MIRROR",
+    "profile_of",
     "anchors_of",
     "at_path",
     "is_exposed",
@@ -31,7 +32,6 @@ __all__ = [
     "metadata_annotations",
     "metadata_labels",
     "own_labels",
-    "profile_of",
     "validate_create",
     "validate_update",
     "warnings_on_write",

@@ -29,9 +29,9 @@ __all__ = [
     "Remote",
     "Response",
     "exchange",
-    "forwarded_headers",
     "framing",
     "is_websocket",
     "links",
     "part_below",
+    "forwarded_headers",
 ]

@@ -34,7 +34,6 @@ else:
 __all__ = [
     "AuditAttributes",
     "AuditConfig",
-    "AuditEventBuilder",
     "AuditFlags",
     "AuditWriter",
     "Decision",
@@ -43,6 +42,7 @@ __all__ = [
     "MemoryLog",
     "Policy",
     "Stage",
+    "AuditEventBuilder",
     "decide",
     "holds_secrets",
     "load_policy",

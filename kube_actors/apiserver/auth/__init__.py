@@ -35,17 +35,17 @@ from kube_actors.apiserver.auth.pki import (
 from kube_actors.apiserver.auth.tokens import Signer, service_account_claims, sign_secret_token
 
 __all__ = [
-    "FRONT_PROXY",
-    "RBAC_GROUP",
-    "YEAR_S",
     "Attributes",
     "Authorizer",
     "Entropy",
+    "FRONT_PROXY",
     "Grant",
     "KeyPair",
     "NodeAuthorizer",
+    "RBAC_GROUP",
     "Signer",
     "Tokens",
+    "YEAR_S",
     "audiences",
     "authenticate",
     "check_grant",

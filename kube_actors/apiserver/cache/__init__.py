@@ -20,21 +20,21 @@ from kube_actors.apiserver.cache.watch_cache import WatchCache
 from kube_actors.apiserver.cache.watcher import ErrorWatcher, Watcher
 
 __all__ = [
-    "SERVED",
-    "STORED",
+    "WakeQueue",
     "Bookmark",
     "Change",
     "Entry",
-    "ErrorWatcher",
     "Form",
     "ReadIndex",
+    "ErrorWatcher",
     "ResourceCache",
+    "SERVED",
+    "STORED",
     "Selection",
-    "WakeQueue",
     "WatchCache",
-    "Watcher",
     "as_of",
     "choose",
     "revision_before",
+    "Watcher",
     "run_feed",
 ]

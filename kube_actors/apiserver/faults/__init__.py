@@ -11,8 +11,8 @@ from kube_actors.apiserver.faults.injector import Injector, cut_short
 from kube_actors.apiserver.faults.rule_set import FaultRuleSet, Subject
 
 __all__ = [
-    "FaultRuleSet",
     "Injector",
+    "FaultRuleSet",
     "Step",
     "Subject",
     "check_filters",

@@ -15,10 +15,10 @@ from kube_actors.apiserver.flow_control.seats import Seats
 
 __all__ = [
     "GROUP",
-    "Flow",
     "FlowControlConfig",
-    "QueueTicket",
+    "Flow",
     "Seats",
+    "QueueTicket",
     "configured",
     "dangling",
     "revised",

@@ -24,7 +24,6 @@ else:
 
 __all__ = [
     "ASGI",
-    "HALF_A_HEAD",
     "MORE",
     "ONE_WAY",
     "PUT_OFF",
@@ -32,6 +31,7 @@ __all__ = [
     "ClientGone",
     "Drain",
     "Endpoint",
+    "HALF_A_HEAD",
     "Limits",
     "as_request",
     "connection_handler",

@@ -8,4 +8,4 @@ from kube_actors.apiserver.metrics.admission import AdmissionTimer
 from kube_actors.apiserver.metrics.requests import MEANINGS, RequestCounts, WaitTimer
 from kube_actors.apiserver.metrics.store import MeasuredStore
 
-__all__ = ["MEANINGS", "AdmissionTimer", "MeasuredStore", "RequestCounts", "WaitTimer"]
+__all__ = ["AdmissionTimer", "MEANINGS", "MeasuredStore", "RequestCounts", "WaitTimer"]

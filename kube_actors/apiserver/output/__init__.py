@@ -17,8 +17,8 @@ from kube_actors.apiserver.output.negotiation import PROTOBUF, plain_type
 from kube_actors.apiserver.output.warnings import recorded
 
 __all__ = [
-    "PROTOBUF",
     "Output",
+    "PROTOBUF",
     "binary_form",
     "encode",
     "form",

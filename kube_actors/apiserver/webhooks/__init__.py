@@ -32,9 +32,9 @@ __all__ = [
     "WebhookFailed",
     "WebhookScript",
     "choose_endpoint",
-    "describe_connection_error",
     "endpoint_of",
     "endpoints",
     "is_simulated",
     "slices_of",
+    "describe_connection_error",
 ]

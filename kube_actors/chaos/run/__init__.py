@@ -9,4 +9,4 @@ from kube_actors.chaos.run.real_pods import disks_of
 from kube_actors.chaos.run.runner import ChaosRun
 from kube_actors.chaos.run.series import SeriesRun
 
-__all__ = ["BrokenClient", "ChaosRun", "SeriesRun", "disks_of"]
+__all__ = ["BrokenClient", "SeriesRun", "ChaosRun", "disks_of"]

@@ -9,10 +9,10 @@ from kube_actors.chaos.search.seeds import Interrupted, conclude, confirm, run_o
 from kube_actors.chaos.search.sweep import run_seeds, run_sweep, try_remedies
 
 __all__ = [
-    "Interrupted",
     "check_disks",
-    "conclude",
     "confirm",
+    "Interrupted",
+    "conclude",
     "run_once",
     "run_seed",
     "run_seeds",

@@ -26,22 +26,22 @@ from kube_actors.cluster.addresses.private import hosts_and_subnets_in
 from kube_actors.cluster.addresses.wiring import PodNetwork, open_pod_network
 
 __all__ = [
-    "SIMULATED_PLAN",
     "AddressPlan",
     "BlockClaim",
     "NoFreeBlock",
+    "SIMULATED_PLAN",
     "PodNetwork",
     "announce_dns",
+    "probe_cluster_dns",
     "claim_block",
-    "dns_endpoint",
     "dns_objects",
+    "dns_endpoint",
     "dns_sockets",
+    "pods_dns",
+    "real_plan",
     "hold_block",
     "hosts_and_subnets_in",
-    "open_pod_network",
-    "pods_dns",
-    "probe_cluster_dns",
-    "real_plan",
     "run_api_endpoint",
     "shared_socket",
+    "open_pod_network",
 ]

@@ -8,4 +8,4 @@ Viewers poll for changes. There is no per-viewer state, and no cost while nobody
 from kube_actors.cluster.dashboard.app import DashboardApp
 from kube_actors.cluster.dashboard.inspector import InspectionHandler
 
-__all__ = ["DashboardApp", "InspectionHandler"]
+__all__ = ["InspectionHandler", "DashboardApp"]

@@ -26,6 +26,8 @@ from kube_actors.cluster.kind_replacement.start import (
 )
 
 __all__ = [
+    "kube_directories",
+    "user_kubeconfigs",
     "KUBECONFIG_VARIABLE",
     "OWN_KUBECONFIG",
     "client_environment",
@@ -34,12 +36,10 @@ __all__ = [
     "describe_pods",
     "describe_size",
     "describe_switches",
-    "kube_directories",
     "machine_runtime",
     "prepare_for_tests",
     "require_isolation",
     "temporary_kubeconfig",
-    "user_kubeconfigs",
     "wait_for_defaults",
     "write_temporary_kubeconfig",
 ]

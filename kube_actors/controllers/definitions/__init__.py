@@ -9,4 +9,4 @@ from kube_actors.controllers.definitions.cleanup import DEFINITION_CLEANUP
 from kube_actors.controllers.definitions.migration import STORAGE_MIGRATION
 from kube_actors.controllers.definitions.naming import DEFINITION_NAMING
 
-__all__ = ["DEFINITION_CLEANUP", "DEFINITION_NAMING", "STORAGE_MIGRATION"]
+__all__ = ["STORAGE_MIGRATION", "DEFINITION_CLEANUP", "DEFINITION_NAMING"]

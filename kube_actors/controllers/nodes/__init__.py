@@ -14,12 +14,12 @@ from kube_actors.controllers.nodes.ttl import NODE_TTL
 from kube_actors.controllers.nodes.zones import NODE_EVICTION
 
 __all__ = [
+    "first_block",
+    "node_ipam",
+    "Grace",
     "NODE_EVICTION",
     "NODE_TTL",
     "TAINT_EVICTION",
-    "Grace",
-    "first_block",
-    "node_ipam",
     "node_lifecycle",
     "pod_garbage_collector",
 ]

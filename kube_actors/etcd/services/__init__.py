@@ -19,19 +19,19 @@ from kube_actors.etcd.services.passwords import Entropy
 from kube_actors.etcd.services.watch import WatchService
 
 __all__ = [
-    "CLUSTER_ID",
-    "VERSION",
-    "Administration",
     "AuthService",
-    "Authenticator",
+    "CLUSTER_ID",
     "ClusterService",
     "ConcurrencyService",
-    "Entropy",
     "HealthService",
     "KvService",
     "LeaderGuard",
     "LeaseService",
     "MaintenanceService",
     "Origin",
+    "Administration",
+    "Entropy",
+    "VERSION",
+    "Authenticator",
     "WatchService",
 ]

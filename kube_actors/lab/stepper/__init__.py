@@ -19,9 +19,9 @@ __all__ = [
     "Moment",
     "Step",
     "Stepper",
+    "with_slow_disks",
     "Trace",
     "guarded",
     "parse_step",
     "shrink_trace",
-    "with_slow_disks",
 ]

@@ -25,11 +25,11 @@ __all__ = [
     "check_invariant",
     "check_invariants",
     "clone",
-    "find_mutant",
     "first_conflict",
     "freeze",
     "request_of",
     "show",
     "show_entry",
+    "find_mutant",
     "with_mutant",
 ]

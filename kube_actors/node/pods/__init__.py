@@ -19,16 +19,16 @@ from kube_actors.node.pods.worker import PodWorker
 
 __all__ = [
     "OWN_HOST_PATHS",
-    "POD_MEANINGS",
     "Allocator",
     "Events",
     "NodeContext",
+    "POD_MEANINGS",
     "PodCondition",
     "PodEntry",
     "PodFaults",
-    "PodQueue",
-    "PodWorker",
     "PodWorkerMetrics",
     "missing_references",
     "mounted_volumes",
+    "PodQueue",
+    "PodWorker",
 ]

@@ -16,10 +16,10 @@ from kube_actors.node.volumes.sources import (
 )
 
 __all__ = [
+    "has_bundles",
     "File",
     "Token",
     "contents",
-    "has_bundles",
     "has_files",
     "is_supported",
     "make_volume",

@@ -12,12 +12,12 @@ from kube_actors.operators.discovery.repository import Choice, NotDiscovered, Re
 from kube_actors.operators.discovery.selection import NothingWorks, Selection
 
 __all__ = [
+    "build_prefix",
     "Candidates",
     "Choice",
     "NotDiscovered",
     "NothingWorks",
     "Repository",
     "Selection",
-    "build_prefix",
     "discover",
 ]

@@ -39,9 +39,8 @@ from kube_actors.operators.judge.symptoms import (
 from kube_actors.operators.judge.work import Work, has_done_main_job, real_work
 
 __all__ = [
-    "DRIFT",
-    "ORACLE",
     "Cause",
+    "DRIFT",
     "Doubt",
     "Drift",
     "Expectations",
@@ -51,6 +50,7 @@ __all__ = [
     "JudgedViolation",
     "Mask",
     "Names",
+    "ORACLE",
     "Ruling",
     "Sign",
     "Symptom",

@@ -18,11 +18,11 @@ from kube_actors.operators.report.verdict import OperatorBroken, RunResult, Verd
 from kube_actors.operators.report.wording import describe_unmet
 
 __all__ = [
-    "WITH_USER_IDS",
     "Diagnosis",
     "OperatorBroken",
     "RunResult",
     "Verdict",
+    "WITH_USER_IDS",
     "changed_fields",
     "describe_start_cause",
     "describe_start_failure",

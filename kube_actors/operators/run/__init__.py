@@ -10,7 +10,7 @@ from kube_actors._base.compat_hooks import old_names
 from kube_actors.operators.run.operator_run import OperatorRun, Variant
 from kube_actors.operators.run.waiting import START_S
 
-__all__ = ["START_S", "OperatorRun", "Variant"]
+__all__ = ["OperatorRun", "START_S", "Variant"]
 
 if not TYPE_CHECKING:
     __getattr__ = old_names(__name__)

@@ -30,6 +30,8 @@ from kube_actors.operators.runners.sandbox import has_sandbox
 from kube_actors.operators.runners.servers import Servers
 
 __all__ = [
+    "runs_directory",
+    "has_sandbox",
     "A_POD",
     "Command",
     "ForkableLoop",
@@ -47,6 +49,4 @@ __all__ = [
     "as_given",
     "at_date",
     "given_arguments",
-    "has_sandbox",
-    "runs_directory",
 ]

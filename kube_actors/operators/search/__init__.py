@@ -25,11 +25,11 @@ from kube_actors.operators.search.exploration import (
 from kube_actors.operators.search.single_run import check_start, draft_stand_ins, run_once
 
 __all__ = [
-    "SEED",
     "Attempt",
     "Baseline",
     "Checkpoints",
     "Progress",
+    "SEED",
     "add_accepted",
     "baseline",
     "can_fork",

@@ -17,11 +17,11 @@ from kube_actors.raft.snapshots.sending import SendingState, SnapshotSending
 
 __all__ = [
     "ChunkRejection",
-    "ReceivedChunk",
     "SendingState",
     "SnapshotBlocks",
     "SnapshotChunk",
     "SnapshotChunkReply",
+    "ReceivedChunk",
     "SnapshotReceiving",
     "SnapshotSending",
     "SnapshotSource",

@@ -23,13 +23,14 @@ from kube_actors.scheduler.cache.storage import (
 from kube_actors.scheduler.cache.topology_counts import CountQuery
 
 __all__ = [
-    "Capacity",
-    "CountQuery",
-    "FilterFailure",
-    "NodeInfo",
+    "project_service",
     "NodeResult",
     "NodeResults",
+    "Capacity",
+    "FilterFailure",
+    "NodeInfo",
     "NodeState",
+    "CountQuery",
     "Snapshot",
     "Span",
     "Storage",
@@ -39,5 +40,4 @@ __all__ = [
     "project_driver",
     "project_limits",
     "project_node",
-    "project_service",
 ]

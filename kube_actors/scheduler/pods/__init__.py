@@ -18,8 +18,8 @@ from kube_actors.scheduler.pods.requirements import NodeRequirements
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES
 
 __all__ = [
-    "NO_VOLUMES",
     "InterPodConstraints",
+    "NO_VOLUMES",
     "Namespaces",
     "NodeRequirements",
     "PodInfo",

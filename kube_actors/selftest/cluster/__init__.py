@@ -14,7 +14,7 @@ from kube_actors.selftest.cluster.invariants import INVARIANTS
 from kube_actors.selftest.cluster.scenarios import ClusterScenario
 from kube_actors.selftest.cluster.simulator import ClusterSimulation, Part, Plan
 
-__all__ = ["INVARIANTS", "Change", "ClusterScenario", "ClusterSimulation", "Part", "Plan"]
+__all__ = ["Change", "ClusterScenario", "ClusterSimulation", "INVARIANTS", "Part", "Plan"]
 
 if not TYPE_CHECKING:
     __getattr__ = old_names(__name__)

@@ -15,7 +15,6 @@ from kube_actors.simulation.files.sources import copy_sources
 from kube_actors.simulation.files.volume import Volume, set_mtime
 
 __all__ = [
-    "PLACEHOLDER",
     "FileEffect",
     "FileFaults",
     "FileSystem",
@@ -23,6 +22,7 @@ __all__ = [
     "HostView",
     "Mount",
     "Operation",
+    "PLACEHOLDER",
     "Undone",
     "Volume",
     "copy_sources",

@@ -13,4 +13,4 @@ from kube_actors.simulation.in_process.guest_loop import GuestLoop
 from kube_actors.simulation.in_process.hosting import epoch_of, host_guests
 from kube_actors.simulation.in_process.trace import Trace
 
-__all__ = ["Ambient", "GuestLoop", "Trace", "epoch_of", "host_guests"]
+__all__ = ["Ambient", "epoch_of", "GuestLoop", "host_guests", "Trace"]

@@ -13,10 +13,10 @@ __all__ = [
     "GuestProcess",
     "Hooks",
     "Invocation",
+    "parse_invocation",
+    "find_interpreter",
     "Unsupported",
     "call_socket",
-    "find_interpreter",
     "open_socket",
-    "parse_invocation",
     "socket_state",
 ]

@@ -47,14 +47,14 @@ else:
 
 __all__ = [
     "SAVED_PATTERN",
+    "may_be_behind",
+    "salvage_snapshot",
     "NotAMember",
     "SavedSnapshot",
     "decode_saved",
     "disks_from_snapshot",
     "encode_saved",
-    "may_be_behind",
     "padding_of",
     "prepare_rebuild",
     "restore_directories",
-    "salvage_snapshot",
 ]

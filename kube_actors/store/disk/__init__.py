@@ -58,6 +58,8 @@ else:
     )
 
 __all__ = [
+    "read_directory",
+    "read_newest_snapshot",
     "BadFrame",
     "CorruptLog",
     "Disk",
@@ -84,9 +86,7 @@ __all__ = [
     "VolatileIdentityStore",
     "lock_directory",
     "pack_frame",
-    "read_directory",
     "read_frames",
-    "read_newest_snapshot",
     "reject_newer_files",
     "unlock_directory",
     "unreadable",

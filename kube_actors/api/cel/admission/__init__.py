@@ -44,12 +44,12 @@ else:
 
 __all__ = [
     "CONFIGURATION",
+    "Expression",
     "OPERATIONS",
     "POLICY",
     "POLICY_WITH_PARAMS",
-    "WEBHOOK",
-    "Expression",
     "Variables",
+    "WEBHOOK",
     "type_warnings",
     "with_objects",
     "with_variables",

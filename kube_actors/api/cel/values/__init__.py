@@ -32,17 +32,17 @@ from kube_actors.api.cel.values.kinds import (
 from kube_actors.api.cel.values.times import Duration, Timestamp, calendar, duration, timestamp
 
 __all__ = [
+    "Made",
+    "AssociativeList",
+    "Duration",
     "INT_MAX",
     "INT_MIN",
     "NONE",
-    "UINT_MAX",
-    "AssociativeList",
-    "Duration",
-    "Made",
     "Optional",
     "SetList",
     "Timestamp",
     "TypeValue",
+    "UINT_MAX",
     "Uint",
     "calendar",
     "compare",

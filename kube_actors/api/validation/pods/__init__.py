@@ -21,11 +21,12 @@ from kube_actors.api.validation.pods.updates import differences
 from kube_actors.api.validation.pods.volumes import one_source, token_lifetime
 
 __all__ = [
+    "PROTOCOLS",
     "APP_ARMOR",
     "MIRROR",
-    "PROTOCOLS",
     "SECCOMP",
     "SECCOMP_OF_POD",
+    "profile_of",
     "VOLUME_MODES",
     "access_modes",
     "affinity",
@@ -34,7 +35,6 @@ __all__ = [
     "node_selector",
     "one_source",
     "pods",
-    "profile_of",
     "resources",
     "taints",
     "template",

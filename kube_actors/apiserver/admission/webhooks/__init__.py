@@ -18,8 +18,8 @@ from kube_actors.apiserver.admission.webhooks.reviews import (
 __all__ = [
     "JSON_PATCH",
     "AdmissionWebhooks",
-    "InvalidWebhookResponse",
     "ReinvocationContext",
+    "InvalidWebhookResponse",
     "Verdict",
     "Webhook",
     "parse_review_response",

@@ -19,10 +19,10 @@ from kube_actors.apiserver.verbs.admission.renewal import plan_renewal
 
 __all__ = [
     "changed",
-    "connected",
     "mutate_body",
-    "plan_renewal",
-    "resource_quota",
+    "connected",
     "validate",
     "validate_body",
+    "plan_renewal",
+    "resource_quota",
 ]

@@ -65,6 +65,12 @@ else:
     )
 
 __all__ = [
+    "covering_prefix",
+    "family",
+    "pod_command",
+    "prefix_obstacle",
+    "sandbox_obstacle",
+    "sandbox_prefix",
     "FILE_BYTES_MAX",
     "GroupWatch",
     "ProcessGroup",
@@ -72,17 +78,11 @@ __all__ = [
     "Volumes",
     "behind_shell",
     "clear_pod_files",
-    "covering_prefix",
     "cpu_waits",
     "disks_unavailable",
-    "family",
     "group_members",
     "last_words",
     "namespaces_unavailable",
     "oci_program",
-    "pod_command",
-    "prefix_obstacle",
     "read_log",
-    "sandbox_obstacle",
-    "sandbox_prefix",
 ]

@@ -13,6 +13,7 @@ from kube_actors.node.runtimes.simulated.sleep import sleep_of
 from kube_actors.node.runtimes.simulated.usage import simulated_usage
 
 __all__ = [
+    "sleep_of",
     "ANNOTATION_PREFIX",
     "Script",
     "SimulatedRuntime",
@@ -21,5 +22,4 @@ __all__ = [
     "annotated",
     "runs_to_completion",
     "simulated_usage",
-    "sleep_of",
 ]

@@ -12,10 +12,10 @@ from kube_actors.selftest.cluster.faults.generator import (
 from kube_actors.selftest.cluster.faults.injection import ClusterInjector
 
 __all__ = [
-    "PATTERNS",
     "ClockHistory",
     "ClusterInjector",
     "Shape",
+    "PATTERNS",
     "draw_schedule",
     "one_drift_at_a_time",
 ]

@@ -4,4 +4,4 @@ from kube_actors.selftest.raft.checkers.history import check_history, check_line
 from kube_actors.selftest.raft.checkers.invariants import Ledger
 from kube_actors.selftest.raft.checkers.properties import INVARIANTS, agree, violated
 
-__all__ = ["INVARIANTS", "Ledger", "agree", "check_history", "check_linearizable", "violated"]
+__all__ = ["Ledger", "INVARIANTS", "agree", "check_history", "check_linearizable", "violated"]

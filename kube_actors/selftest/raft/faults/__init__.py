@@ -20,6 +20,7 @@ from kube_actors.selftest.raft.faults.targets import LEADER, check_fault, stores
 __all__ = [
     "CLOCK",
     "ISOLATE_LEADER",
+    "RaftInjector",
     "LEADER",
     "LEADERSHIP",
     "MEMBERSHIP",
@@ -27,7 +28,6 @@ __all__ = [
     "PATTERNS",
     "PROCESS",
     "STORAGE",
-    "RaftInjector",
     "check_fault",
     "draw_fault",
     "draw_schedule",

@@ -8,4 +8,4 @@ from kube_actors.selftest.raft.mutants import callers, joints, reads, rules  # n
 from kube_actors.selftest.raft.mutants.callers import AnswersBeforeTheDisk, drives
 from kube_actors.selftest.raft.mutants.scenarios import MUTANTS, SMALL
 
-__all__ = ["MUTANTS", "SMALL", "AnswersBeforeTheDisk", "drives"]
+__all__ = ["AnswersBeforeTheDisk", "MUTANTS", "SMALL", "drives"]

@@ -10,12 +10,12 @@ from kube_actors.selftest.store.checkers.watching import WatchChecker
 from kube_actors.selftest.store.checkers.write_once import WriteOnceChecker
 
 __all__ = [
-    "LEASES",
-    "SEGMENT_BYTES",
-    "Held",
-    "LeaseChecker",
     "ResponseChecker",
-    "WatchChecker",
     "WriteOnceChecker",
+    "Held",
+    "LEASES",
+    "LeaseChecker",
+    "SEGMENT_BYTES",
+    "WatchChecker",
     "differs_in_files",
 ]

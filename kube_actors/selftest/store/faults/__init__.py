@@ -14,13 +14,13 @@ from kube_actors.selftest.store.faults.injection import CLIENTS, StoreInjector
 
 __all__ = [
     "CLIENTS",
+    "StoreInjector",
     "DISKS",
     "MEMBERSHIP",
     "NETWORK",
     "OPERATIONS",
-    "PATTERNS",
     "PROCESS",
-    "StoreInjector",
+    "PATTERNS",
     "draw_schedule",
     "spares",
 ]

@@ -12,8 +12,8 @@ from .origins import IMPORT_VARIABLES, LIBRARIES, location
 __all__ = [
     "IMPORT_VARIABLES",
     "LIBRARIES",
+    "location",
     "LOCK_FUNCTIONS",
     "LockRequest",
-    "location",
     "replace_methods",
 ]

@@ -23,11 +23,11 @@ KUBERNETES = (QUANTITIES, ADDRESSES, URLS, VERSIONS, FORMATS)
 
 __all__ = [
     "AUTHORIZER",
-    "JSON_PATCH",
-    "KUBERNETES",
     "Amount",
     "Authorizer",
     "Decision",
+    "JSON_PATCH",
+    "KUBERNETES",
     "PathCheck",
     "ResourceCheck",
     "parse_version",

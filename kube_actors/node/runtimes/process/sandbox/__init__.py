@@ -31,6 +31,11 @@ from kube_actors.node.runtimes.process.sandbox.single_user import SingleUserSand
 from kube_actors.node.runtimes.process.sandbox.volumes import Volumes
 
 __all__ = [
+    "covering_prefix",
+    "pod_command",
+    "prefix_obstacle",
+    "sandbox_obstacle",
+    "sandbox_prefix",
     "BundleSandbox",
     "ContainerSandbox",
     "Isolation",
@@ -40,13 +45,8 @@ __all__ = [
     "PodNamespaces",
     "SingleUserSandbox",
     "Volumes",
-    "covering_prefix",
     "namespaces_unavailable",
     "oci_program",
     "oci_version",
-    "pod_command",
-    "prefix_obstacle",
-    "sandbox_obstacle",
-    "sandbox_prefix",
     "warn_once",
 ]

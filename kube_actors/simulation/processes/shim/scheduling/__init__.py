@@ -14,11 +14,11 @@ from .threads import THREAD_FUNCTIONS, lock_methods
 __all__ = [
     "CLOCK_FUNCTIONS",
     "DATE_METHODS",
-    "THREAD_FUNCTIONS",
-    "Process",
-    "ScheduledThread",
-    "Scheduler",
     "in_start_order",
     "lock_methods",
     "never",
+    "Process",
+    "ScheduledThread",
+    "Scheduler",
+    "THREAD_FUNCTIONS",
 ]
