@@ -109,7 +109,12 @@ class Entry:
         if "at_s" not in fields:
             raise Malformed("at_s", "it is missing")
         at_s, for_s = (in_unit(fields.pop(key, None), "s", key) for key in ("at_s", "for_s"))
-        return cls(at_s, fault_from_data(fields), for_s)
+        try:
+            return cls(at_s, fault_from_data(fields), for_s)
+        except Malformed as error:
+            if error.path or not error.text.startswith("unknown field"):
+                raise
+            raise Malformed("", f"{error.text}; every fault also takes at_s and for_s") from None
 
     def describe(self) -> str:
         """Name the fault, its start and its end, as a finding lists the faults that were active."""

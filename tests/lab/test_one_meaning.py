@@ -1,7 +1,9 @@
 """``lab run`` and ``lab explore`` agree on simple mistakes, and report what they did not check."""
 
 import json
+import shlex
 import sys
+from enum import Enum
 
 import pytest
 from click.testing import CliRunner
@@ -449,3 +451,84 @@ def test_run_warns_of_a_scheduled_fault_that_never_finds_its_target(tmp_path):
 
     assert "warning: scheduled faults were withheld" in output("abd")
     assert "withheld" not in output("raft")
+
+
+class Alarm(Enum):
+    RING = 1
+
+
+@pytest.mark.parametrize("name", [7, ("deadline", 2), Alarm.RING, frozenset({1})])
+def test_a_timer_may_have_any_hashable_name_in_every_driver(name):
+    class Rings(Node):
+        def on_start(self, out, records):
+            out.set_timer("other", 50)
+            out.set_timer(name, 0.1)
+
+        def on_timer(self, out, expired):
+            if expired == name:
+                raise ValueError("it rang")
+
+    assert "it rang" in explore(Rings, 1, bounds=Bounds(requests=0)).violation.text
+    setup = Setup(nodes=1, clients=0, duration_s=1)
+    finding = run_seeds(load_protocol(Rings), [0], setup, faults=["none"]).finding
+    assert "it rang" in Stepper.replay(finding.trace).violation.text
+
+
+@pytest.mark.parametrize("kind", ["sometimes", "eventually"])
+@pytest.mark.parametrize("collect", [list, tuple, iter])
+def test_a_property_that_returns_a_collection_of_flags_is_an_error(kind, collect):
+    def search(holds):
+        return explore(type("Idle", (Node,), {kind: [holds]}), bounds=Bounds(requests=0))
+
+    with pytest.raises(LabError, match=r"all\(\) or any\(\)"):
+        search(lambda nodes: collect(node.id == 0 for node in nodes))
+    assert search(lambda nodes: [node for node in nodes if node.id == 1]).passed
+
+
+def test_log_entries_without_equality_are_an_error_and_no_violation():
+    class Plain:
+        def __init__(self, value):
+            self.value = value
+
+    class Appends(Node):
+        def on_start(self, out, records):
+            self.log = []
+
+        def on_request(self, out, request):
+            self.log.append(Plain(request.value))
+
+        def status(self):
+            return Status("leader", 1, tuple(self.log), committed=len(self.log))
+
+    with pytest.raises(LabError, match="__eq__"):
+        explore(Appends, 1, bounds=Bounds(requests=2))
+    stepper = Stepper(Appends, 1)
+    stepper.write(1, 1)
+    with pytest.raises(LabError, match="__eq__"):
+        stepper.write(1, 2)
+
+
+BROKEN = ["lab", "run", "raft/no-sync", "--runs=20", "--shrink-time=0.5"]
+
+
+def test_interrupt_while_the_steps_are_shrunk_keeps_the_finding(tmp_path, monkeypatch):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("kube_actors.lab.stepper.shrink_trace", interrupt)
+    result = CliRunner().invoke(main, [*BROKEN, f"--report={tmp_path}", "--json"])
+    assert json.loads(result.stdout)["findings"]
+    assert [*tmp_path.glob("*.schedule.json")]
+
+
+def test_replay_into_the_same_report_keeps_the_shrunk_trace(tmp_path):
+    result = CliRunner().invoke(main, [*BROKEN, f"--report={tmp_path}", "--json"])
+    [trace] = tmp_path.glob("*.trace.json")
+    shrunk = trace.read_text()
+    assert shrunk != trace.with_suffix(".full.json").read_text()
+    [finding] = json.loads(result.stdout)["findings"]
+    replayed = CliRunner().invoke(
+        main, [*shlex.split(finding["replay"])[1:], f"--report={tmp_path}"]
+    )
+    assert replayed.exit_code == 1
+    assert trace.read_text() == shrunk

@@ -102,7 +102,7 @@ class Endpoints:
         return anyio.current_time() + draw_lag_s(self._random, self._lag_s)
 
     def _usable(self, route: Route, slices: Objects) -> tuple[Backend, ...]:
-        """Return the ready endpoints. If there are none, use the serving ones, as kube-proxy does."""
+        """Return the ready endpoints. Like kube-proxy, fall back to the serving endpoints."""
         ready, serving = self._by_condition(route, slices)
         return tuple(sorted(ready or serving))
 

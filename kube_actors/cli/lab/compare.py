@@ -1,5 +1,6 @@
 """``kube-actors lab compare``: run an experiment and write its results."""
 
+from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -66,12 +67,13 @@ def compare(
         campaign.finish_without_totals()
         return
     is_violated = _print(results)
-    if files["csv"] is not None:
-        write_output(files["csv"], results.to_csv(), output_kinds.RESULTS_CSV)
-    if files["json"] is not None:
-        write_output(files["json"], results.to_json(), output_kinds.RESULTS_JSON)
-    if files["plot"] is not None:
-        results.plot(files["plot"])
+    with ExitStack() as writes:  # Each file is written, even if another cannot be.
+        if path := files["plot"]:
+            writes.callback(results.plot, path)
+        if path := files["json"]:
+            writes.callback(write_output, path, results.to_json(), output_kinds.RESULTS_JSON)
+        if path := files["csv"]:
+            writes.callback(write_output, path, results.to_csv(), output_kinds.RESULTS_CSV)
     raise SystemExit(int(is_violated))
 
 

@@ -30,7 +30,9 @@ def _tls(files: TlsFiles) -> "Tls | None":
     return mutual_tls(*files) if files else None
 
 
-_VALUE = click.IntRange(-(2**63), 2**63 - 1)
+def _integer(text: str) -> int:
+    """Parse a register's value, which is a 64-bit integer."""
+    return int(click.IntRange(-(2**63), 2**63 - 1)(click.INT(text)))
 
 
 def _run(main: Callable[[], Any]) -> None:
@@ -107,8 +109,8 @@ def request(
         raise click.UsageError("expected read, write VALUE or cas EXPECTED VALUE")
     expected_text, value_text = ("", "", *values)[-2:]
     is_empty = function != "cas" or expected_text in ("none", "null")
-    expected = None if is_empty else _VALUE(expected_text)
-    value = _VALUE(value_text) if values else None
+    expected = None if is_empty else _integer(expected_text)
+    value = _integer(value_text) if values else None
 
     async def main() -> None:
         name = "client" if tls else ""

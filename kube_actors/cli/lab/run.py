@@ -180,7 +180,7 @@ def _warnings(summary: "Summary", clients: int | None) -> Iterator[str]:
     if count := summary.evidence.withheld:
         yield f"scheduled faults were withheld {count:,} times: no node matched their targets"
     if stalled := summary.stalled:
-        listed = ", ".join(map(str, stalled[:10])) + ", …" * (len(stalled) > 10)
+        listed = ", ".join(map(str, stalled[:10])) + (", …" if len(stalled) > 10 else "")
         yield f"no request completed after the faults had ended in these seeds: {listed}"
 
 
@@ -231,7 +231,8 @@ def _print_finding(finding: "Counterexample") -> None:
 def _print_losses(finding: "Counterexample") -> None:
     losses = [event for event in finding.replay.recording.events if event.kind == "lost"]
     if losses:
-        part = f", the last {_LOSSES_MAX} of {len(losses)} times" * (len(losses) > _LOSSES_MAX)
+        is_cut = len(losses) > _LOSSES_MAX
+        part = f", the last {_LOSSES_MAX} of {len(losses)} times" if is_cut else ""
         echo(f"Records that were lost{part}:")
     for loss in losses[-_LOSSES_MAX:]:
         echo(f"  at {loss.time_s:.4f} s: {loss.lane} lost {loss.text}")

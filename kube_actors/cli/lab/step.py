@@ -84,6 +84,9 @@ def _shrink(trace: "Trace", limit_s: float) -> "Trace":
     except LabError as error:
         echo(f"warning: cannot shrink the steps: {error}", err=True)
         return trace
+    except KeyboardInterrupt:  # The caller must still report the finding.
+        echo("Shrinking the steps was interrupted; `lab step --shrink` starts it again.")
+        return trace
     if shorter is not trace:
         more = "; `lab step --shrink` continues" if time.monotonic() > deadline_s else ""
         before, after = len(trace.steps), len(shorter.steps)
@@ -92,6 +95,15 @@ def _shrink(trace: "Trace", limit_s: float) -> "Trace":
         else:
             echo(f"None of its {before:,} steps could be removed{more}.")
     return shorter
+
+
+def _is_shrunk_from(path: Path, full: "Trace") -> bool:
+    """Return True if an earlier run has shrunk the same steps, and saved the result at ``path``."""
+    try:
+        saved = path.with_suffix(".full.json").read_bytes()
+    except OSError:
+        return False
+    return path.is_file() and saved == full.to_text().encode()
 
 
 def offer_trace(trace: "Trace", path: Path | None, shrink_s: float = _SHRINK_S) -> None:
@@ -104,7 +116,7 @@ def offer_trace(trace: "Trace", path: Path | None, shrink_s: float = _SHRINK_S) 
     from kube_actors.serialization import is_stream, output_kinds, write_attachment, write_temporary
 
     full, trace = trace, _shrink(trace, shrink_s) if trace.subject.recorded and shrink_s else trace
-    if path is not None:
+    if path is not None and (shrink_s or not _is_shrunk_from(path, full)):
         try:
             trace.write(path)
             if trace is not full and not is_stream(path):

@@ -16,7 +16,7 @@ from kube_actors.invariants import Violation
 from kube_actors.lab.exhaustive.liveness import Liveness, Stall
 from kube_actors.lab.exhaustive.visited import Visited
 from kube_actors.lab.models import Model
-from kube_actors.lab.untimed import check_invariants
+from kube_actors.lab.untimed import check_invariants, check_property
 
 POLL_STATES: Final = 256
 
@@ -155,7 +155,7 @@ class BreadthFirst:
 
     def _record_examples(self, state: Hashable) -> None:
         for holds in self._unmet:
-            if holds(state):
+            if check_property(holds, state):
                 self.examples[holds] = len(self._parents) - 1
                 self._unmet = tuple(other for other in self._unmet if other is not holds)
 

@@ -1,7 +1,7 @@
 """``explore``: searches a protocol or a model, and turns what it finds into traces."""
 
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 from attrs import Factory, evolve, frozen
@@ -299,7 +299,8 @@ def _caveats(start: Stepper) -> tuple[str, ...]:
 
 def _disk_caveat(searcher: Searcher, deepen: bool) -> tuple[str, ...]:
     """Return a caveat if the protocol writes to disk, but no explored crash could lose a write."""
-    start, searched = searcher.start, [*searcher.completed, searcher.bounds]
+    start = searcher.start
+    searched: Iterable[Bounds | None] = searcher.completed or [searcher.bounds]
     if isinstance(start.machine, ModelMachine) or not start.machine.driver.has_written:
         return ()
     crashing = [bounds for bounds in searched if bounds and bounds.crashes]

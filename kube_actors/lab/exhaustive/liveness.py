@@ -18,6 +18,7 @@ from kube_actors.invariants import Violation
 from kube_actors.lab.exhaustive.space import Space
 from kube_actors.lab.exhaustive.walks import walk
 from kube_actors.lab.models import Model
+from kube_actors.lab.untimed import check_property
 
 WALK_STEPS: Final = 1_000
 _PROTOCOL_STATES_MAX: Final = 2_000
@@ -66,7 +67,7 @@ class Liveness:
         """Check that a property holds in a state, or is already known to be reachable from it."""
         if state in self._live[holds]:
             return True
-        result: object = holds(state)
+        result = check_property(holds, state)
         if result is None or isinstance(result, str):
             raise LabError(
                 f"{locate(getattr(holds, '__wrapped__', holds))} returned {result!r}; "

@@ -23,7 +23,7 @@ from kube_actors.lab.exhaustive.walks import successors, walk
 from kube_actors.lab.guards import SharedState
 from kube_actors.lab.models import Model
 from kube_actors.lab.stepper import ModelMachine, Step, Stepper, Trace, with_slow_disks
-from kube_actors.lab.untimed import check_invariants, freeze
+from kube_actors.lab.untimed import check_invariants, check_property, freeze
 
 WALK_STEPS: Final = 400
 _AUDITED_WALKS: Final = 2
@@ -197,7 +197,7 @@ class Searcher:
 
         for _ in chain([None], islice(path, self.limits.depth or WALK_STEPS)):
             for holds in driver.node_class.sometimes:
-                if not self.examples[holds.__name__] and holds(path.nodes):
+                if not self.examples[holds.__name__] and check_property(holds, path.nodes):
                     self._add_example(space, holds, labels())
             if not self.examples.get(space.request_completes.__name__, True) and path.answered:
                 self._add_example(space, space.request_completes, labels())
@@ -221,7 +221,7 @@ class Searcher:
                 steps.append(step)
                 self.walk_steps += 1
             for holds in model.sometimes:
-                if not self.examples[holds.__name__] and holds(state):
+                if not self.examples[holds.__name__] and check_property(holds, state):
                     self._add_example(model, holds, steps)
             if check_invariants(model.invariants, state):
                 self._record_shrunk(model, steps)

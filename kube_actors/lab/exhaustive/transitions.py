@@ -11,7 +11,15 @@ from typing import Any, Final, Generic, TypeVar
 from attrs import evolve, frozen
 
 from kube_actors.consensus import LabError, locate
-from kube_actors.lab.untimed import Driver, Input, Output, Process, RaftTimers, freeze
+from kube_actors.lab.untimed import (
+    Driver,
+    Input,
+    Output,
+    Process,
+    RaftTimers,
+    check_comparable,
+    freeze,
+)
 
 T = TypeVar("T")
 
@@ -96,7 +104,8 @@ class Transitions:
             transition = self._cache[process, given] = self._run(process, given)
             count = len(self._cache)
             repeats = count <= REPEATED_FIRST or count % REPEATED_EVERY == 0
-            if repeats and self._run(process, given) != transition:
+            if repeats and (again := self._run(process, given)) != transition:
+                check_comparable(transition.output.status.log, again.output.status.log)
                 _, node_input = self.inputs.values[given]
                 raise self._not_deterministic(node_input[0])
         return transition

@@ -15,7 +15,7 @@ from kube_actors.lab.randomized.overrides import overrides_of
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Outcome, Simulation
 from kube_actors.lab.randomized.write_log import WriteLog
-from kube_actors.lab.untimed import first_conflict, show_entry
+from kube_actors.lab.untimed import first_conflict, show_entry, timer_label
 from kube_actors.simulation.protocol import ActiveFault, Packet, Watcher, message_kind
 
 _TEXT_MAX: Final = 160
@@ -124,7 +124,7 @@ class _Recorder(Watcher):
             assert isinstance(cause, tuple)
             step = f"membership {node} {cause[0]} {cause[1]}"
         elif cause is not None:
-            step = f"timeout {node} {shlex.quote(str(cause))}"
+            step = f"timeout {node} {shlex.quote(timer_label(cause))}"
         elif handler == getattr(self._simulation.hosts[node].node, "on_start", None):
             step = f"restart {node}"
             if self._simulation.now_s:

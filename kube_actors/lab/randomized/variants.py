@@ -60,7 +60,7 @@ def draw_variant(random: Random, branch: Branch, swarm: Swarm) -> Mix:
     digits = time_digits(unit_s)
     overrides, end_s = parent.overrides, parent.faults_end_s
     if swarm.has_short_runs:
-        timeouts = random.choice(_TIMEOUTS) + 2 * (not swarm.profile.elects)
+        timeouts = random.choice(_TIMEOUTS) + (0 if swarm.profile.elects else 2)
         end_s = round(start_s + timeouts * swarm.scale_s, digits)
         overrides = evolve(overrides, duration_s=round(end_s + swarm.tail_s, digits))
     prefix = [entry for entry in faults_of(branch.schedule) if entry.at_s <= start_s]

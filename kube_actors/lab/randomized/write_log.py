@@ -104,7 +104,7 @@ def _shorten(text: str, length: int) -> str:
 
 def _summarize(writes: list[_Write], noun: str, remark: str = "") -> str:
     """Describe some records by their number and the newest record."""
-    names = ["…"] * (len(writes) > _RECORDS_NAMED)
+    names = ["…"] if len(writes) > _RECORDS_NAMED else []
     newest = writes[-_RECORDS_NAMED:]
     names += [_shorten(write.text, _TEXT_MAX // len(newest)) for write in newest]
-    return f"{len(writes):,} {noun}{'s' * (len(writes) > 1)}{remark}: {', '.join(names)}"
+    return f"{len(writes):,} {noun}{'s' if len(writes) > 1 else ''}{remark}: {', '.join(names)}"

@@ -58,7 +58,8 @@ def _text(record: object) -> str:
 
 
 def _loss(node: int, depth: int, records: Sequence[object], state: str) -> dict[str, Any]:
-    label = f"lost {len(records):,} {state} record{'s' * (len(records) > 1)}"
-    names = ["…"] * (len(records) > _RECORDS_NAMED) + [*map(_text, records[-_RECORDS_NAMED:])]
+    label = f"lost {len(records):,} {state} record{'s' if len(records) > 1 else ''}"
+    names = ["…"] if len(records) > _RECORDS_NAMED else []
+    names += map(_text, records[-_RECORDS_NAMED:])
     text = f"node/{node} {label}: {', '.join(names)}"
     return {"node": node, "depth": depth, "label": label, "text": text}

@@ -5,9 +5,19 @@ the next state, and an ``Observer`` checks the outputs. Any timer that is set ma
 its duration. ``Subject`` names the protocol or model with its settings.
 """
 
-from kube_actors.lab.untimed.logs import check_compacted, first_conflict, show_entry
-from kube_actors.lab.untimed.observer import Observer, check_invariant, check_invariants
-from kube_actors.lab.untimed.process import Driver, Input, Output, Process, request_of
+from kube_actors.lab.untimed.logs import (
+    check_compacted,
+    check_comparable,
+    first_conflict,
+    show_entry,
+)
+from kube_actors.lab.untimed.observer import (
+    Observer,
+    check_invariant,
+    check_invariants,
+    check_property,
+)
+from kube_actors.lab.untimed.process import Driver, Input, Output, Process, request_of, timer_label
 from kube_actors.lab.untimed.raft import RaftTimers
 from kube_actors.lab.untimed.subject import Subject, find_mutant, with_mutant
 from kube_actors.lab.untimed.values import attributes, clone, freeze, show
@@ -22,8 +32,10 @@ __all__ = [
     "Subject",
     "attributes",
     "check_compacted",
+    "check_comparable",
     "check_invariant",
     "check_invariants",
+    "check_property",
     "clone",
     "first_conflict",
     "freeze",
@@ -31,5 +43,6 @@ __all__ = [
     "show",
     "show_entry",
     "find_mutant",
+    "timer_label",
     "with_mutant",
 ]

@@ -6,7 +6,7 @@ from typing import Any
 
 from kube_actors.consensus import LabError, Status
 from kube_actors.invariants import Violation
-from kube_actors.lab.untimed.values import show
+from kube_actors.lab.untimed.values import freeze, show
 
 
 def first_conflict(statuses: Collection[Status], violation: Violation | None) -> int | None:
@@ -40,4 +40,13 @@ def check_compacted(node: int, status: Status) -> None:
         raise LabError(
             f"status() of node/{node} has compacted={status.compacted!r}; give the number of "
             "entries before log[0], which is 0 without a snapshot"
+        )
+
+
+def check_comparable(first: object, second: object) -> None:
+    """Raise LabError if log entries are unequal only because they are compared by identity."""
+    if first != second and freeze(first) == freeze(second):
+        raise LabError(
+            f"a copy of {show(first)} in a node's log is not equal to the original: "
+            "make the log's entries tuples or frozen dataclasses, or define __eq__ and __hash__"
         )

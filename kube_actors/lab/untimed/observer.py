@@ -1,8 +1,8 @@
 """Checks agreement and linearizability after each step, with immutable state."""
 
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from enum import Enum
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from attrs import frozen
 
@@ -16,6 +16,7 @@ from kube_actors.checkers.linearizability import (
 )
 from kube_actors.consensus import USER_ERRORS, LabError, Request, Status, describe_error, locate
 from kube_actors.invariants import Violation
+from kube_actors.lab.untimed.logs import check_comparable
 from kube_actors.lab.untimed.process import Output
 from kube_actors.lab.untimed.values import show
 
@@ -87,6 +88,7 @@ def _merge_committed(
         if merged[index] is _Gap.UNSEEN:
             merged[index] = entry
         elif violation is None and entry != merged[index]:
+            check_comparable(entry, merged[index])
             text = (
                 f"node/{node} committed {show(entry)} at index {index + 1}, "
                 f"where {show(merged[index])} was committed before"
@@ -151,3 +153,21 @@ def check_invariant(invariant: Callable[[Any], Any], state: Any) -> str | None:
         f"{locate(invariant)} returned {problem!r}; an invariant returns None if it holds, and "
         "otherwise a string that describes the violation"
     )
+
+
+def check_property(holds: Callable[[Any], object], state: object) -> object:
+    """Return the result of a ``sometimes`` or ``eventually`` property on a state.
+
+    Raises:
+        LabError: The result is true only because ``all`` or ``any`` was forgotten.
+    """
+    result = holds(state)
+    if type(result) is bool:
+        return result
+    has_flags = isinstance(result, list | tuple | set) and {*map(type, result)} == {bool}
+    if isinstance(result, Iterator) or (has_flags and not all(cast(Any, result))):
+        raise LabError(
+            f"{locate(getattr(holds, '__wrapped__', holds))} returned a {type(result).__name__}, "
+            "which counts as true whatever it holds; wrap it in all() or any()"
+        )
+    return result

@@ -25,7 +25,7 @@ from kube_actors.consensus import (
 )
 from kube_actors.lab.untimed.logs import check_compacted
 from kube_actors.lab.untimed.sources import Draws, WatchedEffects
-from kube_actors.lab.untimed.values import Shared, clone, freeze
+from kube_actors.lab.untimed.values import Shared, clone, freeze, show
 
 WRITES_MAX = 10_000
 
@@ -41,11 +41,12 @@ class Process:
     Attributes:
         id: The node's ID.
         node: The node, or None while it is down.
-        timers: The names of the timers that are set, sorted.
+        timers: The ``timer_label`` of each timer that is set, sorted.
         writes: The record and the token of each unfinished write, oldest first.
         disk: The durable records.
         nonces: How many nonces the node has drawn.
         now_s: The node's clock, which only a recorded step sets.
+        timer_names: The protocol's own name for each of ``timers``, which may be any value.
     """
 
     id: int
@@ -55,6 +56,7 @@ class Process:
     disk: tuple[Any, ...] = ()
     nonces: int = 0
     now_s: float = 0.0
+    timer_names: tuple[Any, ...] = ()
 
 
 @define
@@ -149,7 +151,7 @@ class Driver:
             kind, *arguments = clone(node_input, {})
         except TypeError as error:
             raise LabError(f"cannot copy the node's state: {error}") from error
-        timers = dict.fromkeys(process.timers)
+        timers = dict.fromkeys(process.timer_names)
         writes = list(pending)
         disk = list(process.disk)
         if kind == "restart":
@@ -157,6 +159,8 @@ class Driver:
             kind = "start"
             arguments = [clone(process.disk, {})]
         elif kind == "timer":
+            names = dict(zip(process.timers, process.timer_names, strict=True))
+            arguments = [names.get(arguments[0], arguments[0])]
             timers.pop(arguments[0], None)
         output = Output()
         for _ in range(WRITES_MAX):
@@ -179,8 +183,10 @@ class Driver:
             raise LabError(f"each finished write begins another, {WRITES_MAX:,} times in a row")
         output.status = node.status()
         check_compacted(process.id, output.status)
-        parts = (tuple(sorted(timers)), tuple(writes), tuple(disk))
-        return Process(process.id, node, *parts, self.draws.nonces, process.now_s), output
+        pending_timers = tuple(sorted(timers, key=timer_label))
+        parts = (tuple(map(timer_label, pending_timers)), tuple(writes), tuple(disk))
+        nonces = self.draws.nonces
+        return Process(process.id, node, *parts, nonces, process.now_s, pending_timers), output
 
     def _collect(self, out: WatchedEffects, output: Output) -> None:
         self.read_clock |= out.read_clock
@@ -198,7 +204,12 @@ def _crashed(process: Process, kept_count: int = 0) -> Process:
     """Return a process after a crash: only its disk is left, with some of the unfinished writes."""
     kept, _ = split_at_crash(process.writes, kept_count)
     disk = (*process.disk, *(record for record, _ in kept))
-    return evolve(process, node=None, timers=(), writes=(), disk=disk)
+    return evolve(process, node=None, timers=(), timer_names=(), writes=(), disk=disk)
+
+
+def timer_label(name: object) -> str:
+    """Return the text by which steps refer to a timer, whose name may be any hashable value."""
+    return name if type(name) is str else show(name)
 
 
 def _without_duration(name: str, after_s: float) -> None:
