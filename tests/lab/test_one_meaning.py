@@ -6,6 +6,7 @@ import sys
 from enum import Enum
 
 import pytest
+from attrs import evolve
 from click.testing import CliRunner
 
 from kube_actors.cli import main
@@ -508,7 +509,7 @@ def test_log_entries_without_equality_are_an_error_and_no_violation():
         stepper.write(1, 2)
 
 
-BROKEN = ["lab", "run", "raft/no-sync", "--runs=20", "--shrink-time=0.5"]
+BROKEN = ["lab", "run", "raft/no-sync", "--runs=20", "--shrink-time=0.01"]
 
 
 def test_interrupt_while_the_steps_are_shrunk_keeps_the_finding(tmp_path, monkeypatch):
@@ -521,7 +522,11 @@ def test_interrupt_while_the_steps_are_shrunk_keeps_the_finding(tmp_path, monkey
     assert [*tmp_path.glob("*.schedule.json")]
 
 
-def test_replay_into_the_same_report_keeps_the_shrunk_trace(tmp_path):
+def test_replay_into_the_same_report_keeps_the_shrunk_trace(tmp_path, monkeypatch):
+    def keep_first_step(trace, *_):  # The real shrinker's progress depends on the machine's speed.
+        return evolve(trace, steps=trace.steps[:1])
+
+    monkeypatch.setattr("kube_actors.lab.stepper.shrink_trace", keep_first_step)
     result = CliRunner().invoke(main, [*BROKEN, f"--report={tmp_path}", "--json"])
     [trace] = tmp_path.glob("*.trace.json")
     shrunk = trace.read_text()

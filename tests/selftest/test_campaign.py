@@ -62,7 +62,7 @@ def test_campaign_result_is_independent_of_the_worker_count() -> None:
         ("x", "neither a seed nor a range"),
         ("9..3", "runs backwards"),
         ("-4", "not be negative"),
-        ("0..1" + "0" * 30, "at most 1,000,000,000,000 at once"),
+        ("0..1" + "0" * 30, "limit is 1,000,000,000,000"),
     ],
 )
 def test_a_bad_range_of_seeds_is_rejected(text: str, message: str) -> None:
