@@ -99,11 +99,13 @@ def _shrink(trace: "Trace", limit_s: float) -> "Trace":
 
 def _is_shrunk_from(path: Path, full: "Trace") -> bool:
     """Return True if an earlier run has shrunk the same steps, and saved the result at ``path``."""
+    from kube_actors.serialization import InputError, read_text
+
+    full_path = path.with_suffix(".full.json")
     try:
-        saved = path.with_suffix(".full.json").read_bytes()
-    except OSError:
+        return path.is_file() and full_path.is_file() and read_text(full_path) == full.to_text()
+    except InputError:
         return False
-    return path.is_file() and saved == full.to_text().encode()
 
 
 def offer_trace(trace: "Trace", path: Path | None, shrink_s: float = _SHRINK_S) -> None:

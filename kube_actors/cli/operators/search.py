@@ -218,19 +218,12 @@ def test(
     from kube_actors import operators
 
     if listing:
-        faults = (f"fault  {name:<17} {each.effect} …" for name, each in operators.FAULTS.items())
-        invariants = (f"oracle {name:<17} {text}" for name, text in operators.INVARIANTS.items())
-        echo(*faults, *invariants)
+        _list_faults_and_oracles()
         return
     pace = options.pop("pace")
     shown = SearchOutput(click.get_current_context(), campaign.deadline_s)
     options |= {"faults": campaign.faults, "jobs": campaign.jobs}
-    if (is_image := options["operator_image"]) and (operator, python) != (None, None):
-        raise click.UsageError("--operator-image replaces --operator and --python: give only one")
-    if not is_image and ((operator is None) == (python is None) or (python and pace != 1)):
-        raise click.UsageError(
-            "give either --operator COMMAND or --python FILE; --pace works only with --operator"
-        )
+    _check_program(operator, python, options["operator_image"], pace)
     search = make_search(options, campaign) or partial(
         operators.search, **_search(options, campaign)
     )
@@ -271,6 +264,24 @@ def test(
     if shown.verdict.findings:
         sys.exit(1)
     sys.exit(0 if shown.verdict.passed else 2)
+
+
+def _list_faults_and_oracles() -> None:
+    from kube_actors import operators
+
+    faults = (f"fault  {name:<17} {each.effect} …" for name, each in operators.FAULTS.items())
+    invariants = (f"oracle {name:<17} {text}" for name, text in operators.INVARIANTS.items())
+    echo(*faults, *invariants)
+
+
+def _check_program(operator: str | None, python: str | None, is_image: bool, pace: float) -> None:
+    """Raise UsageError unless the options choose exactly one way to run the operator."""
+    if is_image and (operator, python) != (None, None):
+        raise click.UsageError("--operator-image replaces --operator and --python: give only one")
+    if not is_image and ((operator is None) == (python is None) or (python and pace != 1)):
+        raise click.UsageError(
+            "give either --operator COMMAND or --python FILE; --pace works only with --operator"
+        )
 
 
 def _with_advice(error: str) -> str:

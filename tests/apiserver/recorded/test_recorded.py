@@ -94,7 +94,7 @@ async def test_a_request_in_any_way_has_the_outcome_that_it_had_there(kind: str)
 PARTINGS = {
     "services": (47, 82),
     "deployments": (2, 13),
-    "shapes": (3, 9, 11, 13, 40, 47, 51, 56, 57, 62, 63, 67, 73, 74, 76),
+    "shapes": (3, 9, 11, 13, 40, 47, 51, 56, 57, 62, 63, 73, 74, 76),
 }
 """Seeds whose history goes another way here. There a map or list that has lost its last entry is
 still somebody's, or is null in a custom object; `$patch: delete` in what is new adds it; a null in

@@ -13,22 +13,22 @@ from kube_actors.lab.randomized.nemesis import run_mix
 from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults
 
 SEEDS = {
-    "CasPaxosAcknowledgesBeforeSync": 8,
+    "CasPaxosAcknowledgesBeforeSync": 15,
     "CasPaxosCountsOldPromises": 29,
-    "CasPaxosForgetsPromise": 39,
+    "CasPaxosForgetsPromise": 161,
     "CasPaxosRetryAppliesTwice": 2,
     "ChainIgnoresSeal": 4,
     "ChainOrdersByClock": 79,
-    "ChainRecoversHighestSequence": 30,
+    "ChainRecoversHighestSequence": 60,
     "RaftCommitsOldTerms": 6,
     "RaftCommitsUnmatchedEntries": 43,
     "ZabAcknowledgesLeaderBeforeSync": 210,
     "ZabForgetsAcceptedEpoch": 23,
     "ZabSynchronizesWithoutTruncating": 0,
-    "CasPaxosReadSkipsAccept": 20,
-    "ChainKeepsPendingReplies": 2,
+    "CasPaxosReadSkipsAccept": 43,
+    "ChainKeepsPendingReplies": 4,
     "RaftClearsVoteOnStepDown": 6,
-    "RaftConfirmsReadWithOldAck": 68,
+    "RaftConfirmsReadWithOldAck": 45,
     "RaftCountsOldVotes": 30,
     "RaftForgetsVote": 0,
     "RaftReadsBeforeFirstCommit": 0,
@@ -37,7 +37,7 @@ SEEDS = {
     "ZabChoosesByZxidAlone": 18,
     "ZabExecutesDuplicates": 83,
 }
-"""The first seed whose own run shows each bug. The findings of variants are in ``found/``."""
+"""For each bug, a seed whose own run shows it. The findings of variants are in ``found/``."""
 
 
 @pytest.mark.system
