@@ -146,8 +146,11 @@ class Terminal:
         for number, (command, shown) in enumerate(block.commands, 1):
             last = number == len(block.commands)
             self.run(command, shown, int(code[1]) if code and last else 0)
-            for printed in printed_commands(self._output) if block.page in PAGES else ():
-                if any(trace in printed for trace in _LIVENESS_TRACES):
+            output = self._output
+            for printed in printed_commands(output) if block.page in PAGES else ():
+                if f"keep this search in CI: {printed}" in output:
+                    self.run(printed, ["verdict: the operator has survived"])
+                elif any(trace in printed for trace in _LIVENESS_TRACES):
                     self.run(printed, ["1. "])
                 else:
                     self.run(printed, ["violat"] if " lab " in printed else [], 1)
