@@ -1,6 +1,5 @@
 """Repeats a run to check that a protocol is deterministic, and that its nodes share no state."""
 
-import re
 from collections.abc import Hashable
 from typing import Any, Final
 
@@ -10,10 +9,9 @@ from kube_actors.lab.guards import SharedState
 from kube_actors.lab.randomized.overrides import overrides_of
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Simulation
-from kube_actors.lab.untimed import clone, freeze
+from kube_actors.lab.untimed import clone, freeze, stable_repr
 from kube_actors.simulation.protocol import Packet, Watcher
 
-_ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
 _TEXT_MAX: Final = 160
 
 
@@ -53,11 +51,6 @@ def check_determinism(
                 run(_Audit(seed, effects, shared))
             except LabError:
                 raise LabError(problem) from None
-
-
-def stable_repr(value: object) -> str:
-    """Return the ``repr`` of a value without memory addresses, which differ between runs."""
-    return _ADDRESS.sub("", repr(value))
 
 
 def _contents(message: object) -> Hashable:

@@ -10,12 +10,11 @@ from attrs import evolve, frozen
 from kube_actors.campaign import Recording
 from kube_actors.consensus import Effects, Protocol, Request, Status, is_local
 from kube_actors.faults import Schedule
-from kube_actors.lab.randomized.audit import stable_repr
 from kube_actors.lab.randomized.overrides import overrides_of
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Outcome, Simulation
 from kube_actors.lab.randomized.write_log import WriteLog
-from kube_actors.lab.untimed import first_conflict, show_entry, timer_label
+from kube_actors.lab.untimed import first_conflict, show_entry, stable_repr, timer_label
 from kube_actors.simulation.protocol import ActiveFault, Packet, Watcher, message_kind
 
 _TEXT_MAX: Final = 160

@@ -1,11 +1,10 @@
 """Describes a group that is stuck: each node's commit index, and the messages that repeat."""
 
-import re
 from typing import Final
 
+from kube_actors.lab.untimed import stable_repr
 from kube_actors.simulation.protocol import Packet, Simulator, message_kind
 
-_ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
 _MESSAGES_MAX: Final = 8
 _TEXT_MAX: Final = 120
 
@@ -32,7 +31,7 @@ def describe_stall(simulator: Simulator, since_s: float, node: int = 0) -> str:
     lines.append(f"Messages that repeat since {packets[0].sent_s:.3f} s, with the last of each:")
     for source, target, kind in repeated[:_MESSAGES_MAX]:
         stream = streams[source, target, kind]
-        text = _ADDRESS.sub("", repr(stream[-1].message))
+        text = stable_repr(stream[-1].message)
         text = text if len(text) <= _TEXT_MAX else f"{text[:_TEXT_MAX]}…"
         link = f"node/{source} → node/{target}{' (cut)' if is_cut(source, target) else ''}"
         lines.append(f"  {len(stream)} × {link}: {text}")

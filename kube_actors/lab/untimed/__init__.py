@@ -20,7 +20,7 @@ from kube_actors.lab.untimed.observer import (
 from kube_actors.lab.untimed.process import Driver, Input, Output, Process, request_of, timer_label
 from kube_actors.lab.untimed.raft import RaftTimers
 from kube_actors.lab.untimed.subject import Subject, find_mutant, with_mutant
-from kube_actors.lab.untimed.values import attributes, clone, freeze, show
+from kube_actors.lab.untimed.values import attributes, clone, freeze, show, stable_repr
 
 __all__ = [
     "Driver",
@@ -43,6 +43,7 @@ __all__ = [
     "show",
     "show_entry",
     "find_mutant",
+    "stable_repr",
     "timer_label",
     "with_mutant",
 ]

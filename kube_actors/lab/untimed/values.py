@@ -7,6 +7,7 @@ a dict does not count.
 
 import copy
 import dataclasses
+import re
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from enum import Enum
@@ -26,6 +27,7 @@ _SEQUENCES: Final = (tuple, list, deque, bytearray)
 _CONTAINERS: Final = (*_SEQUENCES, dict, set, frozenset)
 _FLAT: Final = frozenset({tuple, list, deque, set, dict})
 _ABSENT: Final = object()
+_ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
 
 IMMUTABLE_MAX: Final = 10_000
 _IMMUTABLE: Final[dict[int, list[Any]]] = {}
@@ -215,6 +217,11 @@ def _freeze_builtin(value: Any, parents: tuple[int, ...]) -> Hashable:
         f"cannot copy and compare a {name}; keep the state in numbers, strings, containers and "
         "plain objects"
     )
+
+
+def stable_repr(value: object) -> str:
+    """Return the ``repr`` of a value without memory addresses, which differ between runs."""
+    return _ADDRESS.sub("", repr(value))
 
 
 def show(value: Any, depth: int = 8) -> str:
