@@ -118,7 +118,7 @@ class Connection:
         self.due_ns = min(self.due_ns, self._retry_ns, self._probe_ns)
 
     def update(self, connection: socket.SocketType, now_ns: int, *, is_cut: bool) -> None:
-        """Read the socket, and update ``holds`` and ``due_ns``.
+        """Read the TCP state, and decide if the clock must wait and when to check again.
 
         ``is_cut`` says that some link drops all its packets.
         """

@@ -37,7 +37,7 @@ class Span:
         return max(round((self.end_s - self.begin_s) / self.window_s), 1)
 
     def window(self, time_s: float) -> int:
-        """Return the index of the window that is nearest to a time."""
+        """Return the index of the availability window that contains, or is nearest to, a time."""
         return min(max(int((time_s - self.begin_s) / self.window_s), 0), self.windows - 1)
 
     def within(self, from_s: float, until_s: float) -> range:

@@ -124,7 +124,7 @@ class _Nemesis(Watcher):
             self.last_election_s = self._simulation.now_s
 
     def _cut_for_good(self) -> None:
-        """Cut some links of a minority permanently, usually including links to the leader.
+        """Permanently cut network links of a minority of nodes, usually also to the leader.
 
         The links within the majority stay intact.
         """

@@ -54,7 +54,7 @@ def _burst(overrides: RunSetup, swarm: Swarm) -> RunSetup:
 
 
 def draw_variant(random: Random, branch: Branch, swarm: Swarm) -> Mix:
-    """Draw a mix that repeats the branch's run up to the branch, and then differs from that run."""
+    """Draw a variant of an earlier run: the same faults up to ``branch``, then new faults."""
     parent, start_s = branch.mix, branch.time_s
     unit_s = parent.timeout_s
     digits = time_digits(unit_s)

@@ -147,7 +147,7 @@ def _origins(stage: Stage, paths: list[str]) -> list[str]:
 
 
 def _instructions(text: str) -> Iterator[tuple[str, str]]:
-    """Yield each instruction's name and arguments, without comments and here-documents."""
+    """Yield each Dockerfile instruction's name and arguments; skip comments and heredocs."""
     escape = found[1] if (found := _ESCAPE.match(text)) else "\\"
     lines, whole = iter(text.rstrip(f"{escape} \t\n").split("\n")), ""
     for line in lines:

@@ -111,9 +111,9 @@ class Fetch:
                 )
 
     def from_registry(self, logins: Sequence[str] = ()) -> str:
-        """Pull the image with ``logins`` or the user's own, and describe its origin.
+        """Pull the image from its registry, and return a description of where it came from.
 
-        Raises BadImage.
+        The credentials are ``logins`` and the user's stored registry logins. Raises BadImage.
         """
         store, name = self._store, self._name
         own, problems = own_logins(name)
