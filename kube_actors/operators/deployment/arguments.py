@@ -1,4 +1,4 @@
-"""Extracts a container's arguments, dropping the program path that only its image has. Pure."""
+"""Extracts a container's arguments, without the program, whose path is in the image. Pure."""
 
 import re
 import shlex

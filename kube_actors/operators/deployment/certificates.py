@@ -1,4 +1,4 @@
-"""Webhook certificates, in place of those that cert-manager, OLM or a hook Job would make. Pure."""
+"""Webhook certificates that replace those of cert-manager, OLM or a hook Job. Pure."""
 
 from base64 import b64decode, b64encode
 from collections.abc import Iterator, Sequence
@@ -23,14 +23,14 @@ class Certificates:
     authority_pem: bytes
 
     def file(self, name: str) -> bytes:
-        """Return the private key, CA certificate or serving certificate, going by a file name."""
+        """Return the key, CA certificate or serving certificate that a file name suggests."""
         name = name.lower()
         if "key" in name:
             return self.serving.key_pem
         return self.authority_pem if name.startswith("ca") else self.serving.certificate_pem
 
     def files(self, paths: Sequence[str]) -> dict[str, bytes]:
-        """Return the ``file`` for each path."""
+        """Map each path to the key or certificate that its file name suggests."""
         return {path: self.file(path.rpartition("/")[2]) for path in paths}
 
     def secret(self, namespace: str, name: str, keys: Sequence[str] = ()) -> Object:
@@ -45,7 +45,7 @@ class Certificates:
         }
 
     def inject(self, client_config: Object) -> None:
-        """Make a webhook's ``clientConfig`` trust the authority, in addition to any that it has."""
+        """Add this CA to the ``caBundle`` of a webhook's ``clientConfig``."""
         bundle = b""
         with suppress(ValueError, TypeError):
             bundle = b64decode(client_config.get("caBundle") or "")
@@ -56,7 +56,8 @@ class Certificates:
 def make_certificates(hosts: Sequence[str]) -> Certificates:
     """Return certificates for ``hosts``.
 
-    The keys are the same every time, so that runs repeat. Only the test's cluster trusts them.
+    The keys are the same every time, so that runs repeat. Only the test's cluster trusts the
+    certificates.
     """
     entropy = Random("webhook certificates").randbytes
     authority = create_authority("kube-actors test webhooks", entropy=entropy, **_VALID)

@@ -35,18 +35,18 @@ _CERTIFICATE_DIRECTORY = "/tmp/k8s-webhook-server/serving-certs"
 
 @frozen
 class Deployment:
-    """An operator's installation; ``read_deployment`` makes one.
+    """An operator's installation; ``read_deployment`` creates it.
 
     Attributes:
         objects: What is applied before the operator starts. Its own workload has no replicas.
-        namespace: The operator's namespace, and that of objects which name none.
+        namespace: The operator's namespace, and the default for objects without a namespace.
         pod: The pod that the operator stands in for, with its container alone; None if the
             manifests have no workload.
         files: Contents, by absolute path, that the pod gets from outside its manifests.
         notes: The differences from a real installation.
         no_args: Whether the container's arguments are kept from the operator.
         host_network: Whether a ``Command`` shares this machine's network.
-        origin: The arguments of ``read_deployment`` that made it.
+        origin: The arguments of ``read_deployment`` that made this installation.
         whole_pod: ``pod`` with all its containers, of which the operator's is the first.
         program_notes: The ``notes`` that do not apply to the operator's own image.
     """
@@ -63,7 +63,7 @@ class Deployment:
     program_notes: Sequence[str] = ()
 
     def for_image(self) -> "Deployment":
-        """Return the installation for an ``OperatorImage``. Raises ValueError without a pod."""
+        """Return the installation for an ``OperatorImage``. Raises ValueError if it has no pod."""
         if not self.whole_pod or self.host_network:
             lack = "leave out --host-network" if self.pod else "the manifests have no Deployment"
             raise ValueError(lack)
@@ -117,7 +117,8 @@ def read_deployment(
         certificates: Further absolute paths of the webhooks' certificate, key or authority.
 
     Raises:
-        ValueError: It cannot be rendered, or it is not clear which workload is the operator.
+        ValueError: The source cannot be rendered, or it is not clear which workload is the
+            operator.
         MalformedManifest: A manifest cannot be parsed.
     """
     origin = given_arguments(read_deployment, locals())
@@ -160,7 +161,7 @@ def read_deployment(
 
 
 def with_namespaces(objects: Sequence[Object], more: Sequence[str | None] = ()) -> list[Object]:
-    """Prepend the missing Namespaces: those that the objects use and those named in ``more``."""
+    """Prepend the missing Namespaces that the objects use, or that ``more`` names."""
     metadata = [(obj["kind"], obj.get("metadata") or {}) for obj in objects]
     needed = dict.fromkeys([*more, *(meta.get("namespace") for _, meta in metadata)])
     existing = {
@@ -189,7 +190,7 @@ def _describe(obj: Object) -> str:
 
 
 def _validate_and_prune(obj: Object) -> str:
-    """Reject fields of the wrong type now, since they are read before the API sees them.
+    """Reject fields of the wrong type early, since we read them before the API does.
 
     Unknown fields are removed, as the API does without strict validation; the result names them.
     """
@@ -222,7 +223,7 @@ def _account(spec: Object) -> str:
 
 
 def _find_workload(objects: Sequence[Object], name: str) -> Object | None:
-    """Return the operator's workload. Raises ValueError if it is ambiguous or not there."""
+    """Return the operator's workload. Raises ValueError if there is no clear candidate."""
     candidates = [
         obj for obj in objects if obj["kind"] in _WORKLOADS and obj["apiVersion"] == "apps/v1"
     ]
@@ -260,7 +261,7 @@ def _find_workload(objects: Sequence[Object], name: str) -> Object | None:
 
 
 def _installable(objects: Sequence[Object], namespace: str) -> tuple[list[Object], list[str]]:
-    """Put objects into the namespace, and leave out those that need other software."""
+    """Give objects the namespace, and leave out the objects that need other software."""
     specs = [obj.get("spec") or {} for obj in objects if obj["kind"] == "CustomResourceDefinition"]
     scopes = {
         (spec.get("group"), (spec.get("names") or {}).get("kind")): spec.get("scope")
@@ -325,7 +326,7 @@ def _without_other_containers(whole_pod: Object) -> tuple[Object, list[str]]:
 
 
 def _likelihood(container: Object, workload: Object) -> tuple[bool, ...]:
-    """Rank a container by the signs that it is the operator, the strongest first."""
+    """Return a sort key for how likely a container is to be the operator."""
     name = container.get("name", "")
     image = re.split("[:@]", (container.get("image") or "").rpartition("/")[2])[0]
     command = " ".join([*(container.get("command") or ()), *(container.get("args") or ())])
@@ -340,7 +341,7 @@ def _likelihood(container: Object, workload: Object) -> tuple[bool, ...]:
 
 
 def _companions(pod: Object, objects: Sequence[Object]) -> Iterator[Object]:
-    """Yield the default service account, and a simulated pod if the operator may look it up."""
+    """Yield the default service account, and a simulated pod if the operator may read its pod."""
     spec = pod["spec"]
     (container,) = pod["spec"]["containers"]
     account = _object("ServiceAccount", name="default", namespace=pod["metadata"]["namespace"])

@@ -1,4 +1,4 @@
-"""Fills the blanks in manifests that an installation script or a build would fill. Pure."""
+"""Fills the manifests' placeholders, as an installation script or a build would. Pure."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -15,7 +15,7 @@ _FREE_FORM = ("data", "stringData", "annotations", "labels", "matchLabels", "sel
 
 
 def fill_placeholders(objects: Sequence[Object], namespace: str) -> list[str]:
-    """Change built-in ``objects`` in place, and return a note if any had a placeholder."""
+    """Fill the placeholders of built-in ``objects`` in place; return a note if there were any."""
     filled = [
         f"{field} of {obj['kind']}"
         for obj in objects

@@ -1,4 +1,4 @@
-"""Stands in for the kubelet and the Services of the operator's pod."""
+"""Emulates the kubelet and the Services for the operator's pod."""
 
 import re
 from collections.abc import Callable, Iterator, Sequence
@@ -132,7 +132,7 @@ class Pod:
             self._stage.tasks.start_soon(self._sync_volumes, pod)
 
     def _resolve_volumes(self, pod: Object, sources: Sources) -> dict[str, bytes]:
-        """Return the volumes' files for a local program; an image's pod keeps them itself."""
+        """Return the volumes' files for a local program; an image gets real volumes instead."""
         if self._stage.pod:
             self._stage.pod.resolve(sources)
         return {} if self._stage.pod else volume_files(pod, sources)
@@ -143,7 +143,7 @@ class Pod:
         return containers.written_root(directory) if containers else directory / "mounts"
 
     async def _report_running(self, pod: Object, address: str) -> None:
-        """Give the operator's pod the status that no kubelet does, since no node may start it."""
+        """Set the operator's pod to Running, since no kubelet starts it."""
         status = {
             "phase": "Running",
             "podIP": address,
@@ -156,7 +156,7 @@ class Pod:
     async def follow_files(
         self, report: Callable[[dict[str, str]], None], period_s: float, ignored: Sequence[str]
     ) -> None:
-        """Keep reporting the files that the operator has written, but for ``ignored`` patterns."""
+        """Keep reporting the files that the operator writes, except the ``ignored`` patterns."""
 
         def is_compared(path: str) -> bool:
             return path not in self._files and not any(fnmatchcase(path, glob) for glob in ignored)
@@ -171,7 +171,7 @@ class Pod:
             report({path: content for path, content in files.items() if is_compared(path)})
 
     def file_hashes(self) -> dict[str, str]:
-        """Hash all files that the operator has written, also those that are not compared."""
+        """Hash all files that the operator has written, even files that are not compared."""
         hashes = hash_volumes(self._written_root, self.writable)
         return {path: digest for path, digest in hashes.items() if path not in self._files}
 
@@ -188,7 +188,7 @@ class Pod:
         return self._instance_count == (1 if suspended else 0)
 
     def resume(self, directory: Path) -> bool:
-        """Go on with the files in ``directory``; return whether the operator is as it was."""
+        """Resume the operator in ``directory``; return whether its state was restored."""
         self._stage = evolve(self._stage, directory=directory)
         return not isinstance(self._instance, Resumable) or self._instance.resume(directory)
 
@@ -201,7 +201,7 @@ class Pod:
         return None
 
     async def _sources(self, pod: Object) -> Sources:
-        """Fetch the ConfigMaps and Secrets that the pod refers to, leaving out missing ones."""
+        """Fetch the ConfigMaps and Secrets that the pod refers to, if they exist."""
         needed = [
             each for container in containers_of(pod["spec"]) for each in references(container)
         ]
@@ -215,7 +215,7 @@ class Pod:
         return Sources(objects, self._services, DEFAULT_CAPACITY, address, address)
 
     async def _sync_volumes(self, pod: Object) -> None:
-        """Follow Secrets and ConfigMaps: an operator may fill the Secret that it mounts."""
+        """Keep the volumes up to date, since an operator may fill a Secret that it mounts."""
         next_change = self._stage.next_change if self._is_process else None
         while True:
             await anyio.sleep(_SYNC_S if self._is_process else _SYNC_VIRTUAL_S)
@@ -254,7 +254,7 @@ class Pod:
         return stream
 
     def incidents(self) -> Iterator[Incident]:
-        """Yield the webhook ports that no call has reached, and the sidecars in a crash loop."""
+        """Yield the webhook ports that no call has reached, and the sidecars that crash-loop."""
         silent = (port for port, has_answered in self._has_answered.items() if not has_answered)
         yield from (Incident(IncidentType.WEBHOOK_SILENT, str(port)) for port in silent)
         crashing = StandalonePod.crashing_sidecars(self._stage.directory)
@@ -262,7 +262,7 @@ class Pod:
 
 
 def target_port(pod: Object, service: Object, port: int) -> int | None:
-    """Return the port of the pod that a Service's port leads to; None if it leads elsewhere."""
+    """Return the pod's port to which a Service's port leads; None for another pod's Service."""
     if not selects(service, pod):
         return None
     spec = service["spec"]

@@ -20,12 +20,12 @@ _LOG_LINE = re.compile(r".{0,24}\d\d:\d\d:\d\d")
 
 
 def writable_mounts(pod: Object) -> list[str]:
-    """Return the absolute paths at which the pod's container can write to a volume of its own."""
+    """Return the absolute paths of the container's writable volume mounts."""
     return [path for path in _writable(pod) if path != "/tmp"]
 
 
 def unseen_mounts(pod: Object, *, is_process: bool) -> list[str]:
-    """Return the writable mount paths at which the operator gets the machine's own directory."""
+    """Return the writable mount paths at which the operator sees the host's directory instead."""
     return [
         path for path in _writable(pod) if path == "/tmp" or (is_process and os.path.isdir(path))
     ]
@@ -42,9 +42,10 @@ def _writable(pod: Object) -> list[str]:
 
 
 def move_shared_tmp(container: Object, containers: Sequence[Object]) -> list[str]:
-    """Move a volume at /tmp that holds output for another container; return a note if so.
+    """Remount a shared output volume from /tmp to another path; return a note if it moved.
 
-    The machine's /tmp must stay visible. The container's variables and arguments move along.
+    The machine's /tmp must stay visible. The container's variables and arguments are changed to
+    match.
     """
     mounts = [m for m in container.get("volumeMounts") or () if _TMP.match(m.get("mountPath", ""))]
     if [mount["mountPath"].rstrip("/") for mount in mounts] != ["/tmp"]:
@@ -68,9 +69,9 @@ def move_shared_tmp(container: Object, containers: Sequence[Object]) -> list[str
 
 
 def summarize(content: bytes) -> str:
-    """Return what is compared of a file's content: a hash, since it may hold a secret.
+    """Return the part of a file that runs compare: a hash, since the file may hold a secret.
 
-    The bytes of a log or a database depend on the way to a state, so they are not compared.
+    The bytes of a log or a database depend on how the state was reached, so they are not compared.
     """
     if b"\0" in content:
         return "(binary)"
@@ -83,13 +84,13 @@ def summarize(content: bytes) -> str:
 
 
 def read_volumes(root: Path, mounts: Sequence[str]) -> dict[str, str]:
-    """Summarize the files below ``mounts``, which are kept in ``root``, but for scratch files."""
+    """Summarize the files below ``mounts``, except scratch files. ``root`` holds the volumes."""
     files = (file for file in _files(root, mounts) if not (_is_journal(file) or _is_scratch(file)))
     return _describe(root, files, summarize)
 
 
 def _is_scratch(file: Path) -> bool:
-    """Check for a temporary file, or a lock that has at most a process ID."""
+    """Check for a temporary file, or a lock file that is empty or holds a process ID."""
     if file.suffix in (".pid", ".lock") and file.is_file():
         with suppress(OSError), file.open("rb") as stream:
             return bool(re.fullmatch(rb"\s*\d{0,10}\s*", stream.read(64)))
@@ -97,7 +98,7 @@ def _is_scratch(file: Path) -> bool:
 
 
 def _is_journal(file: Path) -> bool:
-    """Check for a file that SQLite creates and removes beside a database that is there."""
+    """Check for a temporary journal that SQLite keeps beside an existing database."""
     name, _, suffix = file.name.rpartition("-")
     database = file.parent / name
     with suppress(OSError):
@@ -108,7 +109,7 @@ def _is_journal(file: Path) -> bool:
 
 
 def hash_volumes(root: Path, mounts: Sequence[str]) -> dict[str, str]:
-    """Hash every file below ``mounts``, so that what ``read_volumes`` leaves out can be named."""
+    """Hash every file below ``mounts``, so a verdict can name the files that were not compared."""
     return _describe(root, _files(root, mounts), _hash, lambda size: f"{size} bytes")
 
 

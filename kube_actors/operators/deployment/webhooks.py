@@ -1,6 +1,6 @@
-"""Leaves out the webhooks that another pod than the operator's would serve. Pure.
+"""Removes the webhooks that are served by a pod other than the operator's. Pure.
 
-That pod is simulated and answers nothing, so its webhooks would reject every step.
+Such a pod is simulated and answers nothing, so its webhooks would reject every step.
 """
 
 from collections.abc import Sequence
@@ -19,7 +19,7 @@ def selects(service: Object, pod: Object) -> bool:
 def drop_foreign_webhooks(objects: Sequence[Object], pod: Object, others: Sequence[Object]) -> str:
     """Remove from ``objects`` the webhooks whose Service selects ``others`` and not ``pod``.
 
-    Returns a note that names them, or "".
+    Returns a note that names the removed webhooks, or "".
     """
     foreign = {
         (obj["metadata"]["namespace"], obj["metadata"].get("name"))

@@ -2,8 +2,8 @@
 
 ``Candidates`` ranks installations, programs and inputs from the files alone, and ``discover``
 returns the first of each. ``Selection`` tries them in short runs, supplies what is missing,
-and keeps the first with which it does real work. Every choice comes with its reason. A program
-that was found, and not given, runs in the sandbox.
+and keeps the first candidate with which the operator does real work. Every choice comes with its
+reason. A program that the user did not name runs in the sandbox.
 """
 
 from kube_actors.operators.discovery.builds import build_prefix

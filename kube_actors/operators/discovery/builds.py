@@ -1,4 +1,4 @@
-"""What each build that discovery writes needs beyond the sandbox."""
+"""The files and network access that each discovered build needs outside the sandbox."""
 
 import os
 import re
@@ -17,7 +17,7 @@ _COMPILED = r"(\.[cm]?js|\.d\.ts)(\.map)?"
 
 
 class _Needs(NamedTuple):
-    """``outputs`` matches the files that a build replaces, which ``text`` names for the user."""
+    """A build's needs: ``outputs`` matches the files that it replaces, and ``text`` names them."""
 
     outputs: str
     text: str
@@ -26,7 +26,7 @@ class _Needs(NamedTuple):
 
 
 def build_prefix(command: str, show: Callable[[str], None]) -> list[str]:
-    """Return the words that put a build into the sandbox, and ``show`` what it can still reach."""
+    """Return the command prefix that sandboxes a build, and ``show`` what the build can reach."""
     if (needs := _needs(command)) is None:
         show("  this build is your own, so it runs outside the sandbox")
     if needs is None or not has_sandbox():

@@ -1,4 +1,4 @@
-"""Ranks the options that a repository offers for those that the user has not given."""
+"""Ranks the values that a repository offers for each option that the user has not given."""
 
 import re
 import shlex
@@ -52,7 +52,7 @@ class Candidate:
 
     @property
     def choices(self) -> list[Choice]:
-        """All its options."""
+        """All options of the candidate."""
         return [*self.installation, *self.program, *self.extras]
 
     @property
@@ -76,7 +76,8 @@ class Candidate:
 class Candidates:
     """The ways to run the operator in the working directory, the likeliest first.
 
-    It reads files and renders charts, but runs none of the repository's code and writes nothing.
+    This class reads files and renders charts, but runs none of the repository's code and writes
+    nothing.
 
     Args:
         given: The values of the user's options, by their names without dashes.
@@ -142,7 +143,7 @@ class Candidates:
     def _of_image(
         self, installation: list[Choice], extras: list[Choice], deployment: Deployment | None
     ) -> Candidate:
-        """Return the image as a candidate, and look for samples in its chart too."""
+        """Return a candidate that runs the operator's image, with the samples of its chart."""
         self.inputs = Inputs(Repository(self.given.get("from", ())))
         return Candidate(installation, [_IMAGE], extras, deployment)
 
@@ -164,7 +165,7 @@ class Candidates:
         return "\n  ".join([heading, *map(shlex.join, commands)])
 
     def _of_named_program(self, deployment: Deployment | None) -> list[list[Choice]]:
-        """List the sets of options that go with the user's program; the last one is empty."""
+        """List the sets of options to try with the user's program, ending with the empty set."""
         option = "python" if "python" in self.given else "operator"
         found: list[list[Choice]] = []
         with suppress(NotDiscovered):
@@ -189,7 +190,7 @@ class Candidates:
         ]
 
     def _access(self, deployment: Deployment, source: Path) -> list[Choice]:
-        """Return the option that supplies the account or the roles which nothing installs."""
+        """Return the option that adds a service account or roles that the manifests lack."""
         whole = evolve(deployment, objects=[*deployment.objects, *self.setup])
         objects = missing_access(whole, is_example=is_auxiliary(source))
         if not objects or "account" in self.given:
@@ -229,7 +230,7 @@ def discover(given: Mapping[str, Any], *, as_process: bool = False) -> Iterator[
     ``as_process``, a Python operator is run by ``--operator``.
 
     Raises:
-        NotDiscovered: The program or a sample was not found; the choices before it are valid.
+        NotDiscovered: The program or a sample was not found; the choices yielded so far are valid.
         ValueError: The user's own manifests cannot be rendered.
     """
     candidates, errors = Candidates(given), list[str]()
@@ -253,7 +254,7 @@ def discover(given: Mapping[str, Any], *, as_process: bool = False) -> Iterator[
 
 
 def no_installation(errors: Sequence[str]) -> NotDiscovered:
-    """Return the error for a repository none of whose installations can be rendered."""
+    """Return the error for a repository in which no installation can be rendered."""
     problem = errors[0] if errors else "no chart or Deployment was found"
     return NotDiscovered(
         f"{problem}; --set and --values pass values, and --from names other manifests"
@@ -261,7 +262,7 @@ def no_installation(errors: Sequence[str]) -> NotDiscovered:
 
 
 def _expected_observation(candidates: Candidates, candidate: Candidate) -> Observation:
-    """Guess what a trial would see. Without CRDs, the operator installs those that it names."""
+    """Guess what a trial would see. An operator without CRDs is assumed to install them."""
     deployment = candidate.deployment
     objects = [*(deployment.objects if deployment else ()), *candidates.setup]
     if not _has_definitions(objects):

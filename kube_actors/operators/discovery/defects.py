@@ -15,7 +15,7 @@ _OF_THIS_MACHINE = ("PYTHONPATH", "ENABLE_WEBHOOKS")
 
 
 class Defects:
-    """Refuses workarounds that would hide an error in the manifests. ``found`` lists the errors."""
+    """Rejects workarounds that would hide an error in the manifests. ``found`` lists the errors."""
 
     def __init__(self, deployment: Deployment | None, inputs: Inputs) -> None:
         self.found: dict[str, None] = {}
@@ -25,7 +25,7 @@ class Defects:
         self._inputs = inputs
 
     def allows_option(self, choice: Choice, record: Record) -> bool:
-        """Check a repair of the operator's set-up, which the trial of ``record`` asks for."""
+        """Check whether an option that the trial in ``record`` suggests may be added."""
         name = str(choice.value).partition("=")[0]
         if choice.option == "setup":
             return all(self.allows_object(obj, record) for obj in render(str(choice.value)))
@@ -43,7 +43,7 @@ class Defects:
         return True
 
     def allows_object(self, obj: Object, record: Record, of_input: Collection[str] = ()) -> bool:
-        """Check an object that the operator missed. The input names the objects in ``of_input``."""
+        """Check whether a missing object may be supplied; the input refers to ``of_input``."""
         kind, name, own = obj["kind"], obj["metadata"]["name"], self._deployment
         served = served_kinds(list(record.end.values()))
         plurals = [each.plural for each in served if each.kind == kind]
@@ -62,7 +62,7 @@ class Defects:
         return True
 
     def _allows_variable(self, name: str) -> bool:
-        """Allow a variable that the pod leaves blank, or may read from an object of the user."""
+        """Check whether the pod leaves a variable blank, or may read it from a user's object."""
         for variable in self._container.get("env") or ():
             if variable.get("name") == name:
                 return not (variable.get("value") or "valueFrom" in variable)
@@ -75,7 +75,7 @@ class Defects:
         ) or self._refuse(f"its container lacks the variable {name}")
 
     def _is_documented(self, kind: str, name: str) -> bool:
-        """Check for a sample of an object, or a line of the docs with its kind and its name."""
+        """Check whether an object has a sample, or a line of the docs names its kind and name."""
         repository = self._inputs.repository
         samples = (obj for sample in self._inputs.samples(kind) for obj in sample.objects)
         mention = re.compile(rf"(?im)^(?=.*{kind}).*(?<![\w-]){re.escape(name)}(?![\w-])")

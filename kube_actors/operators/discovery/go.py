@@ -15,10 +15,10 @@ _MANAGER = re.compile(r"NewManager\(|manager\.New\(|sharedmain\.|InformerFactory
 
 
 def find_go_programs(repository: Repository, executable: str) -> Iterator[list[Choice]]:
-    """Yield the options that build and run each likely main package, and those of built binaries.
+    """Yield the options that build and run each likely main package, or run a built binary.
 
     ``executable`` is the program's name in its image, if known. Raises NotDiscovered if there is a
-    main package, but no way to run it.
+    main package, but no way to build or run it.
     """
 
     def signs(path: Path) -> tuple[bool, ...]:
@@ -70,7 +70,7 @@ def find_go_programs(repository: Repository, executable: str) -> Iterator[list[C
 
 
 def _build_without_module(repository: Repository, output: str, package: str) -> str:
-    """Return a command that builds a copy: in a GOPATH if it is vendored, or as a new module."""
+    """Return a command that builds a copy of the source: in a GOPATH, or as a new module."""
     packages = {path.parent.as_posix() for path in repository.sources(".go")}
     imports = set(re.findall(r'"(\w[\w.-]*(?:/\w[\w.-]*)+)"', repository.source))
     roots = Counter(

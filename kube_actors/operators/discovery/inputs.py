@@ -1,4 +1,4 @@
-"""Ranks the inputs that may make an operator work, and fits them to what it watches."""
+"""Ranks the sample objects that may give an operator work, and adapts them to its watches."""
 
 import json
 import re
@@ -45,11 +45,11 @@ class Input:
     """Objects for the operator to act on.
 
     Attributes:
-        main: The one that it is expected to react to.
-        objects: All of them, in the order in which they are applied.
-        sample: Their origin, whose path is empty if they are made up.
-        supplied: The names of those that were added because the operator missed them.
-        wait_s: The age that they must reach, as for a janitor with a grace period.
+        main: The object to which the operator should react.
+        objects: All objects, in the order in which they are applied.
+        sample: The objects' origin; its path is empty if they are generated.
+        supplied: The names of the objects that were added because the operator did not find them.
+        wait_s: The age that the objects must reach, as for a janitor with a grace period.
     """
 
     main: Object
@@ -60,7 +60,7 @@ class Input:
 
     @property
     def is_made_up(self) -> bool:
-        """True if the repository has no such sample."""
+        """True if the input is generated, since the repository has no such sample."""
         return not self.sample.path.parts
 
     @property
@@ -95,12 +95,12 @@ class Input:
 
 
 def inline(objects: Sequence[Object]) -> str:
-    """Write objects as the value of an option."""
+    """Serialize objects so that they can be the value of a command-line option."""
     return " ".join(map(json.dumps, objects))
 
 
 def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
-    """Yield the options that apply an input. Their reason names the other kinds in ``ranked``."""
+    """Yield the options that apply an input; their reason lists the other ``ranked`` kinds."""
     kind, sample = chosen.main["kind"], chosen.sample
     is_whole = sample.is_file and chosen.objects == sample.objects
     value = sample.path.as_posix() if is_whole else inline(chosen.objects)
@@ -127,7 +127,7 @@ def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
 
 
 class Inputs:
-    """The inputs that a repository offers. ``samples`` finds those of some kinds, once."""
+    """The inputs that a repository offers. ``samples`` finds and caches samples by kind."""
 
     def __init__(self, repository: Repository) -> None:
         self.repository = repository
@@ -135,7 +135,7 @@ class Inputs:
         self._is_marker = cache(self._source_names)
 
     def custom(self, seen: Observation) -> list[Input]:
-        """Rank the samples of custom resources, and then objects made from their schemas."""
+        """Rank the samples of custom resources, and then objects generated from their schemas."""
         kinds = [kind for kind in seen.kinds if kind.definition]
         kinds = [kind for kind in kinds if seen.watches_of(kind)] or kinds
         samples = self._of_kinds(kinds) + [
@@ -153,7 +153,7 @@ class Inputs:
         return _varied(sorted(inputs, key=self._rank))
 
     def built_in(self, seen: Observation) -> list[Input]:
-        """Rank objects of the watched built-in kinds, first those that are marked for the operator.
+        """Rank objects of the watched built-in kinds; objects with a marker come first.
 
         A marker is a label or an annotation that the operator's source names.
         """
@@ -195,7 +195,7 @@ class Inputs:
         return self.samples("|".join(names)) if names else []
 
     def _source_names(self, key: str) -> bool:
-        """Check whether the source names a label or annotation, whole or by its two parts."""
+        """Check whether the source names a label or annotation, whole or as prefix and name."""
         if _COMMON_KEY.fullmatch(key) or _NEGATIVE.search(key) or re.search(r"/v\d", key):
             return False
         prefix, _, name = key.rpartition("/")
@@ -204,7 +204,7 @@ class Inputs:
 
     @cached_property
     def _markers(self) -> list[dict[str, str]]:
-        """The markers with the values that the docs or the source give them, or else "true"."""
+        """The operator's labels and annotations, with the documented value or else "true"."""
         repository = self.repository
         docs = sorted(repository.named(DOCS), key=lambda path: path.stem != "README")
         found: dict[str, str] = {}
@@ -245,7 +245,7 @@ class Inputs:
 
 
 def _made_up(kinds: dict[str, str], marker: dict[str, str], seen: Observation) -> Iterator[Input]:
-    """Yield an input with objects of the ``kinds``, marked by both labels and annotations."""
+    """Yield an input of generated objects, with the operator's labels and annotations."""
     labels = {
         key: text for key, text in marker.items() if re.fullmatch(r"\w([\w.-]{,61}\w)?", text)
     }
@@ -263,7 +263,7 @@ def _keys(obj: Object) -> list[str]:
 
 
 def _is_selected(obj: Object, seen: Observation) -> bool:
-    """Check whether an object has a label that a watch of its kind asks for."""
+    """Check whether an object has a label that the operator's watch of its kind selects."""
     kind, keys = seen.kind_of(obj), set(_keys(obj))
     selectors = (watch.selector for watch in (seen.watches_of(kind) if kind else ()))
     return any(
@@ -280,7 +280,7 @@ def _installs(sample: Sample) -> bool:
 
 
 def _varied(ranked: Sequence[Input]) -> list[Input]:
-    """Let the kinds take turns, so that one with many samples does not use up the trials."""
+    """Interleave the kinds, so that a kind with many samples does not use up the trials."""
     counts: Counter[tuple[str, bool]] = Counter()
 
     def turn(candidate: Input) -> int:

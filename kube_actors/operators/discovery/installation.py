@@ -32,9 +32,9 @@ Reader = Callable[[Sequence[Choice]], Deployment]
 def find_installations(
     repository: Repository, read: Reader, passed_over: Callable[[str], None]
 ) -> Iterator[list[Choice]]:
-    """Yield the options of each installation, and last those of a workload without roles.
+    """Yield the options of each installation; a workload without roles comes last.
 
-    ``passed_over`` gets the error of each that cannot be rendered.
+    ``passed_over`` gets the error of each installation that cannot be rendered.
     """
     unbound: list[Choice] = []
     has_found = False
@@ -88,8 +88,8 @@ def has_roles(deployment: Deployment) -> bool:
 def missing_access(deployment: Deployment, *, is_example: bool) -> list[Object]:
     """Return the service account that an installation lacks, and a binding to all permissions.
 
-    An installation with roles gets neither, as a mistake in its roles must not be hidden. Only an
-    example may leave it to the reader to put its roles to use.
+    An installation with roles gets neither, as a mistake in its roles must not be hidden. The
+    exception is an example, which may expect its reader to bind the roles.
     """
     if has_roles(deployment) and not is_example:
         return []
@@ -110,7 +110,7 @@ def missing_access(deployment: Deployment, *, is_example: bool) -> list[Object]:
 def _renderable(
     repository: Repository, choices: list[Choice], read: Reader
 ) -> Iterator[list[Choice]]:
-    """Yield the options with the values that a chart requires, once for each likely workload."""
+    """Yield the options that render a chart, with its required values, for each likely workload."""
     try:
         read(choices)
     except AmbiguousWorkload as error:
@@ -126,7 +126,7 @@ def _renderable(
 
 
 def _required_value(repository: Repository, chart: Path, error: str) -> Choice | None:
-    """Make up the value that the line of a template in Helm's error requires."""
+    """Generate the required value that the template line in Helm's error asks for."""
     if place := re.search(r"\([^/()]+/(templates/[^:]+):(\d+)", error):
         line = "".join(repository.text(chart / place[1]).splitlines()[int(place[2]) - 1 :][:1])
         if "required" in line and (key := re.search(r"\.Values\.([\w.]*\w)", line)):
@@ -166,7 +166,7 @@ def _candidates(repository: Repository) -> Iterator[list[Path]]:
 
 
 def _with_neighbours(repository: Repository, workload: Path) -> list[Path]:
-    """Add the files near a workload that hold only its roles and the like, without repetition."""
+    """Add the files beside a workload that hold only its roles or similar supporting objects."""
 
     def names(path: Path) -> set[tuple[str, str]]:
         return {(obj["kind"], obj["metadata"]["name"]) for obj in repository.objects(path)}
@@ -221,9 +221,9 @@ def _crd_switches(repository: Repository, source: Path) -> Iterator[Choice]:
 
 
 def find_definitions(repository: Repository) -> Iterator[tuple[Path, list[Object], bool]]:
-    """Yield the files and charts with CRDs, those CRDs, and whether the path holds just them.
+    """Yield each file or chart with CRDs, its CRDs, and whether it holds nothing else.
 
-    Each CRD comes once. Only if no file holds just CRDs are they taken out of other manifests.
+    Each CRD comes once. CRDs are extracted from mixed manifests only if no file holds just CRDs.
     """
     known: set[str] = set()
     charts = [chart for chart in repository.charts if "crd" in chart.name]
@@ -245,7 +245,7 @@ def find_definitions(repository: Repository) -> Iterator[tuple[Path, list[Object
 
 
 def _in_served_version(obj: Object) -> Object:
-    """Replace a CRD of the removed version v1beta1 with one that has its names but no schema."""
+    """Convert a CRD of the removed version v1beta1 to v1, keeping its names but not its schema."""
     with suppress(KeyError, TypeError, IndexError, AttributeError):
         if obj["apiVersion"] == "apiextensions.k8s.io/v1beta1":
             spec = obj["spec"]

@@ -1,4 +1,4 @@
-"""Finds an operator that is neither in Python nor in Go: Node.js, Rust, a jar, or a script."""
+"""Finds an operator that is a Node.js or Rust program, a jar, or a script."""
 
 import json
 import os
@@ -28,7 +28,7 @@ _JARS = ("*/quarkus-app/quarkus-run.jar", "target/*.jar", "build/libs/*.jar")
 
 
 def find_other_programs(layout: Layout, command: Sequence[str]) -> Iterator[list[Choice]]:
-    """Yield the options of each program, with ``operator`` last; ``command`` is the image's.
+    """Yield the options of each program, ending with ``operator``. ``command`` is the image's.
 
     Raises NotDiscovered at the end if a project lacks its dependencies or its build.
     """
@@ -148,7 +148,7 @@ def _has_main(jar: Path) -> bool:
 
 
 def _script(layout: Layout, file: Path) -> Iterator[list[Choice]]:
-    """Run the image's own entry point, unless nothing says that it has to do with Kubernetes."""
+    """Yield the options that run the image's entry point, if it seems to use Kubernetes."""
     repository, folder = layout.repository, layout.copied(".") or Path()
     text = repository.text(file)
     shebang = re.match(r"#! ?\S*/(?:env +)?(\w+)", text)

@@ -50,7 +50,7 @@ class Layout:
         return None
 
     def file(self, name: str) -> Path | None:
-        """Return the file that is copied to a path, or else the one whose path ends most alike."""
+        """Return the file that is copied to a path, or else the file with the most similar path."""
         if (local := self.copied(name)) and local.is_file():
             return local
         parts = PurePosixPath(name).parts
@@ -73,7 +73,7 @@ class Layout:
 
 
 def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:
-    """Yield the image's files that the source or ``mentions`` name by their absolute paths."""
+    """Yield options that provide the image's files whose paths the source or ``mentions`` name."""
     repository = layout.repository
     texts = [
         repository.source,

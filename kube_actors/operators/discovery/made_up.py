@@ -1,4 +1,4 @@
-"""Makes up the objects and values of which a repository has no sample. Pure."""
+"""Generates the objects and values for which a repository has no sample. Pure."""
 
 import re
 from base64 import b64encode
@@ -56,9 +56,9 @@ def minimal(api_version: str, kind: str, metadata: Object, keys: Iterable[str] =
 
 
 def related(kinds: Mapping[str, str], metadata: Object) -> list[Object]:
-    """Return one object of each kind, by its API version, but only one that runs pods.
+    """Return an object of each given kind, but at most one object that runs pods.
 
-    That one comes first, and reads the ConfigMap and the Secret.
+    The object that runs pods comes first, and reads the ConfigMap and the Secret.
     """
     chosen = [kind for kind in WORKLOADS if kind in kinds][:1]
     chosen += [kind for kind in KINDS if kind in kinds and kind not in WORKLOADS]
@@ -90,9 +90,9 @@ def value_for(name: str) -> str:
 
 
 def from_schema(api_version: str, kind: str, crd: Object) -> Iterator[Object]:
-    """Yield custom resources: with the required fields, with all plain ones, and with all.
+    """Yield custom resources with the required fields, with all plain fields, and with all fields.
 
-    Each comes first with dates in the past, since no run lasts until a job is due in some years.
+    Variants with past dates come first, since no run lasts until a future date is due.
     """
     schema = schema_of(api_version, crd)
     spec = (schema.get("properties") or {}).get("spec") or {}
@@ -122,7 +122,7 @@ def schema_of(api_version: str, crd: Object) -> Object:
 
 
 def _plausible(value: Any, year: str) -> Any:
-    """Let the made-up references name a Deployment, and move the made-up dates to a year."""
+    """Point generated references at a Deployment, and move generated dates to the given year."""
     if isinstance(value, str):
         return re.sub(rf"^{_YEAR}(?=-\d\d-\d\d)", year, value)
     if isinstance(value, list):
@@ -134,7 +134,7 @@ def _plausible(value: Any, year: str) -> Any:
 
 
 def mended(value: Any, schema: Object, path: Sequence[str]) -> Any:
-    """Give the field at a path a value from its schema, or remove it if the schema lacks it."""
+    """Set a field to a value from its schema, or remove a field that the schema lacks."""
     name, *rest = path
     if isinstance(value, list) and rest:
         return [mended(item, schema.get("items") or {}, rest) for item in value]
@@ -149,7 +149,7 @@ def mended(value: Any, schema: Object, path: Sequence[str]) -> Any:
 
 
 def consumer(claim: Object) -> Object:
-    """Return a pod that uses a claim, which may not be provisioned before that."""
+    """Return a pod that uses a claim, since a claim may stay unbound until a pod uses it."""
     metadata = claim["metadata"]
     pod = minimal("v1", "Pod", {key: metadata[key] for key in metadata.keys() & {"namespace"}})
     volume = {"name": "data", "persistentVolumeClaim": {"claimName": metadata["name"]}}

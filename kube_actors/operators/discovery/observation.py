@@ -35,7 +35,7 @@ _STUCK = (
 
 
 class Served(NamedTuple):
-    """A kind that the API serves. ``definition`` is its CRD, if it has one."""
+    """A kind that the API serves. ``definition`` is the CRD of a custom kind."""
 
     api_version: str
     kind: str
@@ -45,12 +45,12 @@ class Served(NamedTuple):
 
     @property
     def group(self) -> str:
-        """The API group; "" for the core one."""
+        """The API group; "" for the core group."""
         return self.api_version.rpartition("/")[0]
 
 
 class Watch(NamedTuple):
-    """A list or watch request of the operator. An empty field does not restrict it."""
+    """A list or watch request of the operator. An empty field means no restriction."""
 
     group: str
     resource: str
@@ -89,7 +89,7 @@ class Observation:
 
 
 def served_kinds(objects: Sequence[Object]) -> list[Served]:
-    """List the built-in kinds and those of the CRDs in ``objects``, without bookkeeping."""
+    """List the built-in kinds and the kinds that ``objects`` define, except bookkeeping kinds."""
     kinds = [Served(k.api_version, k.kind, k.plural, k.namespaced) for k in BUILTIN.all()]
     kinds += (
         Served(
@@ -102,7 +102,7 @@ def served_kinds(objects: Sequence[Object]) -> list[Served]:
 
 
 class Grade(IntEnum):
-    """The reaction of an operator to an input. From ``UNFINISHED`` on, a test has a result."""
+    """How well an operator reacted to an input. ``UNFINISHED`` and better are worth testing."""
 
     REJECTED = 0
     IDLE = 1
@@ -131,7 +131,7 @@ class Reaction(NamedTuple):
 
 
 def work_in(record: Record) -> list[Work]:
-    """Return an operator's real work, without installing itself; changes of a status come last."""
+    """Return an operator's real work, except its own installation; status changes come last."""
     work = (w for w in real_work(record.moments) if not _INSTALLATION.fullmatch(w.key.resource))
     return sorted(work, key=lambda each: each.is_status)
 
@@ -171,7 +171,7 @@ def assess(record: Record) -> Reaction:
 
 
 def _is_stuck(unmet: Unmet) -> bool:
-    """Check for a sign that a better input may remove, unlike a phase that takes a real server."""
+    """Check for a sign of unfinished work that a better input, and no real server, may remove."""
     is_claim = unmet.key is not None and unmet.key.resource == "persistentvolumeclaims"
     return unmet.sign in _STUCK or is_claim or "not found" in unmet.message
 
@@ -179,7 +179,8 @@ def _is_stuck(unmet: Unmet) -> bool:
 def missing_objects(record: Record, kinds: Sequence[Served]) -> Iterator[Missing]:
     """Yield the objects that the operator did not find, and did not try to create.
 
-    A client with a cache sends no request for them, but its error is in the log or in a status.
+    A client with a cache sends no request for such an object, but its error is in the log or in a
+    status.
     """
     by_word = {word: kind for kind in reversed(kinds) for word in (kind.plural, kind.kind.lower())}
     asked = [

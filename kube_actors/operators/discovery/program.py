@@ -36,9 +36,9 @@ _LAUNCH = re.compile(
 
 
 def find_programs(repository: Repository, deployment: Deployment | None) -> Iterator[list[Choice]]:
-    """Yield the options of each way to start the operator, first that of its container.
+    """Yield the options of each way to start the operator, beginning with its container's command.
 
-    Raises NotDiscovered if there is none.
+    Raises NotDiscovered if no way is found.
     """
     known: list[object] = []
     problem = (
@@ -88,7 +88,7 @@ class _Finder:
         )
 
     def in_image(self) -> Iterator[list[Choice]]:
-        """Yield the program of the likeliest image alone: others may be agents of a node."""
+        """Yield the program of the likeliest image only, since other images may be node agents."""
         is_go = _GO_OPERATOR.search(self._repository.source) or not _PYTHON_OPERATOR.search(
             self._repository.source
         )
@@ -122,7 +122,7 @@ class _Finder:
         return self._as_in_image(find_other_programs(*self._images[0][:2]))
 
     def _as_in_image(self, programs: Iterator[list[Choice]]) -> Iterator[list[Choice]]:
-        """Give processes the arguments, files and variables of their image."""
+        """Add the arguments, files and environment variables that the program has in its image."""
         layout, _, arguments = self._images[0]
         own = self._without_pod_arguments(arguments)
         for *options, last in programs:
@@ -132,7 +132,7 @@ class _Finder:
             yield [*options, last._replace(value=line), *parts, *self._variables(layout)]
 
     def _without_pod_arguments(self, arguments: list[str]) -> list[str] | None:
-        """Drop the arguments that the pod adds itself; None if the command does not end in them."""
+        """Drop the pod's arguments from a command; None if the command lacks them."""
         count = len(arguments) - len(self._pod_arguments)
         return arguments[:count] if arguments[count:] == self._pod_arguments else None
 
@@ -151,7 +151,7 @@ class _Finder:
 
 
 def watched_namespace(program: Sequence[Choice], deployment: Deployment | None) -> str:
-    """Return the only namespace that the operator watches, if that is not its own; or else ""."""
+    """Return the single namespace that the operator watches, if not its own; otherwise ""."""
     container = deployment.pod["spec"]["containers"][0] if deployment and deployment.pod else {}
     own_namespace = deployment.namespace if deployment else "default"
     env = _known_variables(container, own_namespace)
@@ -189,7 +189,7 @@ def _variable_names(container: Object, deployment: Deployment | None) -> set[str
 
 
 def _layouts(repository: Repository, container: Object, env: Mapping[str, str]) -> Iterator[Layout]:
-    """Yield a layout for each Dockerfile, the likeliest first, and then one without any."""
+    """Yield a layout for each Dockerfile, the likeliest first, and then an empty layout."""
     image_name = re.split("[:@]", (container.get("image") or "").rpartition("/")[2])[0]
 
     def rank(path: Path) -> tuple[bool, ...]:

@@ -1,4 +1,4 @@
-"""Translates the command of a Python operator's image into one that runs in its repository."""
+"""Translates the command of a Python operator's image into a command for its repository."""
 
 import os
 import posixpath
@@ -25,7 +25,7 @@ _PROJECT = r"pyproject\.toml|setup\.(py|cfg)"
 
 
 def translate(layout: Layout, program: Sequence[str]) -> list[str] | None:
-    """Return a program of the image with the repository's paths; None if it is not Python."""
+    """Rewrite an image's command with the repository's paths; None if the command is not Python."""
     repository = layout.repository
     match program:
         case ["kopf", "run", *handlers] if handlers:
@@ -75,7 +75,7 @@ def guess_programs(repository: Repository) -> Iterator[tuple[list[str], str]]:
 
 
 def _has_control_loop(program: Path, sources: Mapping[Path, str]) -> bool:
-    """Check whether a file watches or polls, itself or in the modules that it imports."""
+    """Check whether a file, or a module that it imports, watches or polls the API."""
     reached = [program]
     for path in reached:
         if _CONTROL_LOOP.search(sources[path]):
@@ -166,7 +166,7 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
 
 
 def _is_needed(copy: str) -> bool:
-    """Avoid a copy of the whole repository, unless the source names its path in the image."""
+    """Check whether to copy a path. The whole repository is copied only if the source names it."""
     return not copy.startswith(".:") or copy[2:] in Repository().source
 
 
@@ -179,7 +179,7 @@ def _only_registers_handlers(program: str, arguments: Sequence[str]) -> bool:
 
 
 def find_environments(repository: Repository) -> list[list[Choice]]:
-    """List the options for the repository's virtual environments, or else for the active one."""
+    """List the options for the repository's virtual environments, or for the active environment."""
     projects = repository.named(rf"{_PROJECT}|requirements\.txt")
     folders = dict.fromkeys([Path(), *(path.parent for path in projects)])
     markers = [path for folder in folders for path in sorted(folder.glob("*/pyvenv.cfg"))]
@@ -196,10 +196,10 @@ def find_environments(repository: Repository) -> list[list[Choice]]:
 def with_console_script(
     options: Sequence[Choice], environment: Sequence[Choice]
 ) -> Iterator[Choice]:
-    """Start kopf by its console script, as an image does, if the environment has that.
+    """Start kopf by its console script, as an image does, if the script is installed.
 
     ``python -m kopf`` would put the working directory on the import path, where an operator.py
-    hides the standard module. It remains for handlers that are given as modules.
+    hides the standard module. ``-m`` is kept for handlers that are given as modules.
     """
     folder = f"{environment[0].value}/bin" if environment else os.path.dirname(sys.executable)
     for choice in options:

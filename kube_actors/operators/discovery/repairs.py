@@ -64,7 +64,7 @@ _NO_DEPENDENCY = re.compile(
 def repair_input(
     tried: Input, reaction: Reaction, seen: Observation, inputs: Inputs, defects: Defects
 ) -> Input | None:
-    """Return an input with what it lacked in a trial, if that can be told."""
+    """Return an input plus the objects or fields that it lacked in a trial, if those are known."""
     main = tried.main
     if reaction.grade is Grade.REJECTED and not has_custom_group(main):
         # Docs often show only the metadata, or a version that is no longer served.
@@ -157,7 +157,7 @@ def _placed(obj: Object, namespace: str) -> Object:
 def _supply(
     missing: Missing, namespace: str, keys: Sequence[str], inputs: Inputs
 ) -> Iterator[Object]:
-    """Yield the repository's object of that name, or else another or a made-up one."""
+    """Yield the repository's object with a name, or else a similar or a generated object."""
     kind = missing.kind
     samples = [
         obj
@@ -179,13 +179,13 @@ def _supply(
 
 
 def _is_filled(obj: Object) -> bool:
-    """Check that a Secret has base64 for its values, and not an instruction to the reader."""
+    """Check that a Secret's values are base64, and not instructions such as "<your token>"."""
     values = (text for _, text in _strings(obj.get("data")) if obj["kind"] == "Secret")
     return all(re.fullmatch(r"([A-Za-z\d+/=]{4})*", text) for text in values)
 
 
 def _referenced(main: Object, seen: Observation, inputs: Inputs) -> Iterator[Object]:
-    """Yield the namespaces that an object names, and the samples whose names it has."""
+    """Yield the namespaces and the sample objects that an object refers to by name."""
     fields = list(_strings(main | {"metadata": main["metadata"].get("annotations")}))
     for field, text in fields:
         if re.search(r"(?i)namespaces?$|-to$", field):
@@ -230,7 +230,7 @@ def repair_start(
 
 
 def missing_dependency(failure: str, repository: Repository) -> str:
-    """Name the module, library or program from outside the repository that a start lacked."""
+    """Name the external module, library or program for lack of which the operator did not start."""
     own = {part for path in repository.sources(".py") for part in path.with_suffix("").parts}
     names = ("".join(groups) for groups in _NO_DEPENDENCY.findall(failure))
     return next((name for name in names if name not in own), "")
@@ -248,7 +248,7 @@ def missing_arguments(output: str) -> Iterator[Choice]:
 
 
 def missing_files(output: str, repository: Repository) -> Iterator[Choice]:
-    """Yield a certificate, or the repository's likeliest file, for each that was not found."""
+    """Yield a certificate, or the repository's likeliest file, for each file that was not found."""
     lines = "\n".join(filter(_NO_FILE.search, output.splitlines()))
     for path in map(Path, dict.fromkeys(_PATH.findall(lines))):
         if os.path.exists(path) or re.search(r"serviceaccount|\.kube|\.go$", str(path)):
@@ -270,7 +270,7 @@ def missing_files(output: str, repository: Repository) -> Iterator[Choice]:
 
 
 def _keys_used(value: Any, name: str) -> Iterator[str]:
-    """Yield the keys that a pod reads from the ConfigMap or Secret of a name."""
+    """Yield the keys that a pod reads from the ConfigMap or Secret with the given name."""
     if isinstance(value, dict) and name in (value.get("name"), value.get("secretName")):
         yield from (text for field, text in _strings(value) if field == "key")
     elif isinstance(value, dict | list):
@@ -323,7 +323,7 @@ def missing_definitions(record: Record, repository: Repository) -> Iterator[Choi
 
 
 def _selected_kinds(selector: dict[str, str], repository: Repository) -> list[tuple[str, str]]:
-    """Return the version and kind for a selector of kopf, as a sample or the source spells them."""
+    """Return the version and kind of a kopf selector, spelled as in a sample or the source."""
     group, version = selector.pop("group", ""), selector.pop("version", "v1")
     if not (name := next(iter(selector.values()), "")):
         return []

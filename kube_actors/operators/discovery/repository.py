@@ -25,7 +25,7 @@ _TOOL = re.compile(
 
 
 class NotDiscovered(ValueError):
-    """The repository does not show something that a test needs; the message names the option."""
+    """Discovery did not find something that a test needs; the message names the option to give."""
 
 
 class Choice(NamedTuple):
@@ -48,7 +48,7 @@ def is_tool(name: str) -> bool:
 
 
 def objects_in(text: str) -> list[Object]:
-    """Return the objects of a manifest; none if it is a template or anything else."""
+    """Return the objects of a manifest file; none for a template or any other file."""
     try:
         values = [document.value for document in parse_documents(text, allow_duplicates=True)]
     except InputError:
@@ -66,10 +66,10 @@ def objects_in(text: str) -> list[Object]:
 
 
 class Repository:
-    """An index of relative paths: the product's before auxiliary ones, and shallow ones first.
+    """An index of a repository's files: product before tests and examples, and shallow paths first.
 
-    ``text`` and ``objects`` read a file once, and give nothing for one that cannot be read. The
-    ``others`` that are directories outside the working directory are indexed too.
+    ``text`` and ``objects`` read a file once, and return nothing for a file that cannot be read.
+    Directories in ``others`` are indexed too, even outside the working directory.
     """
 
     def __init__(self, others: Iterable[object] = ()) -> None:
@@ -106,7 +106,7 @@ class Repository:
 
     @cached_property
     def source(self) -> str:
-        """The text of the product's own source: in Go and Python, if that has a client."""
+        """The product's source text: only Go and Python, if those have a Kubernetes client."""
         text = "\n".join(map(self.text, (*self.sources(".go"), *self.sources(".py"))))
         if re.search(r"k8s\.io/|(import|from) (kopf|kr8s|\w*kube)", text):
             return text

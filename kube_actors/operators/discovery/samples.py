@@ -28,7 +28,7 @@ _FIELD = re.compile(r"(?m)^([ -]*([\w./-]+): +)(.+)$")
 
 
 class Sample(NamedTuple):
-    """Objects that belong together. ``is_file`` says that they are exactly those of ``path``."""
+    """Objects that belong together. ``is_file`` means that ``path`` holds only these objects."""
 
     path: Path
     objects: list[Object]
@@ -97,7 +97,7 @@ def _blocks(text: str) -> Iterator[str]:
 
 
 def _filled(text: str) -> str:
-    """Give values to the variables and placeholders in a manifest's fields, but not in scripts."""
+    """Fill in the variables and placeholders in a manifest's fields, except in embedded scripts."""
 
     def fill(field: re.Match[str]) -> str:
         head, name, value = field.groups()
@@ -117,7 +117,7 @@ def _parse(text: str) -> list[Object]:
 
 
 def _objects(value: Any) -> Iterator[Object]:
-    """Yield a value if it is an object, with a name if it has none; or the items of a List."""
+    """Yield a value if it is a Kubernetes object, naming it if needed; or yield a List's items."""
     match value:
         case {"kind": "List", "items": list(items)}:
             yield from (obj for item in items for obj in _objects(item))

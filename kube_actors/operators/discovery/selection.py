@@ -49,7 +49,7 @@ _ISOLATION = Choice(
 
 
 class NothingWorks(NotDiscovered):
-    """No candidate did real work. ``choices`` are the options of the one that came closest."""
+    """No candidate did real work. ``choices`` are the options of the closest candidate."""
 
     def __init__(self, message: str, choices: Sequence[Choice]) -> None:
         super().__init__(message)
@@ -57,7 +57,7 @@ class NothingWorks(NotDiscovered):
 
 
 class _Result(NamedTuple):
-    """The best that a candidate did; ``grade`` is None if it did not start."""
+    """The best result of a candidate; ``grade`` is None if the operator did not start."""
 
     grade: Grade | None
     text: str
@@ -71,7 +71,7 @@ class Selection:
     Args:
         candidates: The ranked candidates, with the user's options.
         make_test: Builds the operator, and returns the test with these further options. It raises
-            ValueError if they are of no use.
+            ValueError if the options cannot be used.
         show: Gets a line for each attempt.
         clock: Returns the time in seconds.
     """
@@ -96,10 +96,10 @@ class Selection:
         """The search that has shown an error of an installation."""
 
     def choose(self) -> list[Choice]:
-        """Return the options with which the operator works; or starts, if it needs no inputs.
+        """Return options with which the operator works, or starts if it needs no input.
 
         Raises:
-            NotDiscovered: There is no candidate, or as NothingWorks, none that works.
+            NotDiscovered: There is no candidate. The subclass NothingWorks means that none works.
             ValueError: The user's own manifests cannot be rendered.
         """
         given, errors = self._candidates.given, list[str]()
@@ -150,19 +150,19 @@ class Selection:
         return choices
 
     def as_process(self) -> list[Choice] | None:
-        """Return the chosen options with a process for the Python program, if that is possible."""
+        """Return the chosen options with the Python program as an ordinary process, if possible."""
         best = self._best()
         process = self._to_process(best.candidate)
         return [*process.choices, *best.inputs] if process else None
 
     def _best(self) -> _Result:
-        """Return the best usable result, or else the first with an input, or that started."""
+        """Return the best usable result; or else the first that had an input, or that started."""
         return max(
             self._results, key=lambda r: (_merit(r.grade), bool(r.inputs), r.grade is not None)
         )
 
     def _is_promising(self, candidate: Candidate) -> bool:
-        """Skip other programs once one has reacted, and never hide an error of the manifests.
+        """Check whether to try a candidate: not after another reacted, or the manifests were wrong.
 
         After a missing dependency, only the same program in another environment is tried.
         """
@@ -199,13 +199,13 @@ class Selection:
         return evolve(candidate, program=list(to_process(candidate.program)))
 
     def _isolated(self, candidate: Candidate) -> Candidate:
-        """Give the user's own command the network that an installation would have given it."""
+        """Give the user's command the private network that it would get with an installation."""
         if candidate.deployment or "operator" not in self._candidates.given:
             return candidate
         return evolve(candidate, installation=[_ISOLATION])
 
     def _try(self, candidate: Candidate) -> _Result:
-        """Run a candidate, and again for as long as that shows something to supply."""
+        """Run a candidate, and rerun it for as long as each trial shows something to supply."""
         self._show(f"trying {candidate}")
         search = _InputSearch(self._candidates, candidate, self._show)
         for _ in range(_REPAIRS_MAX):
@@ -238,7 +238,7 @@ class Selection:
         return _Result(None, failure, candidate) if failure else result
 
     def _run(self, search: "_InputSearch") -> str:
-        """Make one trial, and return why the operator did not start, if it did not."""
+        """Make one trial; return the reason if the operator did not start."""
         self._runs += 1
         test, record = None, Record(0)
         try:
@@ -269,7 +269,7 @@ class Selection:
 
 
 def _module(candidate: Candidate) -> list[str]:
-    """Name a program so that a file and its module are the same."""
+    """Return a program's module name, so that a file and its ``-m`` form count as one program."""
     lines = [str(c.value) for c in candidate.program if c.option in ("python", "operator")]
     return re.split(r"[./ ]", "".join(lines).removesuffix(".py"))[-2:]
 
@@ -295,9 +295,9 @@ class _InputSearch:
     """Chooses the inputs for the trials of one candidate.
 
     Attributes:
-        repairs: The options without which further inputs are not worth trying.
-        is_finished: False while there are inputs left, as when one has ended a trial.
-        defects: The errors of the installation, for which nothing is supplied.
+        repairs: The options to add before further inputs are tried.
+        is_finished: False while inputs are left, as when an input has ended a trial early.
+        defects: The errors of the installation, which must not be worked around.
         is_denied: True once an input needs a permission that the roles lack. That input is kept.
         lacks_definition: True once an image has asked for a kind that nothing defines.
     """
@@ -318,7 +318,7 @@ class _InputSearch:
         self._start: Reaction | None = None
 
     def propose(self, choices: Iterator[Choice], record: Record) -> None:
-        """Add the new repairs that override no variable of the user, and hide no defect."""
+        """Add repair options, unless they override a user's variable or hide a defect."""
         given = self._candidates.given.get("env", ())
         variables = tuple(f"{text.partition('=')[0]}=" for text in given)
         for choice in choices:
@@ -337,11 +337,11 @@ class _InputSearch:
                 self.lacks_definition = True
 
     def propose_definitions(self, record: Record) -> None:
-        """Propose the CRDs that the operator has missed."""
+        """Propose the CRDs that the operator asked for and did not find."""
         self.propose(repairs.missing_definitions(record, self._candidates.repository), record)
 
     def note_denials(self, record: Record, namespaces: Sequence[str] = ()) -> bool:
-        """Note the forbidden requests, in any or these namespaces; return whether one is new."""
+        """Note forbidden requests, optionally only in some namespaces; True if any is new."""
         count = len(self.defects.found)
         for line in denied_requests(record) if self.candidate.has_roles else ():
             if not namespaces or line.namespace in namespaces:
@@ -349,7 +349,7 @@ class _InputSearch:
         return len(self.defects.found) > count
 
     def next_input(self, seen: Observation, record: Record) -> Input | None:
-        """Return the likeliest input that has not been tried, while one may still be better."""
+        """Return the likeliest untried input, unless no input can improve on the best reaction."""
         self._seen = seen
         if self._start is None:
             self._start = assess(record)
@@ -386,7 +386,7 @@ class _InputSearch:
         yield from self._custom if is_watched else ()
 
     def report(self, tried: Input, reaction: Reaction, seen: Observation) -> None:
-        """Keep a reaction, and prepare the same input with what it lacked."""
+        """Save a reaction, and queue the same input again with the objects that it lacked."""
         has_roles = self.candidate.has_roles
         is_our_doing = tried.is_made_up if reaction.record.violations else not has_roles
         if reaction.grade is Grade.FAULTY and is_our_doing:
@@ -432,7 +432,7 @@ class _InputSearch:
 
 
 def _closeness(tried: Input, reaction: Reaction) -> tuple[int, ...]:
-    """Rank an attempt. An error about a made-up object says little about the operator."""
+    """Rank how close an attempt came. An error about a generated object counts for little."""
     return (
         _merit(reaction.grade),
         bool(reaction.grade),

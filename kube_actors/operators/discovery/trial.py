@@ -83,10 +83,10 @@ class Trial(OperatorRun):
             await self._try(candidate)
 
     async def recover(self) -> None:
-        """Check nothing."""
+        """Do nothing, since a trial checks no final state."""
 
     def outcome(self) -> Record:
-        """Report the input that ended the run, if one did."""
+        """Report the reaction to the input that ended the run early, if there is such an input."""
         if self._current:
             self._report(assess(self._recent()))
         return super().outcome()
@@ -162,7 +162,7 @@ class Trial(OperatorRun):
     async def _await_idle(
         self, is_done: Callable[[], bool], idle_s: float, is_over: Callable[[], bool] = bool
     ) -> None:
-        """Wait until the operator is done and quiet, or has had ``idle_s`` with nothing to do."""
+        """Wait until the operator has worked and is quiet, or has done nothing for ``idle_s``."""
         observer, pace, quiet_s = self._observer, self._test.operator.pace, self._test.quiet_s
         observer.last_activity_s = anyio.current_time()
         deadline_s = anyio.current_time() + (START_S + idle_s) * pace
@@ -213,7 +213,7 @@ class Trial(OperatorRun):
         return self._since(self._first_moment, self._first_byte)
 
     def _since(self, moment: int, byte: int) -> Record:
-        """Return the rest of the record from a moment and a byte of the operator's output on."""
+        """Return the record's events and output from the given positions on."""
         output = self._output.getvalue()[byte:]
         writes = [
             (offset - byte, at_s, position - moment)

@@ -1,7 +1,7 @@
 """The third stage: derives symptoms, their causes and the exemptions from records.
 
-Everything here is a pure function of records, so its tests need no cluster. It imports neither the
-code that makes a run nor that which shows the result.
+Everything here is a pure function of records, so its tests need no cluster. The package imports
+neither ``run`` nor ``report``.
 """
 
 from kube_actors.operators.judge import exemptions, reruns, review, schedules, updates

@@ -1,4 +1,4 @@
-"""Recognizes what kopf and kubectl store in an object about their own handling of it. Pure."""
+"""Recognizes the bookkeeping fields that kopf and kubectl store in an object. Pure."""
 
 import re
 from collections import defaultdict
@@ -37,18 +37,18 @@ _Field = tuple[Key, str]
 
 
 def is_redundant(path: str) -> bool:
-    """Check for a copy of the object, which would repeat every difference, or a count of tries."""
+    """Check for a retry counter, or a stored copy of the object that repeats its fields."""
     return bool(_COPY.fullmatch(path) or _TRANSIENT.fullmatch(path))
 
 
 def is_bookkeeping(path: str, *values: object) -> bool:
-    """Check for any field of kopf or kubectl. Under a custom prefix, its ``values`` show that."""
+    """Check for a field of kopf or kubectl; under a custom prefix, ``values`` identify it."""
     is_progress = is_annotation(path) and any(_PROGRESS.match(str(value)) for value in values)
     return is_progress or is_redundant(path) or bool(_KOPF.match(path))
 
 
 class _Handling(NamedTuple):
-    """kopf's move from one handled version of an object to the next; ``old`` is "" at first."""
+    """kopf's handling of one change of an object; ``old`` is "" if the object was created."""
 
     old: str
     new: str
@@ -60,9 +60,9 @@ class _Handled:
     kopf stores a result along with its own record of the handling, or in its very next write.
 
     Attributes:
-        handlings: The moves of each object.
+        handlings: The handled changes of each object.
         causes: For each write of a field, its handling; None if the write was not part of one.
-        resumed: The fields that first appeared because a further instance took over an object.
+        resumed: The fields that first appeared because a restarted operator took over an object.
     """
 
     def __init__(self, record: Record) -> None:
@@ -82,7 +82,7 @@ class _Handled:
             self._add(key, changes)
 
     def _add(self, key: Key, writes: list[tuple[int, Change]]) -> None:
-        """Add the operator's changes of one object, each with the number of its instance."""
+        """Add the operator's changes of one object, each with the number of the instance."""
         states = [(_state(change.before), _state(change.after)) for _, change in writes]
         moves = [_Handling(_version(before), _version(after)) for before, after in states]
         self.handlings[key] = [move for move in moves if move.old != move.new]
@@ -103,9 +103,10 @@ class _Handled:
 def incomparable_results(
     record: Record, other: Record, differences: list[Difference]
 ) -> list[Difference]:
-    """Return the ``differences`` in results of kopf's handlers that the runs did not call alike.
+    """Return the ``differences`` in the results of kopf handlers that two runs called differently.
 
-    That happens if one run saw two versions of an object as one, or was started more often.
+    That happens if a run saw two changes of an object at once, or restarted the operator more
+    often.
     """
     if not any(difference.path.startswith(".status.") for difference in differences):
         return []
@@ -127,9 +128,10 @@ def incomparable_results(
 
 
 def _follows_merged_steps(field: _Field, one: _Handled, other: _Handled) -> bool:
-    """Check for a field that only creation, or only updates, wrote, and for other versions.
+    """Check for a field that only creations or only updates wrote, for other versions in each run.
 
-    One that both write, or that changes outside a handling or twice in one, describes the object.
+    A field is compared if both kinds of handler write it, or if it changes outside a handling, or
+    twice in the same handling.
     """
     key = field[0]
     written = [run.causes.get(field, []) for run in (one, other)]
@@ -179,7 +181,7 @@ def _version(state: dict[str, object]) -> str:
 
 
 def _names(states: tuple[dict[str, object], ...], handler: str) -> bool:
-    """Check whether kopf records the progress of a handler, as it does if it calls several."""
+    """Check whether kopf's state names a handler, as it does if kopf calls several handlers."""
     return any(
         path.endswith(f"/{handler}") or path.startswith(f".status.kopf.progress.{handler}.")
         for state in states

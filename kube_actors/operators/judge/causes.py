@@ -1,8 +1,8 @@
 """Grouping of failed runs by their likely cause. Pure.
 
 Two runs share a cause if they end with the same exception at the same line, or else have the same
-symptom, such as the first difference of their final states. Runs that differ in both still share
-one if like faults hit the same request, and the same resource ends wrong.
+symptom, such as the first difference of their final states. Other runs share a cause if similar
+faults hit the same request, and the same resource ends wrong.
 """
 
 import hashlib
@@ -57,10 +57,10 @@ class Cause:
 
     ``symptom`` is the signature of the violation, without its values. If the final state was wrong,
     ``subject`` is the resource that differed. If the operator ``exited``, every fault counts as a
-    restart. ``interrupted`` is its last write of the step before a fault hit one of its requests.
-    ``exception`` is the signature of the error that the operator ended with. ``secrets`` are the
-    Secrets in the lines that leaked a value. ``abandoned`` is a failed write that it logged and
-    never repeated, with the line that logged it.
+    restart. ``interrupted`` is the operator's last write of the step before a fault hit one of its
+    requests. ``exception`` is the signature of the error that the operator ended with. ``secrets``
+    are the Secrets in the lines that leaked a value. ``abandoned`` is a failed write that the
+    operator logged and never repeated, with the source line of the log call.
     """
 
     invariant: str
@@ -76,7 +76,7 @@ class Cause:
 
     @property
     def id(self) -> str:
-        """An identifier that depends on no seed, point, step or value. Users store it."""
+        """The finding's ID, which depends on no seed, point, step or value. Users store it."""
         situations = sorted({self._situation(point) for point in self.faults})
         text = "\n".join((self.symptom, *situations))
         return f"{self.invariant}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
@@ -87,7 +87,7 @@ class Cause:
         return " and ".join(dict.fromkeys(map(self._situation, self.faults)))
 
     def same_symptom(self, other: "Cause") -> bool:
-        """Check whether both violate the same invariant in the same way."""
+        """Check whether two causes violate the same invariant in the same way."""
         return (self.invariant, self.symptom) == (other.invariant, other.symptom)
 
     def explains(self, other: "Cause") -> bool:
@@ -101,11 +101,11 @@ class Cause:
 
     @property
     def _gave_up(self) -> bool:
-        """True if it logged a failed request and went on, which points to its error handling."""
+        """True if the operator logged a failed request and went on, without a retry."""
         return self.logged_error and self.situation == "a failed request"
 
     def same_trigger(self, other: "Cause") -> bool:
-        """Check whether like faults made another run fail in a like way."""
+        """Check whether similar faults made another run fail in a similar way."""
 
         def alike(point: InjectionPoint, other_point: InjectionPoint) -> bool:
             """Check whether two faults put the operator in the same kind of situation."""
@@ -145,7 +145,7 @@ def cause_of(
     differences: Sequence[Difference],
     faults: tuple[InjectionPoint, ...],
 ) -> Cause:
-    """Describe a violation so that those which differ only in names and numbers are equal."""
+    """Return a violation's cause, without the names and numbers that vary between runs."""
     interrupted = _interrupted(record, faults[0]) if len(faults) == 1 else ""
     errors = logged_errors(record.output, first_fault_s(record))
     # A safety violation is complete when it happens, whatever fails later.
@@ -161,7 +161,7 @@ def cause_of(
 
 
 def _abandoned_write(record: Record, resource: str, errors: Sequence[LoggedError]) -> str:
-    """Describe the last write of a resource, if it failed and klog names the line that noticed."""
+    """Describe a resource's last write, if it failed and klog gives the error's source line."""
     writes = [line for line in record.lines if is_write(line) and line.resource == resource]
     source = _KLOG_SOURCE.match(errors[-1].text) if errors else None
     if source and writes and writes[-1].code >= 400:
@@ -176,7 +176,7 @@ def first_fault_s(record: Record) -> float:
 
 
 def _final_exception(errors: Sequence[LoggedError]) -> str:
-    """Return the signature of the last error, if it has the operator's own frames or recurs."""
+    """Return the last error's signature, if the error recurs or is in the operator's code."""
     if not errors:
         return ""
     *earlier, last = errors
@@ -185,7 +185,7 @@ def _final_exception(errors: Sequence[LoggedError]) -> str:
 
 
 def _interrupted(record: Record, point: InjectionPoint) -> str:
-    """Describe the last write that took effect in the step in which a fault failed a request."""
+    """Describe the last successful write of the step in which a fault made a request fail."""
     if point.fault in _UNACKNOWLEDGED:
         return " ".join(_request(point))
     last_write = ""

@@ -1,7 +1,8 @@
 """The ``Mask``: which values differ between any two runs, and so are not compared. Pure.
 
-Values that a run issued are recognized by ``provenance``, and histories by ``histories``. The rest
-is learned from the fault-free runs. Objects with generated names are matched by owner and shape.
+Values that the cluster assigned are recognized by ``provenance``, and histories by ``histories``.
+All other varying values are learned from the fault-free runs. Objects with generated names are
+matched by owner and shape.
 """
 
 import re
@@ -61,13 +62,14 @@ class Mask:
         nameless: Resources whose names are never compared.
         names: The patterns of generated names.
         leaks: Resources that the operator leaves behind without faults.
-        standing: The aliases of objects that it creates for itself, with no step taken.
-        given: The times and UUIDs in the user's manifests, and those that every fault-free run
-            writes. No run issued them, so they are compared.
-        copies: The fields that share a generated value. It is masked, but they must agree.
+        standing: The aliases of objects that the operator creates before the user's first step.
+        given: The times and UUIDs in the user's manifests, or in every fault-free run. These values
+            do not vary, so they are compared.
+        copies: The fields that share a generated value. The value is masked, but the fields must
+            agree.
         lists: How the histories outside a status vary without faults.
         reported: Fields, in the form of ``learned``, that are wrong without any fault, or that
-            depend on the way to the spec. No fault is to blame for them.
+            depend on how the spec was reached. No fault is blamed for these fields.
         varying_lines: For a ``learned`` text that also has constant lines, which lines vary.
     """
 
@@ -92,7 +94,7 @@ class Mask:
         return mask.hide(mask.variations(records), records)
 
     def learn_volatile(self, records: Sequence[Record]) -> "Mask":
-        """Add generated names and map keys, the fields that a timer keeps changing, and copies."""
+        """Mask generated names, map keys and values, and the fields that a timer keeps changing."""
         mask = evolve(self, names=self.names.learn([record.objects for record in records]))
         mask = mask.hide([field for record in records for field in mask._periodic_fields(record)])
         if len(records) == 1:
@@ -103,7 +105,7 @@ class Mask:
         return mask.hide(_generated_keys(mask.variations(records)))
 
     def learn_standing(self, record: Record) -> "Mask":
-        """Add the objects that were created in a run before its first step."""
+        """Add the objects that the operator created before the user's first step."""
         aliases = self.names.aliases(record.objects)
         startup_changes = (
             moment.what
@@ -114,7 +116,7 @@ class Mask:
         return evolve(self, standing=self.standing.union(created))
 
     def may_remain(self, key: Key, state: State) -> bool:
-        """Check whether an object is one that outlives the user's objects without faults too."""
+        """Check whether an object also outlives the user's objects in the fault-free runs."""
         return key.resource in self.leaks or self.names.aliases(state, [key])[key] in self.standing
 
     def hide(self, fields: Collection[tuple[Key, str]], records: Sequence[Record] = ()) -> "Mask":
@@ -140,7 +142,7 @@ class Mask:
         return evolve(self, learned=learned, varying_lines=lines)
 
     def with_reported(self, fields: Iterable[tuple[Key, str]]) -> "Mask":
-        """Return a mask that also has these fields among the ``reported``."""
+        """Return a mask that also has these fields in ``reported``, so that no fault is blamed."""
         return evolve(self, reported=self.reported.union(f"{key} {path}" for key, path in fields))
 
     def variations(self, records: Sequence[Record]) -> dict[tuple[Key, str], list[str]]:
@@ -180,14 +182,14 @@ class Mask:
     def between(
         self, record: Record, expected: Record, resources: Collection[str]
     ) -> list[Difference]:
-        """List the ``differences`` between two runs' ends that their records do not explain."""
+        """List the ``differences`` in two runs' final states that the records do not explain."""
         return Comparison(self, (record, expected), resources).differences(RULES)
 
     def compare(self, record: Record, expected: Record) -> list[Difference]:
-        """List the ``differences`` between the ends of two runs of one scenario.
+        """List the ``differences`` between the final states of two runs of one scenario.
 
         kopf stores a handler's result in the status. If the runs did not call the same handlers,
-        because one saw two changes at once or was restarted, these results are not comparable.
+        because a run saw two changes at once or was restarted, these results are not comparable.
         """
         differences = self.between(record, expected, written(record) | written(expected))
         results = incomparable_results(record, expected, differences)
@@ -197,7 +199,7 @@ class Mask:
         return differences + [each for each in inconsistent if each[:2] not in fields]
 
     def inconsistencies(self, record: Record, expected: Record) -> Iterator[Difference]:
-        """Yield what is wrong among masked values: unequal copies, repeats and empty values."""
+        """Yield flaws in masked values: unequal copies, repeated entries and empty values."""
         yield from diverged_copies(self.copies, record, expected, self.names, self.ignored)
         yield from self.lists.repeats(
             record, expected, self.names, self.given, self.ignored, self.learned | self.reported
@@ -222,7 +224,7 @@ class Mask:
     def divergence(
         self, record: Record, fault_free: Record, differences: Sequence[Difference] = ()
     ) -> Change | None:
-        """Find the first change that the fault-free run did not make, or not so often.
+        """Find the first change that the fault-free run did not make, or made less often.
 
         With ``differences``, only changes to those fields count.
         """
@@ -252,7 +254,7 @@ class Mask:
         return None
 
     def _periodic_fields(self, record: Record) -> Iterator[tuple[Key, str]]:
-        """Yield the fields that changed repeatedly in a step, and had not stopped at its end."""
+        """Yield the fields that changed repeatedly in a step, and still did at its end."""
         resources = written(record)
         updates: dict[tuple[int, Key], list[tuple[float, Object, Object]]] = defaultdict(list)
         step_ends_s: dict[int, float] = defaultdict(lambda: record.moments[-1].at_s)
@@ -279,7 +281,7 @@ class Mask:
 
 
 def _goes_on(times_s: Sequence[float], end_s: float) -> bool:
-    """Check whether changes at these times repeat, and another may follow after ``end_s``."""
+    """Check whether changes at these times are periodic, so that another may follow ``end_s``."""
     if len(times_s) < 3:
         return False
     # The factors allow for exponential back-off, but not for a burst and one late write.
@@ -304,7 +306,7 @@ def exempted_differences(
 
 
 def is_checked(mask: Mask, change: Change, objects: State) -> bool:
-    """Check whether a mask leaves anything to compare of a change to one of a run's ``objects``."""
+    """Check whether any part of a change to one of a run's ``objects`` is compared under a mask."""
     alias = mask.names.aliases(objects, [change.key])[change.key]
     return f"{alias} {COUNT}" not in mask.learned | mask.reported and mask.matters(change)
 

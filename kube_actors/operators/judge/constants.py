@@ -1,4 +1,4 @@
-"""The parts of masked values that are equal in all fault-free runs, and so are compared. Pure."""
+"""Finds the parts of masked values that are equal in all fault-free runs, to compare them. Pure."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

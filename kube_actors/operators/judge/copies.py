@@ -1,7 +1,7 @@
 """Generated values that an operator copies to several objects. Pure.
 
-Such a value differs between any two runs, so it is masked. But if its copies agree in every
-fault-free run, as the password of a server and that of its client do, they must after a fault too.
+Such a value differs between any two runs, so it is masked. But copies that agree in every
+fault-free run, such as a server's and its client's password, must agree after a fault too.
 """
 
 import re
@@ -37,14 +37,14 @@ _DIGITS = re.compile(r"\d+")
 
 
 class _Value(NamedTuple):
-    """A field's ``text`` is None in a Secret, of whose values a record has only the ``hash``."""
+    """A field's value. For a Secret, ``text`` is None, since a record has only the ``hash``."""
 
     hash: str
     text: str | None
 
 
 def find_copies(records: Sequence[Record], names: Names) -> Copies:
-    """Find the fields of several objects that have one value in each run, and a new one in each."""
+    """Find the fields of several objects that share a value within a run, but not between runs."""
     ends = [_End(record, names) for record in records]
     groups: dict[tuple[str, ...], list[Field]] = defaultdict(list)
     for field in sorted(ends[0].values):
@@ -61,7 +61,7 @@ def find_copies(records: Sequence[Record], names: Names) -> Copies:
 def diverged_copies(
     copies: Copies, record: Record, expected: Record, names: Names, ignored: Collection[str]
 ) -> Iterator[Difference]:
-    """Yield the copies that agree at the end of ``expected``, but not at that of ``record``."""
+    """Yield the copies that agree at the end of ``expected``, but end unequal in ``record``."""
     keys = {key for group in copies for key, _ in group}
     values, usual = (_End(run, names, keys).values if keys else {} for run in (record, expected))
     for group in sorted(copies):
@@ -75,10 +75,10 @@ def diverged_copies(
 
 
 def _disagreements(values: dict[Field, _Value]) -> Iterator[Difference]:
-    """Compare each object with the first.
+    """Yield the objects whose copy of a value differs from the first object's copy.
 
-    One write sets all fields of an object, so no fault parts them: if they differ, as a first and a
-    latest id may, then the operator means it, and any of them may be the copy.
+    One write sets all fields of an object, so no fault can separate them. If such fields differ, as
+    a first and a latest ID may, any of them may be the copy.
     """
     hashes: dict[Key, set[str]] = defaultdict(set)
     for (key, _), value in values.items():
@@ -106,7 +106,7 @@ def _is_generated(field: Field, ends: Sequence["_End"]) -> bool:
 
 
 class _End:
-    """The strings in the objects that an operator wrote, or in those with the aliases ``keys``."""
+    """The final strings in the objects that an operator wrote, or that ``keys`` names."""
 
     def __init__(self, record: Record, names: Names, keys: Collection[Key] = ()) -> None:
         self._objects = record.objects
@@ -141,7 +141,7 @@ class _End:
 
 
 def _may_be_copy(key: Key, path: str) -> bool:
-    """Leave out what describes a write, such as the id of a reconciliation, and past states."""
+    """Check that a field is neither a past state nor about one write, as a reconcile ID is."""
     if path.startswith(".status."):
         return is_custom(key) and "[" not in path and not is_annotation(path)
     if path.startswith(".metadata."):
@@ -150,7 +150,7 @@ def _may_be_copy(key: Key, path: str) -> bool:
 
 
 def _read(key: Key, path: str, text: str) -> _Value:
-    """Return a field's value. A text that has a single UUID, such as a file, stands for that."""
+    """Return a field's value; for a text with a single UUID, such as a file, return the UUID."""
     if key[:2] == ("", "secrets") and path.startswith(".data."):
         return _Value(text, None)
     uuids = [found for found in find_volatile(text) if not has_time(found, ())]

@@ -1,4 +1,4 @@
-"""Checks ``drift``: an object of the operator that someone deletes or edits is repaired. Pure."""
+"""Checks ``drift``: the operator must repair its objects if someone deletes or edits them. Pure."""
 
 from typing import Any, NamedTuple
 
@@ -13,7 +13,7 @@ DRIFT = "drift"
 
 
 class Drift(NamedTuple):
-    """A step's change to the object ``key``: it sets the field ``path``, or else deletes it."""
+    """A step's damage to the object ``key``: it sets the field ``path``, or deletes the object."""
 
     key: Key
     path: tuple[str, ...] = ()

@@ -1,7 +1,7 @@
-"""The only reasons for which something that a run saw is not a finding.
+"""The only reasons for which an observation of a run does not count as a finding.
 
-A verdict lists those that it needed. Each is tested beside the nearest true bug, in
-``tests/operators/test_exemptions.py``.
+A verdict lists the exemptions that it used. Each exemption is tested together with the most similar
+real bug, in ``tests/operators/test_exemptions.py``.
 """
 
 from typing import Final

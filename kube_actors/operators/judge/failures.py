@@ -51,18 +51,18 @@ class Failure:
 
     Attributes:
         invariant: The name of the violated invariant.
-        faults: The faults that it takes; none of them can be left out.
+        faults: The smallest set of faults that causes the failure.
         record: A run with only these faults.
-        run: The number of runs with faults up to the one that found it.
+        run: The number of runs with faults up to the first failing run.
         replay: The options or the command that repeat that run.
         repeats: Whether a second run violated the same invariant.
         differences: How the final state differs from the expected one, with metadata last.
         divergence: The first change in the store that the fault-free run did not make.
         also: The other runs that failed from the same cause.
         scenario: The name of the generated scenario, if there is one.
-        reference: The run that it was compared with; None stands for the fault-free one.
-        revealed_by: For a bug that takes no fault, the faults of the run that showed it.
-        recurrence: In how many of how many repetitions it showed again, if runs can differ.
+        reference: The run with which ``record`` was compared; None means the fault-free run.
+        revealed_by: For a bug that needs no fault, the faults of the run that showed it.
+        recurrence: The numbers of failed and of all repetitions, if runs are not deterministic.
     """
 
     invariant: str = field(converter=_invariant_name)
@@ -96,19 +96,19 @@ class Failure:
 
     @property
     def id(self) -> str:
-        """The identifier by which a file of accepted findings names this one."""
+        """The identifier of this finding in a file of accepted findings."""
         return self.cause.id
 
     @property
     def ids(self) -> list[str]:
-        """``id``, and the identifiers that its other runs would have as findings of their own."""
+        """``id``, and the IDs that the finding's other runs would have as separate findings."""
         return list(dict.fromkeys(cause.id for cause in self.causes))
 
     @cached_property
     def causes(self) -> list[Cause]:
-        """Its own ``cause``, and those of its other runs that have no faults to spare.
+        """The finding's ``cause``, and the causes of its other runs whose faults are minimal.
 
-        An exception is kept only if the ``reference`` shows that a good run does not have it.
+        An exception is kept only if the ``reference`` shows that a passing run lacks the exception.
         """
         others = (run.cause for run in self.also if run.cause and len(run.faults) <= 1)
         causes = (self.cause, *others)
@@ -133,7 +133,7 @@ class Failure:
 
     @property
     def error(self) -> LoggedError | None:
-        """The last exception that the operator logged; with faults, the last that they caused."""
+        """The operator's last logged exception; with faults, the last that a fault caused."""
         usual = error_signatures(self.reference.output) if self.faults and self.reference else ()
         errors = reversed(logged_errors(self.record.output, first_fault_s(self.record)))
         unusual = (error for error in errors if error.signature not in usual)
@@ -148,7 +148,7 @@ class Failure:
 
     @property
     def rows(self) -> list[Difference]:
-        """The ``differences``, with one for each subtree that is missing or left over."""
+        """The ``differences``, with a single row for each subtree that is missing or extra."""
         expected = self.reference.end if self.reference else {}
         return collapse(self.differences, self.record.end, expected)
 
@@ -172,7 +172,7 @@ def index_of_cause(findings: Sequence[Failure], finding: Failure) -> int | None:
 
 
 def _follows_from_stuck_deletion(known: Failure, finding: Failure) -> bool:
-    """Check for a state that differs by an object which is known never to go."""
+    """Check whether a state differs only because of an object whose deletion is known to hang."""
     stuck = [key for key, path, *_ in finding.differences if path == ".metadata.deletionTimestamp"]
     is_lasting = known.invariant == "finalizers" and not known.faults
     return is_lasting and known.symptom.key in stuck
@@ -187,7 +187,7 @@ def _subject(finding: Failure) -> tuple[object, ...]:
 
 
 def add_finding(findings: list[_F], finding: _F) -> int:
-    """Add a finding, or list it under the one with the same cause; return the index."""
+    """Add a finding, or list it under an earlier finding with the same cause; return the index."""
     if (index := index_of_cause(findings, finding)) is None:
         findings.append(finding)
         return len(findings) - 1

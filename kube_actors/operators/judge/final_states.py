@@ -1,4 +1,4 @@
-"""Pairs up the objects with which several runs end, and lists the fields that differ. Pure."""
+"""Pairs up the final objects of several runs, and lists the fields that differ. Pure."""
 
 import re
 from collections import defaultdict
@@ -40,7 +40,7 @@ _WORKLOADS = ("ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "Cr
 
 
 class Comparison:
-    """The ends of several runs, compared under some of the ``RULES``."""
+    """The final states of several runs, compared under some of the ``RULES``."""
 
     def __init__(
         self, mask: Masking, records: Sequence[Record], resources: Collection[str]
@@ -56,7 +56,7 @@ class Comparison:
     def final_states(self, rules: Collection[Exemption]) -> list[dict[Key, list[Fields]]]:
         """Group each run's compared fields by alias, which several generated names may share.
 
-        If the number of such objects varies, only those that outlive their owner are kept.
+        If the number of such objects varies, only the objects that outlive their owner are kept.
         """
         states = []
         for record, orphaned in zip(self._records, self._orphans, strict=True):
@@ -105,7 +105,7 @@ class Comparison:
         other: int,
         rules: Collection[Exemption],
     ) -> Iterator[Difference]:
-        """Pair up the objects that have an alias in two runs, and yield the fields that differ."""
+        """Pair up two runs' objects that have the given alias, and yield the fields that differ."""
         issued, given = self._issued, self._mask.given
         for fields, expected in _match_objects(states[run][key], states[other][key]):
             ends = (fields, self._records[run]), (expected, self._records[other])
@@ -120,7 +120,7 @@ class Comparison:
 
 
 def _is_unused_log(difference: Difference) -> bool:
-    """Check for a log in which only one run had something to write."""
+    """Check for a log file that is empty in one run, because that run had nothing to log."""
     key, _, actual, expected = difference
     return key.resource == VOLUME_FILES and {actual, expected} == {EMPTY_FILE, LOG_FILE}
 
@@ -128,8 +128,9 @@ def _is_unused_log(difference: Difference) -> bool:
 def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> bool:
     """Check for a field of a condition that one run has set and cleared, and the other never set.
 
-    A condition such as Progressing ends as False if it was ever true. One such as Ready does not
-    lapse: False is a failure. Those that the cluster's own controllers set are not the operator's.
+    A condition such as Progressing ends as False if it was ever true. Ready and similar conditions
+    never qualify, since False is a failure. Neither do the conditions of the cluster's own
+    controllers.
     """
     if not (condition := _CONDITION.match(path)):
         return False
@@ -148,7 +149,7 @@ def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> b
 
 
 def _match_objects(actual: list[Fields], expected: list[Fields]) -> Iterator[tuple[Fields, Fields]]:
-    """Match the objects of one alias: equal ones first, then by owner, then by similarity."""
+    """Pair up the objects of one alias: by equality first, then owner, then similarity."""
     candidates = list(expected)
     unmatched = []
     for fields in actual:

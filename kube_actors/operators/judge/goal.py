@@ -82,9 +82,10 @@ class Unmet(NamedTuple):
     """One sign of unfinished work.
 
     Attributes:
-        key: The object that shows it, if one does.
+        key: The object that shows the sign, if any.
         subject: The handler, condition, phase, request or server.
-        message: What the operator or the cluster says about it, or a request's status code.
+        message: What the operator or the cluster says about the subject, or a request's status
+            code.
     """
 
     sign: Sign
@@ -94,12 +95,12 @@ class Unmet(NamedTuple):
 
     @property
     def is_from_log(self) -> bool:
-        """True if only the operator's output shows it. That may raise a doubt, but excuses none."""
+        """True if the sign is only in the operator's log, and so cannot excuse a difference."""
         return self.sign in (Sign.LOGGED_GIVING_UP, Sign.LOGGED_LAST, Sign.LOGGED_REPEATEDLY)
 
 
 def unmet_goals(record: Record, steps: int) -> list[Unmet]:
-    """List what is unfinished at the end of a scenario of so many ``steps``."""
+    """List the signs of unfinished work at the end of a scenario that has ``steps`` steps."""
     changed = {change.key for change in record.changes} - _bystanders(record)
     problems = [
         problem
@@ -123,9 +124,9 @@ def unmet_goals(record: Record, steps: int) -> list[Unmet]:
 
 
 def obstacles(record: Record, steps: int) -> list[Unmet]:
-    """List the ``unmet_goals`` that may excuse a difference, which no wording of a log does.
+    """List the ``unmet_goals`` that may excuse a difference; a log's wording alone excuses none.
 
-    A logged error is among them if it came in the last step, and the operator's work ended there.
+    A logged error counts only if it came in the last step, and the operator's work ended there.
     """
     goals = [each for each in unmet_goals(record, steps) if each.sign is not Sign.LOGGED_GIVING_UP]
     last_step = [index for index, moment in enumerate(record.moments) if moment.step == steps]
@@ -139,7 +140,7 @@ def obstacles(record: Record, steps: int) -> list[Unmet]:
 
 
 def is_probe(text: str) -> bool:
-    """Check for kopf's complaint that it may not list CRDs, without which it works all the same."""
+    """Check for kopf's harmless complaint that it is not allowed to list CRDs."""
     return bool(_PROBE.search(text))
 
 
@@ -151,8 +152,8 @@ def without_probes(lines: Sequence[LogLine]) -> list[LogLine]:
 def unfinished_work(record: Record, steps: int) -> list[Unmet]:
     """List a run's ``unmet_goals``, unready pods, first endless retry, and early denied writes.
 
-    Retries do not count if all goals are met and every custom object says that it is ready: what
-    fails is then optional.
+    Retries do not count if all goals are met and every custom object says that it is ready: the
+    failing request is then taken to be optional.
     """
     problems = unmet_goals(record, steps)
     problems += _unready_real_pods(record, {unmet.key for unmet in problems})
@@ -165,7 +166,7 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
 
 
 def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
-    """Yield what was denied or kept failing in a fault-free run, while the work was done."""
+    """Yield the denied or failing requests of a fault-free run that still reached its goal."""
     denied = {line.about for line in record.lines if line.code == 403}
     if _all_ready(record) and not (unmet_goals(record, steps) or _unready_real_pods(record, ())):
         denied |= {unmet.subject or unmet.message for unmet in endless_retries(record, steps)}
@@ -173,9 +174,9 @@ def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
 
 
 def _unready_real_pods(record: Record, known: Collection[Key | None]) -> list[Unmet]:
-    """List the real pods that run but are not ready, except the ``known`` ones.
+    """List the real pods that run but are not ready, except the pods in ``known``.
 
-    They are no ``unmet_goals``, since those may excuse a difference.
+    Such pods are kept out of ``unmet_goals``, where they could excuse a difference.
     """
     if record.images is None:
         return []
@@ -212,7 +213,7 @@ def _all_ready(record: Record) -> bool:
 
 
 def _idleness(record: Record) -> Unmet:
-    """Return the sign of an idle operator, with the first object that it did not find."""
+    """Return the sign that the operator did nothing, with the first object that it did not find."""
     reads = [
         line for line in record.lines if line.verb == "get" and line.resource not in ("", *NOISE)
     ]
@@ -221,9 +222,10 @@ def _idleness(record: Record) -> Unmet:
 
 
 def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
-    """Find why the operator cannot do its work: it would then survive every fault.
+    """Find why the operator cannot do its work. An idle operator would survive every fault.
 
-    One that only reads the ``changed`` resources may work elsewhere, and gets a warning.
+    An operator that only reads the ``changed`` resources may work outside the API, and gets a
+    warning.
     """
     optional = forbidden_at_start(record)
     for line in record.lines:
@@ -235,9 +237,9 @@ def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
 
 
 def forbidden_at_start(record: Record) -> list[str]:
-    """Name the writes that were denied at the start, after which the operator worked without them.
+    """Name the writes that were denied at the start, and that the operator then did not need.
 
-    An operator for one namespace may try to register a webhook, and do without if it cannot.
+    An operator for one namespace may try to register a webhook, and continue if that is denied.
     """
     denied: dict[int, set[str]] = {0: set(), 1: set()}
     for _, step, event in record.moments:
@@ -358,10 +360,10 @@ def _failing_requests(record: Record, steps: int) -> Iterator[Unmet]:
 
 
 def endless_retries(record: Record, steps: int) -> list[Unmet]:
-    """List the failures that still recur at the end of the last of so many ``steps``.
+    """List the failures that still recur at the end of the last step.
 
-    It takes a run that lingers to tell an endless retry from one that succeeds a little later. A
-    retry may be rarer than that, so a failure also counts if it comes again after a restart.
+    Only a long wait distinguishes an endless retry from a late success. Retries may be rarer than
+    that wait, so a failure also counts if it comes again after a restart.
     """
     end_s = next((moment.at_s for moment in record.moments if moment.step > steps), record.lasted_s)
     step_s = next((moment.at_s for moment in record.moments if moment.step == steps), 0.0)

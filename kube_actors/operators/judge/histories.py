@@ -1,8 +1,9 @@
 """Recognizes the histories that an operator keeps in objects, by the way they grow. Pure.
 
-A history records the way to a state, which faults do change. So only its newest entry is compared.
-It gains entries at one end and leaves the older ones alone. A list of members may grow like that
-too, so the entries must also have times, or follow another field such as ``status.state``.
+A history records how a state was reached, which faults do change. So only its newest entry is
+compared. A history gains entries at one end and keeps its older entries. A list of members may grow
+like that too, so the entries must also have times, or follow another field such as
+``status.state``.
 """
 
 import re
@@ -47,7 +48,7 @@ class _Version(NamedTuple):
 def find_histories(
     records: Iterable[Record], resources: Collection[str], given: Collection[str]
 ) -> Histories:
-    """Find the fields that grew as a history in one of the runs, and were rewritten in none."""
+    """Find the fields that grew as a history in some run, and were rewritten in no run."""
     histories: dict[tuple[str, str], History] = {}
     rewritten = set()
     for record in records:
@@ -70,9 +71,9 @@ def find_histories(
 
 
 def is_log(value: Any, path: str, given: Collection[str]) -> bool:
-    """Check for a list of lines with times. It records the way to a state, as a history does.
+    """Check for a list of lines with timestamps, which is treated as a history.
 
-    Each line begins with its time. In a status, a date from the clock may be anywhere in it.
+    Each line begins with its time. In a status, a date from the clock may be anywhere in the line.
     """
 
     def is_line(line: Any) -> bool:
@@ -112,7 +113,7 @@ def _changed_lists(
 
 
 def _growing_end(old: list[Any], new: list[Any]) -> int | None:
-    """Return -1 or 0 if entries were appended or prepended. A full history drops its oldest."""
+    """Return -1 if entries were appended, 0 if prepended. A full history drops old entries."""
     for dropped in range(len(old)):
         overlap = len(old) - dropped
         if len(new) > overlap and len(new) >= len(old):
@@ -167,7 +168,7 @@ def _mirrored_fields(version: _Version, end: int) -> set[str]:
 
 
 def _relative_fields(previous: Any, entry: Any) -> frozenset[str]:
-    """Name the fields that number the entries, or repeat the state that came before."""
+    """Name the fields that number a history's entries, or that repeat the previous state."""
     if not (isinstance(previous, dict) and isinstance(entry, dict)):
         return frozenset()
     return frozenset(

@@ -1,7 +1,7 @@
 """The signature of a symptom, whose hash is a finding's id. Pure.
 
-Users store ids, so the templates here are a file format, and must never change. Nobody reads them:
-the sentences that users see are in ``report``, and may be reworded freely.
+Users store ids, so the templates here are a file format, and must never change. Users never see the
+templates: the sentences that users see are in ``report``, and may be reworded freely.
 """
 
 import re
@@ -94,7 +94,7 @@ def signature(symptom: Symptom) -> str:
 
 
 def field_signature(difference: Difference) -> str:
-    """Return the signature of a finding whose first difference this is."""
+    """Return the signature of a finding whose first difference is in this field."""
     key, path, actual, expected = difference
     if path == COUNT:
         path = "extra" if actual > expected else "missing"

@@ -1,4 +1,4 @@
-"""Objects that an operator deleted and created again, so that what they held is lost. Pure."""
+"""Finds objects that an operator deleted and created again, which loses their data. Pure."""
 
 from collections import Counter
 from typing import NamedTuple
@@ -13,7 +13,7 @@ from kube_actors.operators.record import (
 
 
 class Loss(NamedTuple):
-    """An object that was deleted so many ``times``, and ``allowed`` times without faults."""
+    """An object that was deleted ``times`` times with faults, and ``allowed`` times without."""
 
     key: Key
     times: int

@@ -33,7 +33,7 @@ class Names:
     fixed: frozenset[Key] = frozenset()
 
     def aliases(self, objects: State, keys: Iterable[Key] | None = None) -> dict[Key, Key]:
-        """Return the alias of each object, or of ``keys``: its own key if nothing is generated."""
+        """Return the alias of each object, or of ``keys``. A name that is not generated is kept."""
         by_uid = {obj["metadata"].get("uid"): key for key, obj in objects.items()}
         namespaces: dict[str, str] = {}
 
@@ -94,7 +94,7 @@ class Names:
         return key._replace(name=max(sorted(matching), key=len))
 
     def _owners(self, objects: State) -> dict[Key, Key | None]:
-        """Map each alias to the alias of its first owner."""
+        """Map each object's alias to the alias of its first owner."""
         aliases = self.aliases(objects)
         by_uid = {obj["metadata"].get("uid"): aliases[key] for key, obj in objects.items()}
         owners = {}
@@ -109,7 +109,7 @@ def _without_hash(name: str, metadata: dict[str, dict[str, str]]) -> str:
 
 
 def _patterns(unique: Sequence[dict[Key, Key | None]]) -> Iterator[tuple[str, str]]:
-    """Pair each name with the most similar one that has the same owner in another run."""
+    """Derive name patterns by pairing each name with the most similar name in another run."""
     for run in unique:
         for key, owner in run.items():
             candidates = [

@@ -1,4 +1,4 @@
-"""Passwords that are replaced or lost, which locks out whoever has read them. Pure."""
+"""Finds passwords that are replaced or lost, which locks out their users. Pure."""
 
 import re
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ _SECRETS, _EMPTY = ("", "secrets"), ("", digest(b""))
 
 
 class Replacement(NamedTuple):
-    """A password change in a later step than its first write, so a user may have the old value."""
+    """A password that changed after the step that created it, so users may have the old value."""
 
     difference: Difference
     is_after_restart: bool
@@ -47,7 +47,7 @@ def replaced_passwords(record: Record, names: Names) -> Iterator[Replacement]:
 
 
 def lost_values(record: Record, expected: Record, names: Names) -> Iterator[Difference]:
-    """Yield the data that a Secret or ConfigMap lacks or has empty, unlike in ``expected``."""
+    """Yield the Secret and ConfigMap keys that are missing or empty, unlike in ``expected``."""
     actual, usual = (_data(run, names) for run in (record, expected))
     for key in sorted(actual.keys() & usual.keys()):
         for name, value in usual[key].items():
@@ -63,7 +63,7 @@ def _data(record: Record, names: Names) -> dict[Key, dict[str, str]]:
 
 
 def _passwords(change: Change) -> Iterator[tuple[str, str]]:
-    """Yield the values of a Secret, except certificates and their keys: those may be reissued."""
+    """Yield the values of a Secret, except certificates and their keys, which may be reissued."""
     data = (change.after or {}).get("data") or {}
     has_certificate = any(map(_CERTIFICATE.search, data))
     for name, value in data.items():

@@ -1,7 +1,7 @@
 """Checks ``path-independence``: updating to a spec must give the same state as creating it. Pure.
 
 This is the differential oracle of Acto (Gu et al., SOSP 2023). Some state records history on
-purpose, so it is left out, or its difference is only a warning.
+purpose, so such state is not compared, or its difference is only a warning.
 """
 
 import re
@@ -53,7 +53,7 @@ class Comparison(NamedTuple):
 
 
 def compare_paths(changed: Record, direct: Record, mask: Mask) -> Comparison:
-    """Compare the final states of a run that updated to a spec and one that created it directly."""
+    """Compare the final states of a run that updated to a spec and a run that created the spec."""
     comparison = Comparison([], [])
     for difference, exemption, is_doubtful in _classify(changed, direct, mask):
         if exemption is None:
@@ -64,7 +64,7 @@ def compare_paths(changed: Record, direct: Record, mask: Mask) -> Comparison:
 
 
 def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exempted]:
-    """Yield the differences between such runs that ``compare_paths`` does not count as errors."""
+    """Yield the differences between update and direct creation that do not count as errors."""
     yield from exempted_differences(mask, changed, direct, written(changed) | written(direct))
     for (key, path, *_), exemption, _ in _classify(changed, direct, mask):
         if exemption:
@@ -91,7 +91,7 @@ def judge_path_dependence(
 def _agreed_fields(
     record: Record, fault_free: Record, direct: Record, mask: Mask
 ) -> set[tuple[Key, str]]:
-    """Return the fields in which a run differs from the fault-free one, but not from ``direct``.
+    """Return the fields in which a run differs from the fault-free run, but not from ``direct``.
 
     A string that holds a history is compared by its entries only beside a run in which it grew.
     So one comparison may name ``.data.items``, and the other ``.data.items[0].charge``.
@@ -116,7 +116,7 @@ def _agreed_fields(
 def dependent_fields(
     reported: Sequence[Difference], changed: Record, direct: Record, mask: Mask
 ) -> list[tuple[Key, str]]:
-    """Return the ``reported`` fields, and those in which the cluster's status follows them."""
+    """Return the ``reported`` fields, and the status fields that the cluster derives from them."""
     specs = {key for key, path, *_ in reported if path.startswith(".spec.") and not is_custom(key)}
     differences = mask.between(changed, direct, {key.resource for key in specs})
     following = (d for d in differences if d.key in specs and d.path.startswith(".status."))
@@ -126,7 +126,7 @@ def dependent_fields(
 def _classify(
     changed: Record, direct: Record, mask: Mask
 ) -> Iterator[tuple[Difference, Exemption | None, bool]]:
-    """Yield each difference, its exemption if it has one, and whether it deserves a warning."""
+    """Yield each difference, its exemption or None, and whether it deserves a warning."""
     # No operator can bring back what the user supplied, nor whatever it derives from that.
     consumed = has_consumed(changed, direct)
     # A stuck deletion is reported by ``finalizers``, and explains whatever follows.
@@ -156,7 +156,7 @@ def _classify(
 
 
 def cannot_satisfy(record: Record, steps: int, example: Record, example_steps: int) -> bool:
-    """Check whether a run leaves more unfinished than the run of the user's ``example`` does.
+    """Check whether a run leaves more work unfinished than the run of the user's ``example``.
 
     An error in the log counts only if the operator has also done less work.
     """
@@ -174,7 +174,7 @@ def _work_done(record: Record, steps: int) -> Counter[tuple[str, bool]]:
 
 
 def has_consumed(changed: Record, direct: Record) -> bool:
-    """Check whether one of the user's objects disappeared when the user deleted another."""
+    """Check whether the user's deletion of an object also removed another user-made object."""
     delete_steps = {
         step
         for _, step, event in changed.moments
@@ -186,7 +186,7 @@ def has_consumed(changed: Record, direct: Record) -> bool:
 
 
 def _is_time_or_counter(difference: Difference, record: Record) -> bool:
-    """Check for a time or a counter in an annotation or label, such as that of the last restart."""
+    """Check for a time or a counter in an annotation or label, such as the time of a restart."""
     path = difference.path
     if not is_annotation(path) and ".labels." not in path:
         return False
@@ -195,7 +195,7 @@ def _is_time_or_counter(difference: Difference, record: Record) -> bool:
 
 
 def _is_advanced_counter(difference: Difference, record: Record) -> bool:
-    """Check whether a field counted up by ones, past the expected value to the actual one."""
+    """Check whether a field is a counter that passed the expected value in steps of 1."""
     key, path, actual, expected = difference
     past = list(dict.fromkeys(value for _, value in past_values(record, key.resource, path)))
     numbers = [value for value in past if value is not None]

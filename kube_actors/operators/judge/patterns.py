@@ -24,7 +24,7 @@ def is_insisted_on(key: Key, path: str, patterns: Collection[str]) -> bool:
 
 
 def matched_patterns(test: OperatorTest, record: Record, known: Collection[str] = ()) -> set[str]:
-    """Return the patterns that match something in a run, except those that are ``known`` to."""
+    """Return the patterns that match something in a run, except the patterns in ``known``."""
     return {
         pattern
         for pattern in _patterns(test)
@@ -36,7 +36,7 @@ def matched_patterns(test: OperatorTest, record: Record, known: Collection[str] 
 def unmatched_patterns(
     test: OperatorTest, fault_free: Record, matched: Collection[str]
 ) -> dict[str, str]:
-    """Map each pattern that matched in no run to a similar one that would, or to ""."""
+    """Map each pattern that matched in no run to a similar pattern that would match, or to ""."""
     matched = {*matched, *matched_patterns(test, fault_free, matched)}
     return {
         pattern: _near_miss(pattern, sorted(set(_subjects(fault_free, pattern))))
@@ -64,7 +64,7 @@ def _subjects(record: Record, pattern: str) -> Iterator[str]:
 
 
 def _near_miss(pattern: str, subjects: list[str]) -> str:
-    """Try the mistakes in turn: a whole subtree, brackets that are meant literally, a typo."""
+    """Find a pattern that matches by fixing a common mistake: no wildcard, brackets, or a typo."""
     if pattern.startswith("!"):
         return (similar := _near_miss(pattern[1:], subjects)) and f"!{similar}"
     for stem in (pattern, pattern.replace("[", "[[]")):

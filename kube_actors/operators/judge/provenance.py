@@ -1,4 +1,4 @@
-"""Recognizes the values that a run issued, in whichever field an operator stores them. Pure.
+"""Recognizes the values that the cluster issued, in whichever field an operator stores them. Pure.
 
 Revisions, generations and addresses differ between two correct runs. Two values are equivalent if
 they differ only in words that each run issued for the same purpose, such as two revisions of one
@@ -59,7 +59,7 @@ def _is_allocated(key: Key, path: str) -> bool:
 
 
 def past_values(record: Record, resource: str, path: str) -> Iterator[tuple[int, Any]]:
-    """Yield the revision and a field's value, or None, for each write to one of ``resource``."""
+    """Yield the revision and a field's value, or None, for each write to ``resource``."""
 
     # The lists of a status are sorted for comparison, so their indexes mean nothing.
     def normalize(field_path: str) -> str:
@@ -82,7 +82,7 @@ class Issued:
         self._names = names
 
     def explains(self, difference: Difference, other: "Issued", given: Collection[str]) -> bool:
-        """Check whether this run's actual value is equivalent to the one that ``other`` expects."""
+        """Check whether this run's value is equivalent to the value in the run ``other``."""
         key, path, *values = difference
         texts = [str(value) for value in values]
         if not all(map(_NUMBER.search, texts)):
@@ -113,7 +113,7 @@ class Issued:
     def _without_deadlines(
         self, other: "Issued", texts: list[str], given: Collection[str]
     ) -> list[str]:
-        """Replace the Unix times that lie about as far from each run's clock with ``*``."""
+        """Replace Unix times with ``*`` if they are equally far from each run's clock."""
         parts, other_parts = map(_UNIX_TIME.split, texts)
         for index in range(1, min(len(parts), len(other_parts)), 2):
             numbers = parts[index], other_parts[index]
@@ -140,7 +140,7 @@ class Issued:
 
     @cached_property
     def _assigned(self) -> Mapping[str, set[Hashable]]:
-        """The purposes of each value. A deleted pod's address is not as good as a current one."""
+        """The purposes of each assigned value. A deleted pod's address has its own purpose."""
         current = set(_assignments(self._record.end.items()))
         past = _assignments((change.key, change.before or {}) for change in self._record.changes)
         purposes: dict[str, set[Hashable]] = defaultdict(set)
@@ -153,7 +153,7 @@ class Issued:
         return self._names.aliases(self._record.objects)
 
     def _keys_with_revision(self, number: str) -> set[Key]:
-        """Return the objects and lists, of resources that the operator uses, with this revision."""
+        """Return the objects and lists that have this revision, among the operator's resources."""
         lines = self._record.lines
         keys = {key_of(line) for line in lines if line.version and str(line.version) == number}
         key = self._record.revisions.get(number)

@@ -1,7 +1,7 @@
-"""Entries that an operator has appended to a list more often than without faults. Pure.
+"""Finds entries that an operator has appended to a list more often than without faults. Pure.
 
-A list whose entries have times is compared as a history, by its newest entry. Outside a status it
-may as well be a ledger, in which a repeated entry is work that was done twice.
+A list whose entries have times is compared as a history, by its newest entry. Outside a status,
+such a list may also be a ledger, in which a repeated entry is work that was done twice.
 """
 
 import json
@@ -38,15 +38,15 @@ class Lists:
     """The histories outside a status, as the fault-free runs had them.
 
     Attributes:
-        uneven: Those whose entries vary in number, as when a timer adds them.
-        vocabularies: For those with generated words, such as ids, the words that every run has.
+        uneven: The histories whose entries vary in number, as when a timer adds them.
+        vocabularies: For histories with generated words, such as ids, the words that every run has.
     """
 
     uneven: frozenset[Field] = frozenset()
     vocabularies: frozenset[tuple[Field, frozenset[str]]] = frozenset()
 
     def learn(self, records: Sequence[Record], names: Names, given: Collection[str]) -> "Lists":
-        """Add what several fault-free runs of one scenario show."""
+        """Learn how the histories vary between several fault-free runs of one scenario."""
         ends = _Ledgers(records, names, given, ()).ends
         uneven, vocabularies = set(self.uneven), dict(self.vocabularies)
         for field in {field for end in ends for field in end}:
@@ -68,10 +68,10 @@ class Lists:
         ignored: Collection[str],
         learned: Collection[str],
     ) -> Iterator[Difference]:
-        """Yield for each history the first entry that ``expected`` has, and ``record`` more often.
+        """Yield for each history the first entry that is more frequent in ``record`` than expected.
 
-        An entry that the operator adds as it starts is due again after a restart. A list among the
-        ``learned`` fields counts only if its generated words are why it varies.
+        An entry that the operator adds as it starts is expected again after a restart. A list among
+        the ``learned`` fields counts only if it varies in nothing but generated words.
         """
         ledgers = _Ledgers((record, expected), names, given, ignored)
         actual, usual = ledgers.ends
@@ -89,14 +89,14 @@ class Lists:
 
 
 def _only(words: Collection[str] | None, entries: list[str]) -> list[str]:
-    """Replace all other words with ``*``; None keeps every word."""
+    """Replace each word outside a vocabulary with ``*``; a vocabulary of None keeps every word."""
     if words is None:
         return entries
     return [_WORD.sub(lambda word: word[0] if word[0] in words else "*", each) for each in entries]
 
 
 def _uninterrupted_counts(entries: Sequence[str], known: Collection[str]) -> Counter[str]:
-    """Count the ``known`` entries, but anew after any other: ``up, down, up`` repeats nothing."""
+    """Count the ``known`` entries, anew after any other entry: ``up, down, up`` is no repeat."""
     highest: Counter[str] = Counter()
     counts: Counter[str] = Counter()
     for entry in entries:
@@ -109,7 +109,7 @@ def _uninterrupted_counts(entries: Sequence[str], known: Collection[str]) -> Cou
 
 
 class _Ledgers:
-    """The histories outside a status at the ``ends`` of runs, without times and generated parts."""
+    """The final histories outside a status in several runs, without times and generated words."""
 
     def __init__(
         self,

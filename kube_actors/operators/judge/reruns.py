@@ -34,7 +34,7 @@ def exempted_by_later_restart(first: Record, later: Record) -> list[Exempted]:
 
 
 def recovery_s(record: Record, rerun: Record, steps: int, *, real_time: bool) -> float:
-    """Return the operator's recovery time in a passing rerun; 0 unless the extra time helped."""
+    """Return the operator's recovery time in a passing rerun; 0 unless it needed the extra time."""
     if rerun.violations or (real_time and rerun.lasted_s <= record.lasted_s):
         return 0.0
     began_s = ended_s = 0.0
@@ -49,7 +49,7 @@ def recovery_s(record: Record, rerun: Record, steps: int, *, real_time: bool) ->
 def judge_unrepeated(
     unrepeated: Sequence[_F], *, has_recovered: bool
 ) -> tuple[list[_F], list[_F], list[Exempted]]:
-    """Divide the failures that no repetition showed into findings, warnings and exemptions.
+    """Sort the failures that did not recur into findings, warnings and exemptions.
 
     A violation of safety needs no repetition, unless coarse jumps of the clock may have caused it.
     """

@@ -1,4 +1,4 @@
-"""The exemptions that a run needed, and the work that they left to compare. Pure."""
+"""Lists the exemptions that a run needed, and checks that some work is left to compare. Pure."""
 
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto
@@ -33,7 +33,7 @@ _REASON_MAX = 60
 
 
 def exempted_in(record: Record, mask: Mask) -> Iterator[Exempted]:
-    """Yield what one run shows, and what no invariant has counted against it."""
+    """Yield an exemption for each suspicious event of a run that violated no invariant."""
     if "alive" not in record.violations:
         exits = (remark for remark in record.remarks if isinstance(remark, Exited))
         yield from (Exempted(RESTARTED, truncated(each.reason, _REASON_MAX)) for each in exits)
@@ -46,7 +46,7 @@ def exempted_in(record: Record, mask: Mask) -> Iterator[Exempted]:
 def exempted_against(
     record: Record, fault_free: Record, mask: Mask, test: OperatorTest
 ) -> Iterator[Exempted]:
-    """Yield every way in which a run differs from the fault-free one without failing for it."""
+    """Yield an exemption for each tolerated difference between a run and the fault-free run."""
     yield from exempted_in(record, mask)
     resources = written(record) | written(fault_free)
     yield from exempted_differences(mask, record, fault_free, resources)
@@ -61,7 +61,7 @@ def exempted_against(
 
 
 def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> Iterator[Exempted]:
-    """Yield the files whose bytes differ, although what is compared of them does not."""
+    """Yield the files whose bytes differ between runs, although their compared summaries agree."""
     for path in sorted({path for path, _ in record.files.items() ^ other.files.items()}):
         key = Key("", VOLUME_FILES, "", path)
         summary, other_summary = (run.end.get(key, {}).get("content") for run in (record, other))
@@ -73,7 +73,7 @@ def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> It
 
 
 def exempted_as_late(record: Record, fault_free: Record, mask: Mask) -> Iterator[Exempted]:
-    """Exempt a run's differences, for a run that matches a fault-free run with a longer wait."""
+    """Exempt the differences of a run that matches a fault-free run with a longer wait."""
     return (Exempted(VARIES, f"{key} {path}") for key, path, *_ in mask.compare(record, fault_free))
 
 
@@ -87,7 +87,7 @@ def exempted_by_mask(mask: Mask, fault_free: Record) -> Iterator[Exempted]:
 
 
 def hides_all_work(mask: Mask, fault_free: Record, steps: int) -> bool:
-    """Check whether the operator worked on the ``steps``, but the mask leaves none of it."""
+    """Check whether the mask hides every change that the operator made in the ``steps``."""
     moments = [moment for moment in fault_free.moments if 0 < moment.step <= steps]
     changes = [work.change for work in real_work(moments)]
     objects = fault_free.objects
@@ -96,7 +96,7 @@ def hides_all_work(mask: Mask, fault_free: Record, steps: int) -> bool:
 
 
 class Gap(Enum):
-    """A reason for which a search without findings is no pass."""
+    """A reason why a search without findings does not count as a pass."""
 
     NO_FAULT = auto()
     NO_SCENARIO = auto()

@@ -48,7 +48,7 @@ _EXITS_MAX, _EXITS_EXCUSED_PER_FAULT = 3, 3
 class Expectations:
     """The criteria for one run: the test's invariants, and the final state of ``fault_free``.
 
-    ``steps`` is the number of the test's steps. The other attributes are those of the test.
+    ``steps`` is the number of the test's steps. The other attributes are copied from the test.
     """
 
     fault_free: Record | None
@@ -72,7 +72,7 @@ class Expectations:
         return self.mask.matters(change)
 
     def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
-        """Check whether all that the ``wait`` is for holds now, so that the run can go on."""
+        """Check whether the condition that ``wait`` awaits holds now, so that the run can go on."""
         return all(each.invariant in self.without for each in self._pending(record, wait))
 
     def may_stop_run(self, record: Record) -> bool:
@@ -81,7 +81,7 @@ class Expectations:
         return symptom is not None and symptom.invariant not in WARNINGS
 
     def symptoms(self, record: Record) -> Iterator[tuple[Symptom, Incident]]:
-        """Yield symptoms up to the first failure; after it, only leaked secrets and broken runs."""
+        """Yield symptoms up to the first failure; later, only logged secrets and voided runs."""
         has_failed = False
         for incident in record.incidents:
             if has_failed and incident.type not in (*_VOIDS_RUN, IncidentType.SECRET_LOGGED):
@@ -139,7 +139,7 @@ class Expectations:
             yield from self._replaced_under_faults(record, self.fault_free)
 
     def _changed_by_restart(self, record: Record) -> Iterator[Symptom]:
-        """Compare the state after the test's own restart with the run's ``end``."""
+        """Compare the state after the test's final restart of the operator with ``end``."""
         events = [moment.what for moment in record.moments]
         position = events.index(RestartRequested())
         state = dict(record.end)

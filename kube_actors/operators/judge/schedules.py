@@ -1,7 +1,7 @@
 """Judges the fault-free runs of one scenario against each other. Pure.
 
-A field that ends with a new value in almost every run is volatile. A field that ends with one of a
-few values shows a race.
+A field that ends with a new value in almost every run is volatile. A field that alternates between
+a few final values shows a race.
 """
 
 from collections import Counter
@@ -35,9 +35,10 @@ def learn_variations(mask: Mask, runs: Sequence[Record]) -> tuple[Mask, Variatio
 
 
 def _has_few_outcomes(field: tuple[Key, str], values: list[str]) -> bool:
-    """Check whether a field ends with one of a few values, which the operator chooses.
+    """Check whether a field ends with one of a few values that the operator chose, as in a race.
 
-    The first run waits longer than the others, so it alone proves nothing.
+    The first run waits longer than the others, so a value that only the first run has proves
+    nothing.
     """
     key, path = field
     # The cluster's own controllers write the status of built-in objects.
@@ -79,20 +80,20 @@ def exempted_as_rotation(symptom: Symptom, long_run: Record, mask: Mask) -> list
 
 
 def doubted_images(record: Record, without: Collection[str]) -> Iterator[Symptom]:
-    """Yield the images of a run of which Docker or Podman may have a newer build."""
+    """Yield the images of a run for which Docker or Podman may have a newer build."""
     if "current-image" not in without:
         for image, doubt in record.image_doubts.items():
             yield Symptom("current-image", Flaw.STALE_IMAGE, image, doubt)
 
 
 def unreached_goal(first: Record, steps: int) -> Symptom | None:
-    """Return the signs that the first run never finished its work, if it has any."""
+    """Return the signs, if any, that the operator never finished its work in the first run."""
     goals = tuple(unfinished_work(first, steps))
     return Symptom("goal", Flaw.UNMET_GOALS, goals=goals) if goals else None
 
 
 def missed_work(record: Record, first: Record, steps: int) -> Symptom | None:
-    """Return the resources that the first run's steps led to, but that a passing run lacks."""
+    """Return the resources that the operator wrote in the first run, but not in a passing run."""
     moments = [moment for moment in first.moments if moment.step <= steps]
     missed = {work.key.resource for work in real_work(moments) if not work.is_status}
     missed &= written(first) - written(record)

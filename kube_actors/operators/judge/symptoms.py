@@ -54,7 +54,7 @@ class Doubt(Enum):
 
 @frozen
 class Symptom:
-    """The way in which a run violates an invariant. ``kind`` says which other fields are set.
+    """The way in which a run violates an invariant. ``kind`` decides which other fields are set.
 
     Attributes:
         subject: The request, step, kind, image or field, or the message of an error or a check.
@@ -86,7 +86,7 @@ class Symptom:
         return self.invariant in WARNINGS and self.kind is not Flaw.REPLACED_PASSWORD
 
     def exempted_as(self, exemption: Exemption) -> Exempted:
-        """Return the use of an exemption for this symptom."""
+        """Return the record that an exemption was used for this symptom."""
         place = self.differences[0][:2] if self.differences else filter(None, [self.key])
         return Exempted(exemption, " ".join(map(str, (self.invariant, *place))))
 

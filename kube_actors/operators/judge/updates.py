@@ -1,4 +1,4 @@
-"""Judges a generated scenario's fault-free runs, and their match with direct creation. Pure."""
+"""Judges a generated scenario's fault-free runs, and compares them with direct creation. Pure."""
 
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
@@ -91,7 +91,7 @@ def judge_failure(record: Record, example: Record, example_steps: int) -> Ruling
 
 
 def _is_in_use(key: Key, record: Record) -> bool:
-    """Check whether the spec of another live custom object of the user has the name of ``key``."""
+    """Check whether the spec of another live custom object of the user refers to ``key``."""
     others = (
         record.end[other] for other in record.supplied & record.end.keys() if is_custom(other)
     )
@@ -100,7 +100,7 @@ def _is_in_use(key: Key, record: Record) -> bool:
 
 
 def judge_long_run(first: Symptom, long_run: Record) -> Ruling:
-    """Judge a difference from direct creation that a run with a longer wait no longer has."""
+    """Judge a difference from direct creation that disappears in a run with a longer wait."""
     exempted = frozenset([first.exempted_as(SLOW)])
     if not (failed := scenario_failures(long_run)):
         return Ruling(exempted=exempted)
@@ -128,7 +128,7 @@ def has_reacted(record: Record, steps: Sequence[Step], creation_step: int, mask:
 
 
 def ignores_updates(reacted: Iterable[bool], count: int) -> bool:
-    """Check whether the operator reacts to at most one of ``count`` updates of different fields.
+    """Check whether the operator reacts to at most 1 of ``count`` updates of different fields.
 
     Such an operator only creates, or waits for another signal, such as a new value of a label.
     """
@@ -193,7 +193,7 @@ class TwoWays:
         return Ruling(differs if doubtful else self._regenerated(mask), True, exempted)
 
     def _regenerated(self, mask: Mask) -> Symptom | None:
-        """Find a Secret's value that is masked as generated, and that an update generates anew."""
+        """Find a generated value of a Secret that an update has generated again."""
         if any(step.deleted for step in self.steps):
             return None
         for replacement in replaced_passwords(self.changed, mask.names):
@@ -216,7 +216,7 @@ class TwoWays:
         return None
 
     def _missed_goal(self) -> Unmet | None:
-        """Return a goal that the run with updates misses, although direct creation meets all."""
+        """Return a goal that the updates miss, although direct creation meets all goals."""
         also_direct = unmet_goals(self.direct, len(self.direct_steps))
         if not all(unmet.is_from_log for unmet in also_direct):
             return None

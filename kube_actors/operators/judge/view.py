@@ -1,4 +1,4 @@
-"""One run's objects as flat fields, without what a mask ignores. Pure."""
+"""One run's objects as flat fields, without the fields that a mask ignores. Pure."""
 
 import re
 from collections.abc import Collection, Mapping, Sequence
@@ -48,7 +48,7 @@ class Masking(Protocol):
 
     @property
     def ignored(self) -> tuple[str, ...]:
-        """The user's patterns."""
+        """The user's patterns of fields to ignore."""
 
     @property
     def learned(self) -> frozenset[str]:
@@ -56,11 +56,11 @@ class Masking(Protocol):
 
     @property
     def varying_lines(self) -> VaryingLines:
-        """The lines that vary, in those ``learned`` fields that also have constant lines."""
+        """The varying lines of each ``learned`` field that also has constant lines."""
 
     @property
     def reported(self) -> frozenset[str]:
-        """The fields for which no fault is to blame."""
+        """The fields that are wrong without faults, so that no fault is blamed for them."""
 
     @property
     def nameless(self) -> frozenset[str]:
@@ -139,7 +139,7 @@ class View:
         return compared
 
     def _constant_lines(self, field: str, value: Any) -> str | None:
-        """Return a varying field with ``*`` for its varying lines; None if all of it is masked."""
+        """Return a field with ``*`` for its varying lines; None if the whole field is masked."""
         if self._secret_lines is None or not (varies := self._mask.varying_lines.get(field)):
             return None
         lines = lines_of(value, self._secret_lines)
@@ -192,6 +192,6 @@ def _sort_key(item: Any) -> tuple[str, str]:
 
 
 def is_compared(key: Key, resources: Collection[str]) -> bool:
-    """Check whether an object is one of ``resources``, and no authority of the cluster's own."""
+    """Check whether an object is of a kind in ``resources``, and is not the cluster's own CA."""
     is_authority = key.resource == "configmaps" and key.name in _AUTHORITIES
     return key.resource in resources and not is_authority

@@ -1,4 +1,4 @@
-"""Tells an operator's real work from its framework's bookkeeping. Pure.
+"""Distinguishes an operator's real work from its framework's bookkeeping. Pure.
 
 Bookkeeping is what a framework writes for any object, whatever the operator then does: finalizers,
 kopf's annotations and peering, the observed generation, leader election and Events.
@@ -26,7 +26,7 @@ from kube_actors.operators.record import (
 class Work(NamedTuple):
     """One effect of the operator. ``is_status`` marks a change of nothing but a status.
 
-    ``change`` is what it stored, unless it is a deletion or a call.
+    ``change`` is the stored change; a deletion or a call has none.
     """
 
     key: Key

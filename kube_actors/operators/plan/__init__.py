@@ -1,7 +1,7 @@
 """The first stage: the user's test, its injection points, and the order and waits of its runs.
 
-It reads the user's files, and learns from fault-free records where to inject and how long to wait.
-It judges nothing.
+This package reads the user's files, and learns from fault-free records where to inject and how long
+to wait. It judges nothing.
 """
 
 from kube_actors.operators.plan.checks import failure, first_failing, unknown_name, unknown_resource

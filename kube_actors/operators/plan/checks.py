@@ -19,7 +19,7 @@ def failure(checks: Sequence[Check], state: State, *, skip_unknown: bool = False
 def first_failing(
     checks: Sequence[Check], state: State, *, skip_unknown: bool = False
 ) -> int | None:
-    """Return the index of the check whose message ``failure`` gives."""
+    """Return the index of the first failing check."""
     for index, check in enumerate(checks):
         if failure([check], state, skip_unknown=skip_unknown):
             return index
@@ -32,7 +32,7 @@ def unknown_name(checks: Sequence[Check], state: State) -> str:
 
 
 def unknown_resource(fields: Sequence[str], state: State) -> str:
-    """Describe the first pattern, such as ``widgets.status.*``, whose resource does not exist."""
+    """Describe the first ignore pattern, such as ``widgets.*``, whose resource does not exist."""
     objects = _by_resource(state)
     for field in fields:
         resource = field.lstrip("!").removesuffix(COUNT).partition(".")[0]

@@ -37,7 +37,7 @@ class StartFailure(InvalidTest):
 
 
 class NeedsProcess(InvalidTest):
-    """The operator does something that is not possible on virtual time."""
+    """The operator needs an ordinary process, since it does something that virtual time cannot."""
 
 
 class StepRejected(InvalidTest):
@@ -45,7 +45,7 @@ class StepRejected(InvalidTest):
 
 
 class ImageUnusable(StepRejected):
-    """A pod's real image cannot be had or started, which says nothing about the operator."""
+    """A pod's real image cannot be fetched or started, which is no fault of the operator."""
 
 
 @checked_as(InvalidTest)
@@ -69,8 +69,8 @@ class OperatorTest:
             ``widgets.status.attempts``; ``*`` is a wildcard. ``volume-files/PATH`` ignores files.
         masters: The number of control-plane nodes.
         nodes: The number of worker nodes, or one ``NodeSpec`` for each.
-        account: The operator's service account in ``setup``, as NAMESPACE/NAME. By default it is
-            that of ``deployment``, or else one with cluster-admin rights.
+        account: The operator's service account in ``setup``, as NAMESPACE/NAME. The default is the
+            account of ``deployment``, or else an account with cluster-admin rights.
         quiet_s: The seconds without a write after which the cluster counts as quiescent.
         settle_s: The seconds within which the operator must converge.
         deployment: From ``read_deployment``. It is installed first, and gives the operator its
@@ -160,7 +160,7 @@ class OperatorTest:
 
     @property
     def uncompared(self) -> tuple[str, ...]:
-        """The patterns of ``ignore``, and those of the fields that vary in any real pod."""
+        """The patterns of ``ignore``, plus patterns for the fields that vary in any real pod."""
         return (*self.ignore, *(VARYING_FIELDS if self.runtime else ()))
 
     def _plan(self, installed: list[Object], setup: Any, steps: Any, example: Any) -> None:
@@ -221,7 +221,7 @@ def variant(test: OperatorTest, steps: Sequence[Step]) -> OperatorTest:
 
 
 def has_custom_group(obj: Object) -> bool:
-    """Check whether only a CRD can serve an object. The operator may install that itself."""
+    """Check whether an object needs a CRD, which the operator may install itself."""
     return "." in _group(obj) and all(kind.group != _group(obj) for kind in BUILTIN.all())
 
 

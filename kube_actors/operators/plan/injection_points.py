@@ -1,7 +1,7 @@
 """The faults of operator tests, and the points of a fault-free run at which they are injected.
 
 A point is identified by counting, as in "the second patch of widgets in step 1", and not by a time.
-So it is found again in real time, and when object names are generated.
+So the point is found again in real time, and when object names are generated.
 """
 
 from collections import Counter
@@ -94,8 +94,9 @@ class InjectionPoint:
     Attributes:
         step: The scenario's step at which the fault is armed; 0 is the operator's start.
         nth: The fault hits the nth request or watch event of ``verb`` and ``resource`` from then
-            on. With 0 it applies to the step itself.
-        span: The further steps that it lasts; for ``time-travel``, the steps that the server lags.
+            on. With 0, the fault applies to the step itself.
+        span: The number of further steps that the fault lasts; for ``time-travel``, the steps that
+            the server lags.
         name: If given, only requests and events about an object of this name are counted.
     """
 
@@ -159,7 +160,7 @@ def parse_point(text: str) -> InjectionPoint:
 def find_points(
     fault_free: Record, steps: int, kinds: Collection[str]
 ) -> tuple[list[InjectionPoint], int]:
-    """Return the injection points worth a run, and the number of others pruned as redundant.
+    """Return the injection points worth a run, and the number of points pruned as redundant.
 
     Only the faults named in ``kinds`` are considered, and the list alternates between them.
     """
@@ -213,7 +214,8 @@ def _request_and_event_points(record: Record, steps: int) -> Iterator[tuple[Inje
     """Yield the points at requests and watch events, each with whether it can reach a new state.
 
     A crashed operator keeps only what is stored, so two crashes are equivalent if nothing was
-    stored between them. A write commutes with a step that changes nothing that it could have read.
+    stored between them. Delaying a write past a step is useless if the step changes nothing that
+    the operator could have read.
     """
     changed = {
         (step, event.key.resource) for _, step, event in record.moments if isinstance(event, Change)

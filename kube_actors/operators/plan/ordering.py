@@ -1,8 +1,8 @@
 """Estimates which injection point is the likeliest to reveal a new bug. Pure.
 
-A kind of injection, such as a crash after a create, starts with the yield that was measured on
-known bugs. The estimate falls with each run that shows nothing, and rises with each that gives a
-finding, or makes the operator send a new request or log a new line.
+A kind of injection, such as a crash after a create, starts with the rate of findings (the yield)
+that was measured on known bugs. The estimate falls with each run that shows nothing, and rises with
+each run that gives a finding, or makes the operator send a new request or log a new line.
 """
 
 from collections import Counter, defaultdict
@@ -71,10 +71,10 @@ class Site(NamedTuple):
     """An injection point, and the name of the object that it hits in the fault-free run.
 
     With ``spans_recreation``, the operator is down or sent back in time across the deletion and
-    recreation of an object. It may then take one for the other, as in Sieve's stale-state bugs.
-    With ``repeats_deletion``, it is sent back to the step in which it deleted that object itself.
-    With ``splits_creations``, it crashes between creating an object and one that is named after it.
-    A single check that the first exists may guard both.
+    recreation of an object. The operator may then confuse the old and the new object, as in Sieve's
+    stale-state bugs. With ``repeats_deletion``, the operator is sent back to the step in which it
+    deleted that object. With ``splits_creations``, the operator crashes between creating two
+    objects with related names. Its code may check only whether the first object exists.
     """
 
     point: InjectionPoint
@@ -136,12 +136,12 @@ def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
 
 
 def kind_of(point: InjectionPoint) -> tuple[str, str]:
-    """Return the fault and the verb by which yields are counted."""
+    """Return the fault and the verb under which the findings of a point are counted."""
     return point.fault, _VERBS.get(point.verb, point.verb)
 
 
 class Yields:
-    """The estimates of one search."""
+    """One search's estimates of how likely each kind of injection is to find a bug."""
 
     def __init__(self) -> None:
         self._tried: Counter[Hashable] = Counter()
@@ -166,11 +166,11 @@ class Yields:
         return rate * weight * _PATTERN_WEIGHT**patterns / repetition
 
     def take(self, site: Site) -> None:
-        """Count a run that is started, or that an earlier search has made."""
+        """Count a run that this search starts, or that an earlier search has made."""
         self._tried.update(_groups(site))
 
     def observe(self, record: Record, point: InjectionPoint | None = None, found: int = 0) -> None:
-        """Learn from a run, which had a fault at ``point`` and gave ``found`` new findings."""
+        """Update the estimates after a fault at ``point`` gave ``found`` new findings."""
         new = set(_behaviour(record)) - self._seen
         self._seen |= new
         if point and (found or new):
@@ -188,7 +188,7 @@ def _measured_yield(fault: str, verb: str) -> float:
 
 
 def _groups(site: Site) -> tuple[Hashable, ...]:
-    """Return the groups that a site is in, from the widest to the narrowest."""
+    """Return the groups of similar injection points that contain a site, the widest first."""
     point = site.point
     kind = kind_of(site.point)
     target = site.name if point.resource else point.step
@@ -204,12 +204,12 @@ def _behaviour(record: Record) -> Iterator[Hashable]:
 
 
 def name_of(plan: Plan) -> str:
-    """Name a run by its seed and its faults, since points may be numbered anew."""
+    """Name a run by its seed and its faults, since the numbers of points can change."""
     return " ".join(map(str, (plan.seed, *plan.faults)))
 
 
 class PlanQueue:
-    """The runs that have yet to be made: explored points by their yield, and then seeds in order.
+    """The pending runs: injection points, the likeliest to find a bug first, and then the seeds.
 
     ``turn`` ranks a run by what earlier searches did, and takes precedence.
     """
@@ -244,7 +244,7 @@ class PlanQueue:
         return plan
 
     def observe(self, plan: Plan, record: Record, found: int) -> None:
-        """Learn from a run that gave ``found`` new findings."""
+        """Update the order after a run that gave ``found`` new findings."""
         if plan in self._sites:
             self._yields.observe(record, plan.faults[0], found)
 

@@ -20,7 +20,7 @@ _NO_SCHEDULER: Final = "kube-actors-operator"
 def check_runtime(
     operator: Operator, deployment: Deployment | None, nodes: object, runtime: str
 ) -> None:
-    """Raise ValueError if such a test cannot run real images, or this machine cannot."""
+    """Raise ValueError if the test's options or this machine rule out real images."""
     if runtime not in images.IMAGE_RUNTIMES:
         raise ValueError(f"expected one of {', '.join(images.IMAGE_RUNTIMES)}, got {runtime!r}")
     if operator.pace != 1:
@@ -37,7 +37,7 @@ def check_runtime(
 
 
 def unscheduled(obj: Object, own_pod: Object | None) -> Object:
-    """Keep the object that stands for the operator's pod off the nodes; return others as is."""
+    """Make the operator's placeholder pod unschedulable; return any other object unchanged."""
     if own_pod and obj["kind"] == "Pod" and obj["metadata"] == own_pod["metadata"]:
         return obj | {"spec": obj["spec"] | {"schedulerName": _NO_SCHEDULER}}
     return obj
@@ -55,7 +55,7 @@ def starting_objects(objects: Iterable[Object]) -> list[Object]:
 
 
 def current_id(name: str) -> str:
-    """Return the ID that an image has once the store has Docker's or Podman's latest, or ""."""
+    """Import Docker's or Podman's latest build of an image, and return its ID, or ""."""
     with suppress(images.BadImage):
         images.Fetch(images.ImageStore(), name).without_registry()
     entry = images.ImageStore().lookup(name)

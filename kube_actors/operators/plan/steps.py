@@ -204,8 +204,8 @@ def _names(objects: Iterable[Object]) -> str:
 def direct_steps(steps: Sequence[Step]) -> list[Step] | None:
     """Return steps that create the final version of each object, and nothing that is deleted later.
 
-    Returns None if the steps do only that already, or if their effect is not known: one calls a
-    function, or patches or deletes an object that none has applied.
+    Returns None if the steps already create everything directly, or if their effect is unknown: a
+    step calls a function, or patches or deletes an object that no step has applied.
     """
     final: dict[tuple[object, ...], tuple[int, Object]] = {}
     for index, step in enumerate(steps):
@@ -239,7 +239,7 @@ def _identity(obj: Object) -> tuple[object, ...]:
 
 
 def _is_named(obj: Object, kind: str, name: str, namespace: str | None) -> bool:
-    """``kind`` is a singular or plural, perhaps with a group; a short name is not recognized."""
+    """Match an object by name and kind. ``kind`` may be plural, but not a short name."""
     own_kind, own_namespace, own_name = _identity(obj)
     stem = str(own_kind).lower().removesuffix("y")
     same_kind = re.fullmatch(rf"{re.escape(stem)}(y|e?s|ies)?(\..*)?", kind.lower())

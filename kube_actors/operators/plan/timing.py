@@ -19,17 +19,17 @@ READS = ("get", "list")
 
 
 def initial_timing(test: OperatorTest) -> Timing:
-    """Return the timing of the first run, which lingers after each step to see late writes."""
+    """Return the timing of the first run, which waits long after each step to see late writes."""
     return Timing(test.settle_s, linger_s=max(test.operator.linger_s, test.settle_s / 3))
 
 
 def extended(test: OperatorTest, timing: Timing) -> Timing:
-    """Return the timing of a run that confirms a violation."""
+    """Return the longer timeouts of a run that confirms a violation."""
     return evolve(timing, settle_s=timing.settle_s * (4 if test.operator.real_time else 5))
 
 
 def learn_timing(test: OperatorTest, record: Record, matters: Callable[[Change], bool]) -> Timing:
-    """Derive the timing of all further runs from the first fault-free one."""
+    """Derive the timing of all further runs from the first fault-free run."""
     pace = test.operator.pace
     moments = [moment for moment in record.moments if 0 <= moment.step <= len(test.steps)]
     polls = {resource: period_s / pace for resource, period_s in _poll_periods(moments)}
@@ -56,7 +56,7 @@ def learn_timing(test: OperatorTest, record: Record, matters: Callable[[Change],
 
 
 def with_recorded_steps(test: OperatorTest, timing: Timing, record: Record) -> Timing:
-    """Make each step last as long as in a run. A timer may start in one step and end in another."""
+    """Make each step last as long as in the recorded run, since a timer may span two steps."""
     began_s = {moment.step: moment.at_s for moment in reversed(record.moments)}
     starts_s = [began_s.get(step, record.lasted_s) for step in range(1, len(test.steps) + 2)]
     steps_s = ((end_s - start_s) / test.operator.pace for start_s, end_s in pairwise(starts_s))
@@ -84,7 +84,7 @@ def last_change_s(test: OperatorTest, record: Record, matters: Callable[[Change]
 
 
 def _poll_periods(moments: list[Moment]) -> Iterator[tuple[str, float]]:
-    """Yield the unwatched resources that are read repeatedly with no watch event as the cause."""
+    """Yield the resources that the operator polls: reads repeatedly, without a watch event."""
     watched = set()
     last_s: dict[str, float] = {}
     gaps: dict[str, list[float]] = defaultdict(list)

@@ -100,7 +100,7 @@ class Exited(Remark):
 
 @frozen
 class Injected(Remark):
-    """A fault hits. ``fault`` is its name, and ``detail`` says where and on what."""
+    """A fault is injected. ``fault`` is its name, and ``detail`` names its target."""
 
     fault: str
     detail: str
@@ -155,7 +155,7 @@ REMARKS = (
 
 
 def redact_remark(remark: Remark, secret: str, replacement: str) -> Remark:
-    """Replace a secret in every string that a remark was made from."""
+    """Redact a secret in every string field of a remark."""
     given = {each.name: getattr(remark, each.name) for each in fields(type(remark)) if each.init}
     redacted: dict[str, Any] = {
         name: value.replace(secret, replacement)

@@ -23,7 +23,7 @@ Fields = dict[str, Any]
 
 
 def fields_of(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    """Yield every leaf with its path. Conditions go by their type, as their order means nothing."""
+    """Yield every leaf field with its path. Conditions are keyed by type, not by index."""
     if isinstance(value, dict):
         for name, item in value.items():
             yield from fields_of(item, f"{path}.{name}")
@@ -82,7 +82,7 @@ def truncated(text: str, length: int = _VALUE_MAX) -> str:
 
 @frozen(repr=False)
 class Subtree:
-    """Stands for all the fields below a path."""
+    """A placeholder in a ``Difference`` for all the fields below a path."""
 
     fields: int
 
@@ -92,7 +92,7 @@ class Subtree:
 
 @frozen(repr=False)
 class Copy:
-    """Stands for the ``value`` that a field should share with one of another object."""
+    """A placeholder for the ``value`` that a field should share with a field of another object."""
 
     value: str
     key: Key
@@ -104,7 +104,7 @@ class Copy:
 
 @frozen(repr=False)
 class Repeated:
-    """Stands for a list that has an entry so many ``times``."""
+    """A placeholder for a list that contains an entry ``times`` times."""
 
     entry: str
     times: int
@@ -114,7 +114,7 @@ class Repeated:
 
 
 def collapse(differences: Sequence[Difference], actual: State, expected: State) -> list[Difference]:
-    """Replace the differences below a path that one of the states lacks with a single one."""
+    """Merge the differences below a path that a state lacks into a single difference."""
     groups: dict[tuple[Key, str, bool], list[Difference]] = {}
     for difference in differences:
         key, path = difference.key, difference.path

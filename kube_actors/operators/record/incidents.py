@@ -56,7 +56,7 @@ class Incident:
         stuck: An object that the user has deleted, and that is still terminating.
         names: The finalizers of ``stuck``, or the resources that the steps changed.
         remaining: The operator's objects that are left after the clean-up.
-        logged: The value that is in the output, and then the others in the same lines.
+        logged: The secret that is in the output, and then other secrets in the same lines.
         position: How many ``Record.moments`` precede the incident.
     """
 

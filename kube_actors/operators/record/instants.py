@@ -1,4 +1,4 @@
-"""The instants that times stand for, however they are spelled. Pure."""
+"""Parses timestamps in any common format to Unix time. Pure."""
 
 import re
 from contextlib import suppress
@@ -26,7 +26,7 @@ def unix_seconds(text: str) -> int | None:
 
 
 def instant_of(time: str) -> int | None:
-    """Read a time as whole seconds of Unix time. One without a zone is in UTC."""
+    """Read a timestamp as whole seconds of Unix time. A timestamp without a zone is in UTC."""
     if (seconds := unix_seconds(time)) is not None:
         return seconds
     with suppress(ValueError):
@@ -41,6 +41,6 @@ def instant_of(time: str) -> int | None:
 
 
 def clock_of(objects: State) -> int | None:
-    """Read a run's clock off the youngest of its objects."""
+    """Estimate a run's clock from the creation time of its youngest object."""
     times = (obj.get("metadata", {}).get("creationTimestamp") or "" for obj in objects.values())
     return instant_of(max(times, default=""))

@@ -40,7 +40,7 @@ class LoggedError(NamedTuple):
 
     @property
     def signature(self) -> str:
-        """The part that stays the same whenever one statement fails for one reason."""
+        """The part of the error that is the same whenever a statement fails for the same reason."""
         if not self.stack:
             return _VARIABLE.sub("", self.text)
         status = _HTTP_STATUS.findall(self.text.rpartition(" (")[0])[:1]
@@ -86,7 +86,7 @@ def split_log(
 
 
 def _redacted_across_lines(text: str, secrets: Mapping[str, str]) -> str:
-    """Replace each line of the values that have several, however short it is."""
+    """Redact every line of each multi-line secret, however short the line is."""
     for value, replacement in secrets.items():
         if "\n" in value:
             mark = replacement.replace("\n", " ")
@@ -102,7 +102,7 @@ def _redacted(text: str, redactions: Mapping[str, str]) -> str:
 
 
 def readable(text: str) -> str:
-    """Rewrite a line of JSON or logfmt as ``LEVEL message: error key=value``; keep any other."""
+    """Rewrite a line of JSON or logfmt as ``LEVEL message: error key=value``; keep other lines."""
     if not (fields := _parse_structured(text)):
         return text
     exception = _exception_in(fields)
@@ -131,14 +131,14 @@ def is_log_entry(text: str) -> bool:
 
 
 def template_of(text: str) -> str:
-    """Return a line without the words that vary each time that one statement writes it."""
+    """Return a log line without the words that vary, so that lines of one log call are equal."""
     if frame := _FRAME.search(text):
         return frame[0]
     return _VARIABLE.sub("", _pop_first(_parse_structured(text), _MESSAGE_KEYS) or text)
 
 
 def _parse_structured(text: str) -> dict[str, Any]:
-    """Return the fields of a line of JSON or logfmt, or none without a message or an error."""
+    """Return the fields of a JSON or logfmt line; none if it has neither a message nor an error."""
     fields: dict[str, Any] = {}
     with suppress(ValueError):
         if text.startswith("{"):
@@ -186,7 +186,7 @@ def _pop_level(fields: dict[str, Any]) -> str:
 
 
 def logged_errors(lines: Sequence[LogLine], since_s: float = 0.0) -> list[LoggedError]:
-    """List the Python tracebacks since a time, or else the panics and logged errors."""
+    """List the Python tracebacks after a given time; if none, the panics and logged errors."""
     return list(_tracebacks(lines, since_s)) or list(_error_lines(lines, since_s))
 
 

@@ -1,4 +1,4 @@
-"""Tells the values of Secrets that anyone may know from those that must stay out of a log. Pure."""
+"""Distinguishes public values of Secrets from credentials, which must stay out of logs. Pure."""
 
 import re
 from collections.abc import Collection, Iterator
@@ -22,9 +22,9 @@ _SERVICE_HOST = re.compile(
 
 
 def public_values(values: list[str], objects: State) -> set[str]:
-    """Return the values that name something among the ``objects``, or are public keys.
+    """Return the Secret values that are public keys, or names of something among the ``objects``.
 
-    A copy in any other field does not count, as that may be a leak itself.
+    A copy in any other field does not count, since the copy may itself be a leak.
     """
     if not values:
         return set()
@@ -47,9 +47,10 @@ def public_values(values: list[str], objects: State) -> set[str]:
 
 
 def is_plain_name(key: str, value: str, keys: Collection[str] = ()) -> bool:
-    """Check for a value of mere words, under a key that calls it a user, a host or a database.
+    """Check for a value of plain words, under a key that means a user, a host or a database.
 
-    A key such as ``db`` may also stand for a password, unless another of its Secret's ``keys`` can.
+    A key such as ``db`` may also hold a password, unless another of the Secret's ``keys`` looks
+    like the password.
     """
     has_credential = any(not name_ends_with(each, _NAMING_KEY) for each in keys)
     is_named = name_ends_with(key, _NAMING_KEY if has_credential else _PLAIN_KEY)

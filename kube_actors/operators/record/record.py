@@ -74,7 +74,7 @@ def is_custom(key: Key) -> bool:
 def mask_volatile(text: str, given: Collection[str] = (), clock_s: int | None = None) -> str:
     """Replace the times and uids in a string with ``*``, unless the user has ``given`` them.
 
-    If the run's ``clock_s`` is known, a bare number is a time only if it is near that.
+    If the run's ``clock_s`` is known, a bare number is a time only if it is near that clock.
     """
 
     def masked(match: re.Match[str]) -> str:
@@ -86,7 +86,7 @@ def mask_volatile(text: str, given: Collection[str] = (), clock_s: int | None = 
 
 
 def given_forms(text: str) -> set[str]:
-    """Return the times and uids in a string of the user's, as ``is_given`` looks them up."""
+    """Return the times and UIDs in a user's string, in the form that ``is_given`` looks up."""
     found = find_volatile(text) | set(_UUID.findall(text.lower()))
     return found | {f"@{instant}" for instant in map(instant_of, found) if instant is not None}
 
@@ -117,7 +117,7 @@ def redact_secret(
     """Return a Secret with hashes for its values.
 
     Times are masked first, since a hash could not be masked later. A UUID in the data stays, as it
-    may be a password, and so does a time that the user has ``given``. An annotation that is one
+    may be a password, as does a time that the user has ``given``. An annotation that is one
     of the run's ``revisions`` is not hashed.
     """
 
@@ -166,10 +166,10 @@ class Timing:
         linger_s: The time in which a late write or a retry is expected.
         learned: Whether the fields below were measured. If not, the run waits ``linger_s`` after
             each step.
-        steps_s: The least time to wait after each step; index 0 is the operator's start.
+        steps_s: The minimum time to wait after each step; index 0 is the operator's start.
         polls_s: The poll period of each resource that the operator reads but does not watch.
-        lease_s: The duration of its leader's lease.
-        backoff_s: Its longest pause before a retry.
+        lease_s: The duration of the operator's leader election Lease.
+        backoff_s: The operator's longest pause before a retry.
         final_wait_s: An extra wait after the last step.
     """
 
@@ -190,7 +190,7 @@ class Facts(NamedTuple):
         detail: The end of the text, if that varies between runs with one cause.
         stuck: The object whose deletion does not finish.
         check: The index of the user's check that failed.
-        logged: The value that is in the output, and then the others in the same lines.
+        logged: The secret that is in the output, and then other secrets in the same lines.
     """
 
     detail: str = ""
@@ -239,18 +239,18 @@ class Record:
         leaks: The resources of which the operator left objects behind.
         revisions: The object that each resourceVersion was issued for.
         refusals: The time and the target of each connection that the operator failed to make.
-        counts_refusals: Whether ``refusals`` is complete. That takes a network of the run's own.
+        counts_refusals: Whether ``refusals`` is complete. That needs a private network namespace.
         files: A hash of the bytes of every file in the operator's volumes at the ``end``.
         remaining: The operator's objects that are left once the user's are deleted.
         logged_names: The values of Secrets in the output that are public, such as a host.
         supplied: The objects that the setup and the steps applied.
-        has_coarse_jumps: Whether waits may have ended seconds late, so that it proves nothing.
+        has_coarse_jumps: Whether waits may have ended seconds late, so that the run proves nothing.
         images: The IDs of the real images that its pods ran, by name; None if pods are simulated.
-        image_doubts: Why Docker or Podman may have a newer one of those images, by name.
+        image_doubts: Why Docker or Podman may have a newer build of an image, by name.
         pod_refusals: The times at which the operator failed to connect to a real pod or Service.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.
         incidents: The observations besides ``moments``, such as the end of each wait.
-        secret_lines: The hashes of the lines of each Secret's value that has several, by its hash.
+        secret_lines: The line hashes of each multi-line Secret value, by the value's hash.
     """
 
     seed: int
@@ -283,9 +283,9 @@ class Record:
     struck = OldAttribute()
 
     def violate(self, invariant: str, text: str, facts: Facts = NO_FACTS) -> None:
-        """Add a violation in a program's own words, unless ``invariant`` has one already.
+        """Add a violation with the caller's own text, unless ``invariant`` is already violated.
 
-        Its text is ``text``, followed by ``facts.detail``.
+        The violation's text is ``text``, followed by ``facts.detail``.
         """
         at_s, step = self.moments[-1][:2] if self.moments else (0.0, 0)
         violation = OperatorViolation(
@@ -295,12 +295,12 @@ class Record:
 
     @property
     def lines(self) -> list[Traced]:
-        """The operator's API requests and watch events, and the faults that hit them."""
+        """The operator's API requests and watch events, and the faults injected into them."""
         return [moment.what for moment in self.moments if isinstance(moment.what, Traced)]
 
     @property
     def changes(self) -> list[Change]:
-        """What changed in the store, whoever did it."""
+        """The changes in the store, by any client."""
         return [moment.what for moment in self.moments if isinstance(moment.what, Change)]
 
     @property
@@ -310,19 +310,19 @@ class Record:
 
     @property
     def objects(self) -> State:
-        """The objects at the end, and the last version of all others that changed."""
+        """The final objects, and the last version of each deleted object that had changed."""
         return {change.key: change.after or change.before or {} for change in self.changes} | dict(
             self.end
         )
 
     @property
     def injected(self) -> list[str]:
-        """The faults that happened, each with what it hit."""
+        """The faults that were injected, each with its target."""
         return [remark.text for remark in self.remarks if remark.who == "fault"]
 
     @property
     def wrote(self) -> bool:
-        """True if a write of the operator succeeded, or a step made it write outside the API."""
+        """True if the operator wrote successfully, to the API or, after a step, outside the API."""
         if any(map(is_successful_write, self.lines)):
             return True
         return any(

@@ -34,7 +34,7 @@ _LINE_BREAK = re.compile(r"\n|\\n")
 
 
 def with_spellings(values: Mapping[str, _T], text: str) -> dict[str, _T]:
-    """Return the ``values``, each followed by the other ways in which ``text`` spells it.
+    """Return the ``values``, each followed by the escaped or encoded forms that ``text`` has.
 
     A short value is left out, unless it looks like a password and ``text`` has it as a word.
     """
@@ -61,13 +61,13 @@ def _has_word(text: str, word: str) -> bool:
 
 
 class _Unwrapped:
-    """A text without its layout, in which to find values that are spread over several lines."""
+    """A text without line breaks and indentation, for finding values that span several lines."""
 
     def __init__(self, text: str) -> None:
         self._text = text
 
     def find(self, value: str) -> Iterator[str]:
-        """Yield the passages that are the value, apart from line breaks and indentation."""
+        """Yield the passages that equal the value, apart from line breaks and indentation."""
         bare = _LAYOUT.sub("", value)
         start = self._bare.find(bare) if len(bare) >= _WRAPPED_MIN else -1
         while start >= 0:
@@ -83,7 +83,7 @@ class _Unwrapped:
 
     @cached_property
     def _gaps(self) -> tuple[list[int], list[int]]:
-        """Where layout was removed from the bare text, and how much of it up to there."""
+        """The positions at which whitespace was removed, each with the total removed so far."""
         indexes, removed = [0], [0]
         for gap in _LAYOUT.finditer(self._text):
             indexes.append(gap.start() - removed[-1])
@@ -96,7 +96,7 @@ class _Unwrapped:
 
 
 def _quoted(value: str, text: str) -> list[str]:
-    """Find a value whose characters are escaped in any mix, as encoders differ in which they do."""
+    """Find a value in which any characters may be escaped, since encoders escape different sets."""
     if _WORD.fullmatch(value) or not all(word in text for word in _WORD.findall(value)):
         return []
     pattern = "".join(
@@ -132,7 +132,7 @@ def _character(character: str) -> str:
 
 
 def _byte_forms(value: str) -> Iterator[str]:
-    """Yield a value as the numbers of its bytes, as Go, Rust, Java and Node.js print those."""
+    """Yield a value as lists of byte numbers, as Go, Rust, Java and Node.js print bytes."""
     data = value.encode()
     for separator in (" ", ", ", ","):
         yield separator.join(map(str, data))
@@ -140,9 +140,9 @@ def _byte_forms(value: str) -> Iterator[str]:
 
 
 def _base64_forms(value: str) -> Iterator[str]:
-    """Yield the digits of a value in the base64 of a longer text, such as ``user:password``.
+    """Yield the base64 digits that a value has inside a longer text, such as ``user:password``.
 
-    Its digits depend on its offset modulo 3. Those at its ends also depend on its neighbours.
+    The digits depend on the value's offset modulo 3, and the outer digits on its neighbours.
     """
     for offset in range(3):
         data = bytes(offset) + value.encode()

@@ -1,6 +1,6 @@
 """The last stage: the verdict as text, as a page, as JUnit XML and as pytest tests.
 
-All of them show the same findings, and none decides anything.
+All formats show the same findings; this package makes no decisions.
 """
 
 from kube_actors.operators.report import notes

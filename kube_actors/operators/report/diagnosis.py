@@ -29,7 +29,7 @@ _AFTER_RESTART = ("idempotent", "finalizers", "no-leak", "alive", "quiescence")
 @accepts_old_fields
 @frozen
 class Diagnosis(Failure):
-    """A ``Failure`` with its wording: one cause of failed runs, and the records behind it."""
+    """A ``Failure`` with its wording: one cause of failed runs, and the records that show it."""
 
     again = OldAttribute()
     mishaps = OldAttribute()
@@ -46,7 +46,7 @@ class Diagnosis(Failure):
 
     @property
     def circumstances(self) -> list[str]:
-        """Everything besides the steps that the test did to the operator before the violation."""
+        """The faults and restarts to which the test subjected the operator before the violation."""
         violation = self.record.violations[self.invariant]
         remarks = [
             what

@@ -67,8 +67,8 @@ def write_report(
 ) -> Path:
     """Write ``report.html`` and return its path. Raises OSError.
 
-    Beside it go ``junit.xml`` and, for each finding, warning and the fault-free run, the requests
-    as JSON lines, the log, the simulator's timeline page and a Perfetto trace. Without
+    The directory also gets ``junit.xml``. Each finding, warning and the fault-free run get their
+    requests as JSON lines, their log, a timeline page and a Perfetto trace. Without
     ``is_complete``, the report says that the search was stopped, and is not green.
     """
     directory = expand_home(directory)
@@ -105,7 +105,8 @@ def write_report(
 def write_regression_tests(source: str, report: Path | None, fallback: Path) -> Path:
     """Write pytest tests to the report's directory, or else to ``fallback``. Raises OSError.
 
-    The first line has a hash of the others, so that a file that the user has edited is kept.
+    The first line has a hash of the other lines, so that a file that the user has edited is not
+    overwritten.
     """
 
     def stamped(body: bytes) -> bytes:
@@ -133,7 +134,7 @@ def _exemptions(verdict: Verdict) -> Block:
 
 
 def _log_kind(trace: Path) -> FileKind:
-    """Return what a log may replace. It has no format, so it is ours if its run's trace is."""
+    """Return which file a log may overwrite: only a log whose run's trace we also wrote."""
     try:
         check_output(trace, output_kinds.PERFETTO)
     except FileExistsError:
@@ -162,12 +163,12 @@ def operator_name(test: OperatorTest) -> str:
 
 
 def junit_xml(verdict: Verdict, title: str = "operator") -> str:
-    """Return JUnit XML with one test case for the fault-free runs and one for each other run."""
+    """Return JUnit XML with one test case for the fault-free runs and a case for each other run."""
     return junit.render(title, _cases(verdict))
 
 
 def _cases(verdict: Verdict) -> list[junit.Case]:
-    """Return a case for each run, and one for each finding that no run's case shows."""
+    """Return a test case for each run, and for each finding that is in no run's case."""
     findings = verdict.findings
     warnings = [line for warning in verdict.warnings for line in ("warning:", *warning.lines())]
     summary = [*warnings, *verdict.coverage]
@@ -252,7 +253,7 @@ def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]
 
 
 def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
-    """List the run with everything folded that is far from a fault, divergence or exception."""
+    """List a run's events, folding those that are far from a fault, divergence or exception."""
     entries = entries_of(finding.record)
     output = finding.record.output
     error = finding.error
@@ -286,7 +287,7 @@ def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
 
 
 def _last_relevant(entries: Sequence[Entry], finding: Diagnosis) -> int:
-    """Return where a run without faults opens: at a logged secret, or at the user's last change."""
+    """Return where a fault-free run's page opens: at a logged secret or the last user change."""
     for number, (_, _, event, _) in reversed(list(enumerate(entries))):
         if (
             isinstance(event, LogLine)

@@ -39,7 +39,7 @@ def stopped_early(limit: Limit) -> str:
 
 
 def new_symptom(number: int, cause: Cause) -> str:
-    """Say why a finding fails the test although its id is accepted."""
+    """Say why a finding fails the test although its ID is accepted."""
     return f"finding {number} is accepted but for a new symptom or fault, {cause.id}"
 
 
@@ -98,7 +98,7 @@ def unmatched(pattern: str, similar: str) -> str:
 
 
 def waits(timing: Timing) -> str:
-    """Describe the waits and their reasons in one line."""
+    """Describe in one line how long the runs waited, and why."""
     learned = {
         "poll period": max(timing.polls_s.values(), default=0),
         "lease": timing.lease_s,

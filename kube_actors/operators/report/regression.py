@@ -22,9 +22,10 @@ _HOW_TO_RUN = f"""\
 def regression_tests(
     test: OperatorTest, findings: Sequence[Diagnosis], strict: bool = False
 ) -> str:
-    """Return a module with one test for each finding, to be run in the same directory.
+    """Return a module with one test for each finding, to be run in the search's working directory.
 
-    Returns "" if an argument of the test cannot be written down: a function, or an inline Secret.
+    Returns "" if an argument of the test cannot be written as source, such as a function, or an
+    inline Secret.
     """
     given = as_given(test.operator)
     try:

@@ -64,7 +64,7 @@ def describe_start_failure(record: Record) -> str:
 
 
 def _remedy(record: Record, cause: str, output: str) -> str:
-    """Suggest a fix, from a known error message, a failed call or the last 403 or 404."""
+    """Suggest a fix, based on a known error message, a failed call or the last 403 or 404."""
     exits = (remark.reason for remark in record.remarks if isinstance(remark, Exited))
     for evidence in (cause, output, "\n".join(exits)):
         for pattern, remedy in _REMEDIES:

@@ -33,7 +33,7 @@ class Entry(NamedTuple):
 
 
 def entries_of(record: Record) -> list[Entry]:
-    """Merge the operator's log with the recorded events that concern it; collapse repeats."""
+    """Merge the operator's log with the operator's recorded events, and collapse repeats."""
     resources = written(record) | {key_of(line).resource for line in record.lines}
     entries: list[Entry] = []
     for entry in _merged(record):

@@ -39,7 +39,7 @@ _NOTHING_HAPPENED = (
 
 
 class RunResult(NamedTuple):
-    """The outcome of one run with faults; ``finding`` is the index of the one that explains it."""
+    """The outcome of one run with faults; ``finding`` is the index of the run's finding."""
 
     replay: str
     faults: tuple[InjectionPoint, ...]
@@ -55,17 +55,17 @@ class Verdict:
     """The result of a search.
 
     Attributes:
-        fault_free: The run with which the others were compared.
+        fault_free: The run with which the other runs were compared.
         mask: The fields that were not compared.
         findings: The bugs, one for each cause.
         possible: The injection points of the fault-free run.
-        pruned: The number of further points that are equivalent to these.
+        pruned: The number of further points that are equivalent to a ``possible`` point.
         covered: The points at which a fault was injected.
         digests: The hash of each run with random faults, by seed.
         runs: The number of runs with faults.
-        broken: The number of those that failed.
-        missed: The number of those in which no fault reached its injection point.
-        lasted_s: The time on the clusters' own clocks in those runs.
+        broken: The number of runs that failed.
+        missed: The number of runs in which no fault reached its injection point.
+        lasted_s: The total cluster time of the runs with faults.
         lines: The lines of the operator's file that never ran, if coverage.py counts them.
         warnings: What may be a bug or may be intended, and does not fail the test.
         results: The outcome of each run with faults.
@@ -74,8 +74,8 @@ class Verdict:
         fault_free_runs: The number of schedules that were tried without faults.
         test: The test that was run.
         accepted: The findings that the user has accepted, which are not among ``findings``.
-        exempted: What its runs showed, and why that is no finding. See ``exemptions``.
-        gap: Why it is no pass even without findings.
+        exempted: The observations that are not findings, with the reasons. See ``exemptions``.
+        gap: Why the search does not pass even without findings.
         matched_patterns: The patterns of ``ignore`` that matched something in one of the runs.
         comparisons: How many scenarios made each comparison that the search has scenarios for.
         unmeasured: The scenarios that could not be compared with direct creation.
@@ -111,7 +111,7 @@ class Verdict:
     faultless = OldAttribute()
 
     def count_run(self, record: Record, findings: Sequence[Diagnosis]) -> None:
-        """Count a run with faults once it is judged, so that an interrupt leaves it uncounted."""
+        """Count a judged run with faults; a run that was interrupted is never counted."""
         self.runs += 1
         self.missed += not record.happened
         self.broken += any(finding.faults for finding in findings)
@@ -138,7 +138,7 @@ class Verdict:
 
     @property
     def exemptions(self) -> list[Exempted]:
-        """Every use of an exemption: those of ``exempted``, and what ``mask`` has learned."""
+        """All uses of exemptions: ``exempted``, and the fields that ``mask`` has learned."""
         return sorted(self.exempted.union(review.exempted_by_mask(self.mask, self.fault_free)))
 
     @property

@@ -1,7 +1,7 @@
 """The second stage: drives a fresh cluster, the operator and its faults, and records what happens.
 
-A run knows nothing of how runs are compared. The search hands it a ``Judge``, which it asks only
-whether it may stop waiting.
+A run does not know how runs are compared. It gets a ``Judge`` from the search, and asks the judge
+only whether to stop waiting.
 """
 
 from typing import TYPE_CHECKING

@@ -64,9 +64,9 @@ class Injector:
         return ""
 
     def on_request(self, line: Traced) -> None:
-        """Record a fault whose API rule has matched a request or watch event, and complete it.
+        """Record and complete a fault whose API rule has matched a request or watch event.
 
-        A crash fault kills the operator here, before it can see the response.
+        A crash fault kills the operator here, before the operator can see the response.
         """
         if point := self._by_rule.get(line.rule):
             event = "event of" if KINDS[line.fault].of_events else ""
@@ -77,7 +77,7 @@ class Injector:
                 self._tasks.start_soon(self._touch, line)
 
     async def _touch(self, line: Traced) -> None:
-        """Make a true conflict: an operator may count on the event that comes with one."""
+        """Really change the object, since an operator may rely on the watch event of a conflict."""
         group, resource, namespace, name = key_of(line)
         with suppress(ActorError, StatusError):
             for value in ("touched", None):
@@ -120,7 +120,7 @@ class Injector:
     def end(self) -> bool:
         """End the faults that expire with this step, and inject its ``time-travel`` faults.
 
-        Returns True if it did either, since the operator may then have more work.
+        Returns True if a fault ended or was injected, since the operator may then have more work.
         """
         step = self._observer.step
         self._revisions[step] = self._observer.revision

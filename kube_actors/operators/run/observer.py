@@ -54,15 +54,17 @@ class Observer:
     Attributes:
         state: The same as ``objects``, but with the values of Secrets hashed.
         secrets: The values of Secrets, plain and in base64.
-        step: The current step of the scenario. Changes are not recorded until it reaches 0.
-        scenario: A cancel scope, cancelled once the judge finds it useless to continue.
+        step: The current step of the scenario. No changes are recorded during the set-up, before
+            step 0.
+        scenario: A cancel scope, cancelled once the judge decides that the run has failed.
         may_stop: Asks the judge about the latest incident.
         heal_faults: Ends the lasting faults, and returns whether there were any.
         latency_rules: The names of the API fault rules that only add delays to vary the ordering.
         changes: The number of recorded changes.
         last_activity_s: The time of the last activity, from which the quiet period is counted.
-        pulled_s: For how long nodes have pulled images so far, which no deadline counts.
-        last_work_s: The time of the last entry that is not about ``NOISE``, even a repeated one.
+        pulled_s: The time spent pulling images so far, which does not count towards deadlines.
+        last_work_s: The time of the last entry that is not about ``NOISE``, even if the entry is a
+            repeat.
     """
 
     def __init__(self, test: OperatorTest, record: Record) -> None:
@@ -99,15 +101,15 @@ class Observer:
         return self._clock() - self._began_s
 
     def set_elapsed(self, elapsed_s: float) -> None:
-        """Set the run's clock back, to leave out the time that its cluster waited for it."""
+        """Set the run's clock back, to leave out the time that its cluster was paused."""
         self._began_s = self._clock() - elapsed_s
 
     def next_change(self, *resources: str) -> anyio.Event:
-        """Return an event for the next change of an object of ``resources``."""
+        """Return an event that is set at the next change of an object of ``resources``."""
         return self._next_changes.setdefault(resources, anyio.Event())
 
     def next_moment(self) -> anyio.Event:
-        """Return an event for the next entry of the record."""
+        """Return an event that is set at the next entry of the record."""
         self._next_moment = self._next_moment or anyio.Event()
         return self._next_moment
 
@@ -118,11 +120,11 @@ class Observer:
             self.scenario.cancel()
 
     def remark(self, remark: Remark) -> None:
-        """Record an event outside the API, such as a restart. A note is no activity."""
+        """Record an event outside the API, such as a restart. A note does not count as activity."""
         self._add_moment(remark, is_activity=remark.who != "note")
 
     def note(self, text: str) -> None:
-        """Record a way in which this run differs from one on a real cluster."""
+        """Record how this run differs from a run on a real cluster."""
         self.remark(Remark("note", text))
 
     def refused(self, target: str) -> None:
@@ -164,7 +166,7 @@ class Observer:
     def on_not_quiescent(self, incident: Incident) -> None:
         """Handle an operator that does not stop sending requests.
 
-        Retrying is correct while a fault lasts, so active faults are healed. If there are none,
+        Retrying is correct while a fault lasts, so active faults are healed. If no fault is active,
         the ``incident`` is recorded.
         """
         if self.heal_faults():
@@ -201,7 +203,7 @@ class Observer:
             )
 
     def public_secrets(self) -> dict[str, SecretValue]:
-        """Return those of the ``secrets`` that the run's objects show to be no credentials."""
+        """Return the ``secrets`` that the run's objects show to be public, not credentials."""
         objects = {**self._record.objects, **self.state} if self.secrets else {}
         public = public_values([*self.secrets], objects)
         for text, (name, key) in self.secrets.items():
@@ -269,7 +271,7 @@ class Observer:
 
 
 def lock_duration_s(obj: Object) -> float:
-    """Return for how long the holder of a lock may keep it unrenewed; 0 for other objects."""
+    """Return how long a leader lock stays valid without renewal; 0 for other objects."""
     annotation = (obj.get("metadata", {}).get("annotations") or {}).get(_LEADER)
     if not annotation and obj.get("kind") != "Lease":
         return 0.0
@@ -281,7 +283,7 @@ def lock_duration_s(obj: Object) -> float:
 
 
 def add_incident(record: Record, incident: Incident) -> None:
-    """Append an incident to a record, after its latest moment."""
+    """Append an incident to a record, after the record's latest event."""
     record.incidents.append(evolve(incident, position=len(record.moments)))
 
 
@@ -301,7 +303,7 @@ def redact(record: Record, secret: str, replacement: str) -> None:
 
 
 class TimedOutput(Output):
-    """Captures the operator's output, and notes when each write came and where in the record."""
+    """Captures the operator's output, with each write's time and position in the record."""
 
     def __init__(self, record: Record) -> None:
         super().__init__()

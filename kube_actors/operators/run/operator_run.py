@@ -81,7 +81,7 @@ class Judge(Protocol):
         """Check whether a change alters anything that is compared."""
 
     def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
-        """Check whether all that the ``wait`` is for holds now, so that the run can go on."""
+        """Check whether the condition that ``wait`` awaits holds now, so that the run can go on."""
 
     def may_stop_run(self, record: Record) -> bool:
         """Check whether the run's latest incident makes the rest of the scenario useless."""
@@ -165,7 +165,7 @@ class OperatorRun(ClusterRun[Record]):
         add_incident(self.record, Incident(IncidentType.CLUSTER_ERROR, text))
 
     def suspend(self) -> bool:
-        """End the operator's process, and remove the files that this fork made for it."""
+        """End the operator's process, and remove the operator's files of this fork."""
         suspended = bool(self._pod and self._pod.suspend())
         if self._fork_directory:
             shutil.rmtree(self._fork_directory, ignore_errors=True)
@@ -177,11 +177,11 @@ class OperatorRun(ClusterRun[Record]):
         return bool(self._pod and self._pod.resume(Path(self._fork_directory)))
 
     async def _before_start(self) -> None:
-        """Allow a fork of the cluster to which only the set-up has been applied."""
+        """Offer a checkpoint after the set-up, from which other runs can be forked."""
         self._before_step(0)
 
     def _before_step(self, step: int) -> None:
-        """Allow a fork here. A forked run continues with the faults and variant requested for it.
+        """Offer a checkpoint before a step. A fork continues with its own faults and variant.
 
         That is sound because nothing so far has depended on the faults from this step on.
         """
@@ -287,8 +287,8 @@ class OperatorRun(ClusterRun[Record]):
     def _servers(self, namespace: str) -> Servers | None:
         """Create the servers that the operator can reach besides the API; None if there are none.
 
-        These are scripted stand-ins, and operands: pods that run the test's ``images``. It also
-        makes the stand-ins answer ``exec``. Real pods need none of this.
+        These are scripted stand-ins, and operands: pods that run the test's ``images``. The
+        stand-ins also answer ``exec``. Real pods need no such server.
         """
         test, cluster = self._test, self.cluster
         if not (test.stand_ins or (test.images and not test.runtime)):
@@ -387,7 +387,7 @@ class OperatorRun(ClusterRun[Record]):
             injector.release(observer.step)
 
     async def _await_reaction(self, waited_s: float) -> None:
-        """Wait as long as the step took without faults, less ``waited_s``, and for quiescence."""
+        """Wait as long as the step took without faults, less ``waited_s``, then until quiet."""
         waiter = self._waiter
         step = self._observer.step
         steps_s = self._timing.steps_s
@@ -399,7 +399,7 @@ class OperatorRun(ClusterRun[Record]):
         """End the lasting faults, wait for the expected state, and save it as ``record.end``.
 
         The first fault-free run also validates the names in the user's checks, and restarts the
-        operator to show whether that changes anything.
+        operator to show whether a restart changes anything.
         """
         observer = self._observer
         test = self._test
@@ -436,7 +436,7 @@ class OperatorRun(ClusterRun[Record]):
         await anyio.lowlevel.checkpoint()
 
     async def _clean_up(self, initial_keys: set[Key]) -> None:
-        """Delete the user's objects, and wait until those of the operator disappear too."""
+        """Delete the user's objects, and wait until the operator's objects disappear too."""
 
         def clean_up_wait() -> Incident:
             creations = {
@@ -464,7 +464,7 @@ class OperatorRun(ClusterRun[Record]):
         )
 
     def _wait_of(self, kind: IncidentType) -> Incident:
-        """Return the incident of a wait that ends now, with the user's unfinished deletion."""
+        """Return the incident that ends a wait, with the user's unfinished deletion if any."""
         stuck = self._stuck_deletion()
         finalizers = self._observer.state[stuck]["metadata"].get("finalizers", ()) if stuck else ()
         return Incident(kind, stuck=stuck, names=tuple(finalizers))

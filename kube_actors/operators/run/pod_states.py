@@ -21,7 +21,7 @@ def container_statuses(pod: Object) -> Iterator[Object]:
 
 
 def transition(pod: Object) -> str:
-    """Name what a pod is in the middle of, and will finish by itself; "" if it is at rest."""
+    """Name the transition that a pod is in and will finish by itself; "" if the pod is stable."""
     status = pod.get("status") or {}
     if not pod["spec"].get("nodeName") or status.get("phase") in ("Succeeded", "Failed"):
         return ""
@@ -37,7 +37,7 @@ def transition(pod: Object) -> str:
 
 
 def open_questions(pod: Object) -> Iterator[tuple[str, float]]:
-    """Yield what a run should wait for in a pod, each with the longest wait for it.
+    """Yield each transition of a pod that a run should wait for, with its timeout.
 
     Restart counts are not compared, so a restarted container must outlast its previous run: a
     slow crash loop would otherwise pass for a healthy pod.
@@ -53,7 +53,7 @@ def open_questions(pod: Object) -> Iterator[tuple[str, float]]:
 
 
 def image_problem(pod: Object, one_user: str = "") -> str:
-    """Describe an image of a pod that cannot be had or started; "" if there is none.
+    """Describe a pod's image that cannot be fetched or started; "" if there is no such image.
 
     ``one_user`` says why containers cannot change their user, which may explain a crash loop.
     """

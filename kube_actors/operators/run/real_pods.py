@@ -1,4 +1,4 @@
-"""The real pods of one run: the operator's way to them, their images, and when they are at rest."""
+"""The real pods of one run: the operator's route to them, their images, and their quiescence."""
 
 import math
 import re
@@ -56,7 +56,7 @@ def pod_network_of(test: OperatorTest) -> PreferPrivate:
 class RealPods:
     """Follows the pods on a cluster's real nodes, and notes their images in the record.
 
-    A run ``is_reordered`` if it varies the schedule of one that has passed.
+    ``is_reordered`` means that the run repeats a passing run with another schedule.
     """
 
     def __init__(
@@ -112,7 +112,7 @@ class RealPods:
                 runtime.on_exec = partial(stand_ins.exec, is_real=True)
 
     def are_changing(self) -> bool:
-        """Check whether an image is being pulled, or a pod has one of its ``open_questions``."""
+        """Check whether an image is being pulled, or a pod is in a transition worth waiting for."""
         now_s = self._observer.elapsed_s - self._observer.pulled_s
         current = {
             (pod["metadata"]["uid"], question): now_s + wait_s
@@ -148,9 +148,9 @@ class RealPods:
                 await changed.wait()
 
     def _check_images(self, pod: Object, one_user: str) -> None:
-        """Raise ImageUnusable, unless what the test did to the operator may be the cause.
+        """Raise ImageUnusable for a bad image, unless an injected fault may be the cause.
 
-        The oracles then judge the pod, as they would a simulated one.
+        After such a fault, the pod is judged like a simulated pod.
         """
         if not (problem := image_problem(pod, one_user)):
             return
@@ -172,7 +172,7 @@ class RealPods:
         return any(status.state is ImageState.PULLING for _, status in statuses)
 
     def _statuses(self, is_wanted: Callable[[Object], bool]) -> Iterator[tuple[str, ImageStatus]]:
-        """Yield the name of each image of the wanted pods, with what each node says about it."""
+        """Yield the name of each image that the pods need, with the image's status on each node."""
         runtimes = [each.runtime for each in self._cluster.faults.machines.values() if each.runtime]
         for pod in filter(is_wanted, self._pods()):
             containers = (*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"])

@@ -44,8 +44,8 @@ _TOKEN_REQUEST = Blob(b'{"spec": {"expirationSeconds": 31536000}}')
 class User:
     """Performs a test's setup and steps through the API, as the operator's user would.
 
-    ``applied`` holds the objects that the steps applied. ``deleted`` holds those whose deletion was
-    requested, which are expected to disappear.
+    ``applied`` holds the objects that the steps applied. ``deleted`` holds the objects whose
+    deletion was requested, which are expected to disappear.
     """
 
     def __init__(
@@ -151,7 +151,7 @@ class User:
             await anyio.sleep(self._test.operator.pace)
 
     def _matching(self, pattern: Key) -> list[Key]:
-        """List the objects that a name with ``*`` matches: oldest first, terminating ones last."""
+        """List the objects that match a name with ``*``: oldest first, terminating objects last."""
         ranked = sorted(
             ("deletionTimestamp" in obj["metadata"], obj["metadata"]["creationTimestamp"], key)
             for key, obj in self._observer.objects.items()
@@ -173,7 +173,7 @@ class User:
         self._patched.add(key)
 
     async def _with_owner_uids(self, obj: Object, namespace: str) -> Object:
-        """Fill in the uids that owner references leave out, since they are new in every run."""
+        """Fill in the UIDs that owner references leave out, since UIDs differ in every run."""
         metadata = obj.get("metadata") or {}
         references = []
         for reference in metadata.get("ownerReferences") or ():

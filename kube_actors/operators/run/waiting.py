@@ -45,7 +45,7 @@ class PendingWork:
 
     Args:
         timing: The run's timing.
-        pace: The cluster's seconds for each of the operator's. All times here are the cluster's.
+        pace: Cluster seconds per second of the operator. All times here are cluster time.
         matters: Says which changes a poller has to see.
         lease_duration: Returns the seconds for which a Lease is valid.
     """
@@ -129,7 +129,7 @@ class PendingWork:
         return any(now_s < at_s + limit_s for at_s in self._failed_s.values())
 
     def awaits_poll(self, now_s: float, resources: Collection[str]) -> bool:
-        """Check whether the operator polls one of ``resources``, and has not seen every change."""
+        """Check whether the operator polls any of ``resources``, and has not seen every change."""
         timing = self._timing
         for resource in (self._read_s.keys() & resources) - self._watched - self._not_polled:
             if timing.learned:
@@ -197,7 +197,8 @@ class Waiter:
     async def until(self, may_stop: Callable[[], bool]) -> None:
         """Wait for a quiescent state in which the run ``may_stop`` waiting.
 
-        An operator that backs off is quiet too, so the question is repeated for up to ``settle_s``.
+        An operator that backs off is quiet too, so ``may_stop`` is asked again for up to
+        ``settle_s``.
         """
         own_deadline_s = anyio.current_time() + self._timing.settle_s * self._pace
         began_waited_s, began_pulled_s = self._pods_waited_s, self._observer.pulled_s

@@ -67,7 +67,7 @@ class Cache:
         return cls(directory)
 
     def slot(self, *settings: object) -> str:
-        """Name the next fault-free run with these settings; a repetition is a run of its own."""
+        """Name the cache slot of the next fault-free run; a repeated run gets a new slot."""
         name = hashlib.sha256(ascii(settings).encode()).hexdigest()[:32]
         self._slot_uses[name] += 1
         return f"{name}-{self._slot_uses[name]}"
@@ -84,7 +84,7 @@ class Cache:
         return record
 
     def save(self, slot: str, value: object) -> None:
-        """Write an entry, unless that fails."""
+        """Write an entry to the cache, ignoring any error."""
         if self._directory:
             with suppress(OSError, TypeError):
                 data = zlib.compress(json.dumps(encode(value)).encode(), 1)
@@ -92,7 +92,7 @@ class Cache:
                 write_private(self._directory / slot, data)
 
     def clear(self) -> None:
-        """Forget everything, because the operator no longer behaves as it did."""
+        """Clear the cache, because the operator no longer behaves as in the cached runs."""
         if self._directory:
             remove_tree(self._directory)
             if self._directory.exists():  # Stale entries remain, and must not be read.

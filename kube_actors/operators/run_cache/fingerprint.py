@@ -1,6 +1,6 @@
 """A hash of everything that the runs of an operator test are known to depend on.
 
-It errs towards too much, since a needless change only costs a few runs.
+In doubt an input is included, since a needless cache miss only costs a few runs.
 """
 
 import hashlib
@@ -46,7 +46,7 @@ class UnknownInputs(Exception):
 
 
 def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
-    """Hash a test's inputs. ``outputs`` are paths that it only writes. Raises UnknownInputs."""
+    """Hash a test's inputs, without the paths in ``outputs``. Raises UnknownInputs."""
     inherited = {
         name: value for name, value in sorted(os.environ.items()) if name not in _SHELL_VARIABLES
     }
@@ -86,7 +86,7 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
 
 
 def _sources_of(image: Any) -> object:
-    """Return what names the files of a catalogue's entry."""
+    """Return the strings that name the source files of an image catalogue's entry."""
     if isinstance(image, PythonImage):
         return image.directory, image.interpreter
     if isinstance(image, Image):
@@ -110,7 +110,7 @@ def _strings(value: Any) -> Iterator[str]:
 
 
 class _Files:
-    """Collects a stamp for each file, which changes when the file does."""
+    """Collects a stamp for each file; a stamp changes when its file changes."""
 
     def __init__(self, outputs: Iterable[Path], env: Mapping[str, str], *, sandbox: bool) -> None:
         self._prefix = process.sandbox_prefix() if sandbox else []
@@ -172,7 +172,7 @@ class _Files:
             self.add_named(content, path.parent)
 
     def add_python(self, interpreter: Path) -> None:
-        """Add all that an interpreter can import, with the sources of editable installations."""
+        """Add all files that an interpreter can import, including editable installations."""
         command = [*self._prefix, str(interpreter), "-c", _PRINT_PATH]
         done = run_child(command, env=self._env, timeout_s=60)
         done.check_returncode()
@@ -188,7 +188,7 @@ class _Files:
                         self.add_tree(Path(unquote(urlsplit(origin["url"]).path)))
 
     def add_tree(self, root: Path, without: str = "") -> None:
-        """Add a file, or every file below a directory, except under the name ``without``."""
+        """Add a file, or every file below a directory, except below the name ``without``."""
         paths = list(islice(self._walk(os.path.realpath(root), without), _FILES_MAX + 1))
         if len(paths) > _FILES_MAX:
             raise UnknownInputs(f"{root} has more than {_FILES_MAX:,} files")
@@ -219,9 +219,9 @@ class _Files:
 
 
 def _stamp(path: str, read_bytes_max: int) -> object:
-    """Return a value that changes with a file: its hash if it is small, or else its metadata.
+    """Return a file's stamp: its hash if the file is small, or else its metadata.
 
-    Returns None if it is not a regular file or cannot be read.
+    Returns None for an unreadable file, or anything but a regular file.
     """
     try:
         status = os.stat(path)

@@ -58,12 +58,11 @@ class Command:
     operator's, which speeds up leases, CronJobs and back-offs.
 
     With ``skip_idle``, the clocks of its processes and of the cluster jump ahead together whenever
-    all wait. That is the default without a pace; where it is not possible, the result says why.
-
-    ``copies`` has files or directories of which it finds a copy at these absolute paths.
-
-    With ``sandbox`` it has its own processes and network, and a throwaway layer over this machine's
-    files. If it exits by itself, the files that it has added to the working directory are kept.
+    all wait. That is the default without a pace; if skipping is impossible, the result says why.
+    ``copies`` maps absolute paths to the files or directories that the operator finds there. With
+    ``sandbox`` the operator has its own processes and network, and a throwaway layer over this
+    machine's files. If the operator exits by itself, the files that it has added to the working
+    directory are kept.
     """
 
     quiet_s, settle_s, linger_s = 1.0, 30.0, 0.0
@@ -107,7 +106,7 @@ class Command:
         return self._wants_skipping and not skipping_obstacle()
 
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
-        """Run ``main`` on the machine's clock, a multiple of it, or skipped time."""
+        """Run ``main`` in real time, in scaled time, or on skipped time."""
         self._notes.clear()
         with skipped_time(self._note_real_time) if self._wants_skipping else nullcontext():
             scaled = partial(ScaledTimeLoop, self.pace) if self.pace != 1 else None
@@ -123,7 +122,7 @@ class Command:
         return {}
 
     def life(self, stage: Stage) -> OperatorInstance:
-        """Return a new instance of the operator: a process group that cannot outlive ours."""
+        """Return a new instance of the operator: a process group that cannot outlive the test."""
         # Clients prefer the cluster that they run in, and a test must never reach that one.
         inherited = {
             name: value for name, value in os.environ.items() if not name.startswith("KUBERNETES_")

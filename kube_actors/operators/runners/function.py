@@ -20,7 +20,7 @@ Main = Callable[[], Awaitable[object]]
 
 
 class _Loop(GuestLoop):
-    """Reports the lookups and connections that fail, as the runner of a process does."""
+    """An event loop that reports failed lookups and connections, as a process's runner does."""
 
     def __init__(self, network: OperatorNetwork, stage: Stage) -> None:
         super().__init__(network.host, stage.note)
@@ -83,7 +83,7 @@ class FunctionInstance:
                 traceback.print_exc()
 
     def kill(self) -> None:
-        """Cut its connections and end its loop."""
+        """Cut the operator's connections and end its event loop."""
         self._loop.cut()
         self._ended.set()
 
@@ -117,7 +117,7 @@ def _as_a_process(env: Mapping[str, str], output: Output) -> Iterator[None]:
 
 
 def _update_client_defaults() -> None:
-    """The official clients look at $KUBECONFIG once, when they are imported."""
+    """Update the official clients' default kubeconfig path, which they read only at import."""
     path = os.environ.get("KUBECONFIG", "~/.kube/config")
     for package in ("kubernetes", "kubernetes.aio", "kubernetes_asyncio"):
         for name in sys.modules.keys() & {f"{package}.config", f"{package}.config.kube_config"}:

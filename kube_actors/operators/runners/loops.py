@@ -1,4 +1,4 @@
-"""The event loops of a cluster whose operator is a process: a faster one, and one to fork."""
+"""Event loops for a cluster whose operator is a process: a faster loop, and a forkable loop."""
 
 import asyncio
 import selectors
@@ -29,14 +29,14 @@ class ScaledTimeLoop(asyncio.SelectorEventLoop):
 
 
 class ForkableLoop(CoalescingLoop):
-    """A loop that can go on in a fork that one of its tasks makes, without its sockets."""
+    """An event loop that keeps running in a forked process, but without its sockets."""
 
     _selector: selectors.BaseSelector
     _ssock: socket.socket
 
     @property
     def descriptor_count(self) -> int:
-        """The number of descriptors that it waits for, which a fork would not hear from."""
+        """The number of descriptors that the loop waits for; a fork would not get their events."""
         return len(self._selector.get_map().keys() - {self._ssock.fileno()})
 
     def continue_in_fork(self) -> None:

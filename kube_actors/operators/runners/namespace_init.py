@@ -1,17 +1,19 @@
 """A script that executes an operator in its own mount namespace, and perhaps network namespace.
 
 Usage: ``namespace_init.py DIRECTORY API_PORT NETWORK MODE COMMAND…``. The new root has the host's
-files with those of ``DIRECTORY/mounts`` laid over them; nothing is mounted on the machine itself.
-The socket ``DIRECTORY/control`` gets ``ok`` or the reason why namespaces are unavailable. If
-NETWORK is ``private``, it also gets the descriptor of a listener at the API's port inside the
-namespace. For each byte that the parent then sends, it gets a new socket of that namespace, with
-which to connect to the operator. If ``DIRECTORY/hosts`` exists, it replaces /etc/hosts there, and a
-second listener is at port 443 of the first address in it. NETWORK ``joined`` is the same, in the
-network namespace that the script was started in. If MODE is ``sandbox``, the command runs only if
-it gets its namespaces, and without the capabilities to change them. MODE ``pod`` is for a command
-that builds its own roots: it must get its namespaces too, and ``DIRECTORY/mounts`` gets the hosts.
+files with the files of ``DIRECTORY/mounts`` laid over them; nothing is mounted on the machine
+itself. The socket ``DIRECTORY/control`` gets ``ok`` or the reason why namespaces are unavailable.
+If NETWORK is ``private``, the socket also gets the descriptor of a listener at the API's port
+inside the namespace. For each byte that the parent then sends, the parent gets a new socket of that
+namespace, with which to connect to the operator. If ``DIRECTORY/hosts`` exists, it replaces
+/etc/hosts there, and a second listener is at port 443 of the first address in it. NETWORK
+``joined`` is the same, in the network namespace that the script was started in. If MODE is
+``sandbox``, the command runs only if it gets its namespaces, and without the capabilities to change
+them. MODE ``pod`` is for a command that builds its own roots: the command must get its namespaces
+too, and ``DIRECTORY/mounts`` gets the hosts.
 
-It runs at each start of an operator, so it avoids the slow imports of ``socket`` and ``signal``.
+The script runs at each start of an operator, so it avoids the slow imports of ``socket`` and
+``signal``.
 """
 
 import _signal  # type: ignore[import-not-found]
@@ -179,7 +181,8 @@ def _bind(source: os.DirEntry[str], target: str) -> None:
 def _fork_socket_server(control: _socket.socket) -> None:
     """Fork a server that sends a new socket of this namespace for each byte on ``control``.
 
-    It forks twice, so that the server is not the operator's child but is killed with its group.
+    A double fork keeps the server from being the operator's child, but leaves it in the operator's
+    process group.
     """
     if child := os.fork():
         os.waitpid(child, 0)

@@ -65,7 +65,7 @@ class Namespaces:
         return [*entry, *prefix, *script, "sandbox", *words]
 
     def environment(self) -> dict[str, str]:
-        """Return the variables that lead to stand-ins, whose proxy shares the API's port."""
+        """Return the proxy variables that lead to stand-ins; the proxy shares the API's port."""
         if self._proxy:
             return proxy_environment(self._stage, self._proxy.getsockname()[1])
         has_proxy = self._stage.servers and self._private
@@ -97,7 +97,7 @@ class Namespaces:
             yield
 
     def _write_hosts(self) -> None:
-        """Give the API server the names of its Service, unless the operator needs that port."""
+        """Write a hosts file with the API Service's names, unless the operator needs that port."""
         stage = self._stage
         (hosts := stage.directory / "hosts").unlink(missing_ok=True)
         if not (stage.uses_port_443 or b"ddress already in use" in stage.output.getvalue()):

@@ -100,7 +100,7 @@ class OperatorNetwork(Fabric):
         return super().resolve(source, name)
 
     def route(self, source: Host, protocol: str, to: Endpoint) -> Endpoint | None:
-        """Give a connection to another server a port of the gateway, by which it is known there."""
+        """Assign a gateway port that identifies a connection to a stand-in or an operand."""
         if self._servers and protocol == "TCP" and to[0] not in source.network.hosts:
             name = next((name for name, ip in self._names.items() if ip == to[0]), to[0])
             if handler := self._servers.find(name, to[1]):
@@ -117,5 +117,5 @@ class OperatorNetwork(Fabric):
             stream.abort()
 
     def delay_s(self, source: Host, target: Host) -> float:
-        """Return next to no delay, since each connection has its own."""
+        """Return a negligible delay, since each connection adds its own delay."""
         return _PACKET_S

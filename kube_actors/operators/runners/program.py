@@ -59,8 +59,9 @@ _POD_ENV = {
 class Program:
     """A Python operator that runs on virtual time, so that the seed decides the whole run.
 
-    It finds the cluster through $KUBECONFIG or in-cluster configuration, and reaches no real host.
-    A file or module that only registers kopf handlers runs as under ``kopf run -A --standalone``.
+    The operator finds the cluster through $KUBECONFIG or in-cluster configuration, and reaches no
+    real host. A file or module that only registers kopf handlers runs as under ``kopf run -A
+    --standalone``.
 
     Args:
         source: A file, or a command line (a string or a list) of the form
@@ -68,13 +69,13 @@ class Program:
             its own. An async function runs in this process, without threads or blocking sockets.
         env: Environment variables, added to those of this process.
         args: More command-line arguments.
-        interpreter: The operator's Python, or its virtual environment. The default is the one that
-            a console script was installed for, or else the current one.
+        interpreter: The operator's Python, or its virtual environment. The default is a console
+            script's own interpreter, or else the current Python.
         files: Contents that the operator finds at these absolute paths.
-        workdir: Its working directory, if not the current one.
+        workdir: The operator's working directory; by default the current directory.
         copies: Files or directories of which the operator finds a copy at these absolute paths.
-        sandbox: Gives it its own processes, and a throwaway layer over this machine's files, which
-            its runs share.
+        sandbox: Gives the operator its own processes, and a throwaway layer over this machine's
+            files, which its runs share.
 
     Raises:
         ValueError: The program does not exist or cannot run on this platform.
@@ -135,7 +136,7 @@ class Program:
 
     @property
     def is_function(self) -> bool:
-        """True if the operator runs in this process."""
+        """True if the operator is an async function, which runs in this process."""
         return not isinstance(self._source, Invocation)
 
     def in_real_time(self) -> Command:
@@ -197,7 +198,7 @@ def at_date(operator: Operator, date_s: float | None) -> Operator:
 
 
 def runs_directory(operator: object) -> str | None:
-    """Return where the directories of an operator's runs must be made; None means anywhere.
+    """Return the parent directory for an operator's runs; None means any directory.
 
     The sandbox of a ``Program`` outlives its runs, so it shares the parent of their directories.
     """

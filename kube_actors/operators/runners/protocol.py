@@ -49,7 +49,7 @@ class Ports:
         """Set while the operator is running."""
 
     async def open(self, port: int) -> ByteStream:
-        """Open a connection. To a ``Program`` it carries plain text, even for a TLS server.
+        """Open a connection. A ``Program`` gets plain text, even for a TLS server.
 
         Raises:
             OSError: The operator is down, or does not listen on that port.
@@ -73,7 +73,7 @@ class RealNetwork:
     """The network of a cluster's real pods, as an operator's process joins it.
 
     Attributes:
-        entry: The words before a command that run it there.
+        entry: The command prefix that runs a program in that network.
         address: The process's own address.
         name_server: The address of the cluster's DNS.
         searches: The domains in which a pod of the operator's namespace looks for a short name.
@@ -124,7 +124,7 @@ class Stage:
     def account_files(self, server: str = "") -> dict[str, bytes]:
         """Return the service account's files, by the paths at which every pod has them.
 
-        The user's own kubeconfig, if there is one, is covered with one for ``server``.
+        The user's own kubeconfig, if any, is hidden behind a kubeconfig for ``server``.
         """
         user_config = os.path.expanduser("~/.kube/config")
         overrides = {}
@@ -161,7 +161,7 @@ class Stage:
         )
 
     def _certificate(self) -> KeyPair | None:
-        """Certify the service account: some clients accept no token in a kubeconfig."""
+        """Issue the service account a client certificate, for clients that take no token."""
         user = f"system:serviceaccount:{self.namespace}:{self.account}"
         if len(user) > _COMMON_NAME_MAX:
             return None
@@ -177,14 +177,14 @@ class Stage:
 
 
 def environment_without(prefixes: tuple[str, ...]) -> dict[str, str]:
-    """Return our environment without the names that, in capitals, have one of the prefixes."""
+    """Return this process's environment without the variables that have any of the prefixes."""
     return {key: text for key, text in os.environ.items() if not key.upper().startswith(prefixes)}
 
 
 def given_arguments(
     cls: Callable[..., Any], values: dict[str, Any], skip: str = ""
 ) -> dict[str, Any]:
-    """Return those of a constructor's ``values`` that are not its defaults, to repeat the call."""
+    """Return the constructor ``values`` that differ from their defaults, to repeat the call."""
     parameters = inspect.signature(cls).parameters
     return {
         name: values[name]
@@ -211,10 +211,10 @@ class Resumable(OperatorInstance, Protocol):
     """An instance that can be ended before a run is forked, and rebuilt in each copy of the run."""
 
     def suspend(self) -> bool:
-        """End its process unnoticed by the cluster; return whether ``resume`` can follow."""
+        """End the process without the cluster noticing; return whether ``resume`` can follow."""
 
     def resume(self, directory: Path) -> bool:
-        """Rebuild it with its files in ``directory``; return whether it is as it was."""
+        """Rebuild the instance in ``directory``; return whether its state is restored."""
 
 
 class Operator(Protocol):
@@ -239,10 +239,10 @@ class Operator(Protocol):
         """Return the keyword arguments for ``Cluster`` that this operator needs."""
 
     def life(self, stage: Stage) -> OperatorInstance:
-        """Return a new instance of the operator, with no state from earlier ones."""
+        """Return a new instance of the operator, with no state from earlier instances."""
 
     def in_real_time(self) -> "Operator":
-        """Return the same operator on the machine's clock, beside which other clients can run."""
+        """Return the same operator in real time, so that other clients can run beside it."""
 
     def lines_missed(self) -> str:
         """Describe the operator's source lines that never ran; "" if coverage is not measured."""

@@ -1,7 +1,7 @@
 """An HTTP proxy through which an operator's process reaches stand-ins and operands.
 
-It connects to nothing outside the cluster. Unless the server is a real pod, it ends TLS itself,
-with a certificate from the cluster's authority.
+The proxy connects to nothing outside the cluster. Unless the server is a real pod, the proxy
+terminates TLS, with a certificate from the cluster's authority.
 """
 
 import socket

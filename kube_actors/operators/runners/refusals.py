@@ -1,4 +1,4 @@
-"""Counts the connections that a process fails to make, if it has a network namespace of its own."""
+"""Counts the failed connections of a process that has its own network namespace."""
 
 import math
 import os
@@ -19,10 +19,10 @@ _REFUSED, _NO_ROUTE = "AttemptFails", "OutNoRoutes"
 
 
 async def watch_refusals(group: int, refused: Callable[[str], None], is_joined: bool) -> None:
-    """Call ``refused`` whenever the kernel has counted more failures of a process group.
+    """Call ``refused`` whenever the kernel counts another failed connection of a process group.
 
-    If it ``is_joined`` to the pods' network, the counters are older than the group, and only
-    ``A_POD`` can refuse.
+    With ``is_joined``, the group shares the pods' network: the counters do not start at zero, and
+    only ``A_POD`` can refuse.
     """
     outside = "a server outside the API"
     counters = {outside: [_NO_ROUTE]}
@@ -42,7 +42,7 @@ async def watch_refusals(group: int, refused: Callable[[str], None], is_joined: 
 
 
 def _isolated_member(group: int) -> int | None:
-    """Find a process with counters of its own. The group's leader may be a tracer outside."""
+    """Find a process of the group in a private network namespace. The leader may be a tracer."""
     for pid in sorted(group_members(group)):
         with suppress(OSError):
             if not os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net"):

@@ -1,4 +1,4 @@
-"""Whether an operator gets the sandbox that it asks for, and the directory that it shares."""
+"""Checks that the machine allows an operator's sandbox, and makes its shared directory."""
 
 import os
 import sys
@@ -12,7 +12,7 @@ from kube_actors.serialization import remove_tree
 
 
 def has_sandbox() -> bool:
-    """Check that this machine allows the sandbox. If not, say once what a program can reach."""
+    """Check that this machine allows the sandbox; if not, warn once of the missing isolation."""
     if obstacle := process.sandbox_obstacle():
         _warn_once(obstacle)
     return not obstacle

@@ -19,11 +19,11 @@ STREAM_ERRORS = (OSError, anyio.BrokenResourceError, anyio.ClosedResourceError)
 
 @frozen
 class Servers:
-    """Finds the server at a name or address. A stand-in's rule comes before a pod.
+    """Finds the server at a name or address. A stand-in's rule takes precedence over a pod.
 
     ``operands`` is a host on the cluster's simulated network, if any pod runs a program.
     ``dial_real`` connects to a real pod by a name or address. It raises ``socket.gaierror`` if the
-    cluster has no such host, and another OSError if that does not answer.
+    cluster has no such host, and another OSError if the host does not answer.
     """
 
     stand_ins: StandIns
@@ -74,7 +74,7 @@ async def _relay(source: Host, ip: str, port: int, client: AnyByteStream) -> Non
 
 
 async def splice(pod: ByteStream, client: AnyByteStream) -> None:
-    """Copy bytes both ways until the pod's side ends, and close that."""
+    """Copy bytes both ways until the pod's side ends, and then close the pod's stream."""
     with suppress(*STREAM_ERRORS):
         async with pod, anyio.create_task_group() as tasks:
             tasks.start_soon(_copy, client, pod)

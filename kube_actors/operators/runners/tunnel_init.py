@@ -1,7 +1,8 @@
-"""A script that runs before a Python operator in real time, and leads its sockets to the proxy.
+"""A script that runs before a Python operator in real time, and routes its sockets to the proxy.
 
-On virtual time every client reaches stand-ins and operands. With this, so does one that ignores
-$HTTP_PROXY, such as aiohttp or a database driver. It runs in the operator's own interpreter.
+On virtual time every client reaches stand-ins and operands. This script does the same in real time
+for clients that ignore $HTTP_PROXY, such as aiohttp or a database driver. It runs in the operator's
+own interpreter.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ def _address_of(host: str) -> str:
 
 
 def _tunnel(sock: socket.socket, host: str, port: int, proxy_port: int, header: str = "") -> bool:
-    """Make a socket the end of a tunnel to a server; return False if there is no such server."""
+    """Connect a socket to a server through the proxy; return False if there is no such server."""
     with closing(_SOCKET()) as tunnel:
         _connect(tunnel, ("127.0.0.1", proxy_port))
         tunnel.sendall(f"CONNECT {host}:{port} HTTP/1.1\r\n{header}".strip().encode() + _HEAD_END)
@@ -66,7 +67,7 @@ def _tunnel(sock: socket.socket, host: str, port: int, proxy_port: int, header: 
 
 
 def install(proxy_port: int, authority: str) -> None:
-    """Send all TCP connections that nothing else accepts to the proxy, and trust its authority."""
+    """Send every otherwise refused TCP connection to the proxy, and trust the proxy's CA."""
 
     def connect_ex(sock: socket.socket, address: Any) -> int:
         if (sock.family, sock.type) != (socket.AF_INET, socket.SOCK_STREAM):

@@ -1,7 +1,8 @@
 """Lets a recorded client install what the test has installed already.
 
 An end-to-end test usually begins with ``helm install``, ``kubectl create`` or ``kubectl apply``.
-Each would fail on objects that exist, that are of no release, or whose fields have another manager.
+These commands would fail on objects that exist, that belong to no release, or whose fields have
+another manager.
 """
 
 import re
@@ -27,7 +28,8 @@ class Adoption:
     """An ASGI app in front of the API, which hands the ``installed`` objects over to a client.
 
     The first creation of such an object applies it, an apply takes its fields by force, and Helm
-    finds it in the release that it is installing. Those that map to True keep their content.
+    sees the object as part of the release being installed. Objects that map to True keep their
+    content.
     """
 
     def __init__(self, app: AsgiApp, installed: Mapping[Key, bool]) -> None:
@@ -61,7 +63,7 @@ class Adoption:
         return await self._app(scope, receive, send)
 
     def _note_release(self, key: Key, query: Mapping[str, str]) -> None:
-        """Helm lists the history of a release before it reads the release's objects."""
+        """Note a release's name when Helm lists its history, before Helm reads its objects."""
         terms = (term.partition("=") for term in query.get("labelSelector", "").split(","))
         labels = {label: value for label, _, value in terms}
         if labels.get("owner") == "helm" and "name" in labels:
@@ -102,7 +104,7 @@ class Adoption:
 
 
 def _decode(body: bytes, content_type: str) -> Object:
-    """Return the object in a body; one without a name if it is malformed, which the API reports."""
+    """Return the object in a request body; a nameless object if the body is malformed."""
     with suppress(ValueError, MalformedProtobuf):
         obj = decode(body) if content_type.startswith(MEDIA_TYPE) else orjson.loads(body)
         if isinstance(obj, dict) and isinstance(obj.get("metadata"), dict):

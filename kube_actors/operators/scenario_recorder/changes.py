@@ -18,7 +18,7 @@ _STATE = re.compile(r"(phase|state|status|ready|succeeded|replicas)$", re.IGNORE
 
 
 def manifest_of(sent: Object, stored: Object) -> Object:
-    """Return what a client sent to create an object, without what the server dropped."""
+    """Return the manifest with which a client created an object, without pruned fields."""
     if sent.get("apiVersion", stored["apiVersion"]) == stored["apiVersion"]:
         sent = _within(sent, stored) | {key: sent[key] for key in sent.keys() & {"stringData"}}
     if sent.get("status") != stored.get("status") or not sent.get("status"):
@@ -33,7 +33,7 @@ def patch_of(before: Object, after: Object) -> Object | None:
 
 
 def with_release(obj: Object, name: str, namespace: str) -> Object:
-    """Return an object with the marks by which Helm knows it, unless it is of a release already."""
+    """Add the label and annotations of a Helm release, unless the object already has a release."""
     metadata = obj["metadata"]
     marks = dict(zip(_RELEASE, (name, namespace), strict=True))
     annotations = marks | (metadata.get("annotations") or {})
@@ -42,20 +42,20 @@ def with_release(obj: Object, name: str, namespace: str) -> Object:
 
 
 def adopted(before: Object, after: Object) -> Object:
-    """Return ``before`` with the marks of the Helm release that ``after`` belongs to, if any."""
+    """Return ``before`` with the label and annotations of ``after``'s Helm release, if any."""
     name, namespace = map((after["metadata"].get("annotations") or {}).get, _RELEASE)
     return with_release(before, name, namespace) if name and namespace else before
 
 
 def meets(obj: Object | None, condition: str) -> bool:
-    """Check an object against a result of ``condition_of``."""
+    """Check whether an object meets a condition that ``condition_of`` returned."""
     return condition in _conditions(obj)
 
 
 def condition_of(before: Object | None, seen: Object | None, later: Object | None) -> str:
-    """Return the most telling condition that held once ``seen`` and ``later``, but not ``before``.
+    """Return the most specific condition that holds in ``seen`` and ``later``, but not ``before``.
 
-    It has the syntax of ``kubectl wait --for``, and is "" if there is none.
+    The result has the syntax of ``kubectl wait --for``, or is "".
     """
     lasting = set(_conditions(later)).difference(_conditions(before))
     new = (text for text in _conditions(seen) if text in lasting)

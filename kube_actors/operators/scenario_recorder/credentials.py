@@ -1,7 +1,7 @@
 """Keeps a recorded client from the user's own clusters, even if it ignores ``$KUBECONFIG``.
 
-The client gets a substitute for ``~/.kube``, which lies inside the real one. Afterwards we delete
-only what we put there and is unchanged. The rest is renamed into place, or stays where it is.
+The client gets a substitute for ``~/.kube``, which lies inside the real directory. Afterwards only
+our own unchanged files are deleted. Other files are moved to ``~/.kube``, or kept.
 """
 
 import filecmp
@@ -35,11 +35,11 @@ _Identity = tuple[int, int, bytes]
 
 
 def confine_to(kubeconfig: Path, stack: ExitStack) -> tuple[list[str], dict[str, str]]:
-    """Return the words before a client, and its environment, with which it finds only this file.
+    """Return a command prefix and an environment with which a client finds only this kubeconfig.
 
-    The user's kubeconfigs are covered with it. Without namespaces the client gets another home
-    directory, and a warning names the files that it can still open. Close ``stack`` once the client
-    has ended, to move its files to the real directories.
+    The user's kubeconfigs are hidden behind the file. Without namespaces the client gets another
+    home directory, and a warning names the files that it can still open. Close ``stack`` once the
+    client has ended, to move its files to the real directories.
     """
     stack.callback(_note_if_changed, kubeconfig, _identity(kubeconfig))
     named = dict.fromkeys(filter(KUBECONFIG_VARIABLE.fullmatch, os.environ), str(kubeconfig))
@@ -76,7 +76,7 @@ def _note_if_changed(kubeconfig: Path, before: _Identity | None) -> None:
 
 
 def _substitute(original: Path, fill: Callable[[Path], None], stack: ExitStack) -> Path:
-    """Make a directory that stands for ``original``, on its file system if that is writable."""
+    """Make a substitute directory for ``original``, on the same file system if possible."""
     for left in sorted(original.glob(f"{_PREFIX}*")):
         _say(f"note: {left} has the files of another recording's client; remove it when done")
     try:
@@ -125,7 +125,7 @@ def _dissolve(directory: Path, original: Path, ours: Mapping[Path, _Identity | N
 
 
 def _merge(directory: Path, target: Path, caches: tuple[Path, ...]) -> None:
-    """Move the entries that can be moved, with a note unless they are in kubectl's ``caches``."""
+    """Move the entries that can be moved, and note each move except of kubectl's ``caches``."""
     with suppress(OSError):
         for source in sorted(directory.iterdir()):
             wanted = target / source.name
@@ -138,7 +138,7 @@ def _merge(directory: Path, target: Path, caches: tuple[Path, ...]) -> None:
 
 
 def _move(source: Path, wanted: Path) -> Path | None:
-    """Rename an entry, with a number if the name is taken; return None if it is there already."""
+    """Rename an entry, adding a number if the name is taken; None if an equal entry is there."""
     numbered = (wanted.with_name(f"{wanted.name}.{number}") for number in count(2))
     path = wanted
     while os.path.lexists(path):
@@ -151,9 +151,10 @@ def _move(source: Path, wanted: Path) -> Path | None:
 
 
 def _mirror(trail: list[Path], covers: Mapping[str, str], target: Path) -> None:
-    """Copy the last directory of ``trail``, with covers for kubeconfigs, and without caches.
+    """Copy the last directory of ``trail``, with its kubeconfigs replaced and without caches.
 
-    ``trail`` has the real paths from ``.kube`` down. Other files outside it are linked, not copied.
+    ``trail`` has the real paths from ``.kube`` down. Other files outside ``.kube`` are linked, not
+    copied.
     """
     for entry in _entries(trail[-1]):
         real, copy = Path(os.path.realpath(entry)), target / entry.name
@@ -172,7 +173,7 @@ def _mirror(trail: list[Path], covers: Mapping[str, str], target: Path) -> None:
 
 
 def _link_home(kubeconfig: Path, home: Path) -> None:
-    """Fill a directory with links to all of the user's home but ``.kube``."""
+    """Fill a directory with links to everything in the user's home except ``.kube``."""
     (home / ".kube").mkdir(0o700)
     shutil.copy(kubeconfig, home / ".kube" / "config")
     for entry in _entries(Path.home()):

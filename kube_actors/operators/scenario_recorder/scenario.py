@@ -1,4 +1,4 @@
-"""Records a client, writes its steps to a file, and checks that they can be taken again."""
+"""Records a client, writes its steps to a file, and checks that the steps can be replayed."""
 
 import re
 from collections.abc import Callable, Sequence
@@ -39,7 +39,7 @@ class Recording:
     """The result of ``record_scenario``.
 
     Attributes:
-        exit_code: That of the client.
+        exit_code: The client's exit code.
         steps: The number of steps in the file.
         notes: The requests that were left out, and other things that the user should know.
         log: The operator's output.
@@ -113,7 +113,7 @@ def render(entries: Sequence[Entry], date_s: float | None = None) -> str:
 
 
 def _leave_out_unmet_waits(test: OperatorTest, entries: Sequence[Entry]) -> None:
-    """Replay the steps until no wait times out: the client may have seen a passing state."""
+    """Replay the steps, and drop waits that time out: the awaited state may be transient."""
     while any(map(_is_wait, kept := _kept(entries))):
         steps = [*test.steps, *(parse_entry(entry.step) for entry in kept)]
         try:

@@ -13,9 +13,9 @@ from kube_actors.operators.record import Key, key_of
 
 
 class Call(NamedTuple):
-    """A request or a watch event. ``revision`` is the store's when the request came.
+    """A request or a watch event. ``revision`` is the store's revision when the request came.
 
-    ``body`` is the object or the options that it brought, and ``labels`` is its label selector.
+    ``body`` is the object or the options of the request, and ``labels`` is its label selector.
     """
 
     line: Traced
@@ -39,7 +39,7 @@ class Transcript:
     ended_s: float = 0.0
 
     def version(self, key: Key, revision: int) -> tuple[int, Object | None]:
-        """Return an object's last change up to a revision."""
+        """Return an object's last change at or before a revision."""
         versions = self.versions.get(key, [])
         index = bisect_right(versions, revision, key=itemgetter(0))
         return versions[index - 1] if index else (0, None)
@@ -53,7 +53,7 @@ class Transcript:
         return next(obj for _, obj in reversed(self.versions[key]) if obj)
 
     def targets(self, call: Call) -> list[Key]:
-        """List the objects that a call names or selects, whether or not they exist just then."""
+        """List the objects that a call names or selects, even if they do not exist at that time."""
         named = key_of(call.line)
         if named.name:
             return [named] if named in self.versions else []

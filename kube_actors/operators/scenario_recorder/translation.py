@@ -1,7 +1,7 @@
 """Turns a client's requests into the steps of a scenario. Pure.
 
 A write becomes its effect on the stored object, so it needs no resourceVersion or uid of the
-recorded cluster. Reads become a wait if they showed the client a change that it had not made,
+recorded cluster. Reads become a wait if they showed the client someone else's change,
 and a long pause becomes a wait for that time.
 """
 
@@ -35,14 +35,14 @@ _CLEAN_UP = "the client's clean-up; every run compares the state before it, and 
 
 @define
 class Entry:
-    """An item of a scenario file. With a reason why it is ``left_out``, it is only a comment."""
+    """An item of a scenario file. With a reason in ``left_out``, the item is only a comment."""
 
     step: Any
     left_out: str = ""
 
 
 def translate(transcript: Transcript, installed: Iterable[Object] = ()) -> list[Entry]:
-    """Return the client's steps, but for those that install or remove the operator."""
+    """Return the client's steps, except the steps that install or remove the operator."""
     translation = _Translation(transcript, installed)
     for call in transcript.calls:
         translation.add(call)
@@ -142,8 +142,8 @@ class _Translation:
     def _add_waits(self, until: int, until_s: float) -> None:
         """Add a wait for each object read by name, and for the last change in each collection.
 
-        The time from when the client saw these until ``until_s`` is a pause. It may have slept, or
-        waited for something that no condition describes.
+        The time from when the client saw these changes until ``until_s`` becomes a pause. The
+        client may have slept, or waited for something that no condition describes.
         """
         transcript = self._transcript
         groups: dict[Key, set[Key]] = {}

@@ -62,7 +62,7 @@ _EARLY_RUNS = 6
 
 
 def list_scenarios(test: OperatorTest) -> list[Scenario]:
-    """Return the scenarios of a test with an example; this takes one run. Raises InvalidTest."""
+    """Make one run of a test with an example, and return its scenarios. Raises InvalidTest."""
     _require_example(test)
     first = run_once(test, 1)
     check_start(test, first)
@@ -255,9 +255,10 @@ class _Campaign:
             verdict.notes.append(notes.stopped_early(self._limits.reached))
 
     def _start_early(self) -> None:
-        """Try the likeliest points of the user's scenario, and only then finish its baseline.
+        """Try the likeliest points of the user's scenario before the remaining fault-free runs.
 
-        A run that fails is judged after that, since it may show a race that takes no fault.
+        A run that fails is judged after the fault-free runs, since it may show a race that needs no
+        fault.
         """
         baseline, verdict, own = self._baseline, self._verdict, self._queue.pop()
         self._add_reference(own, verdict.fault_free, verdict.mask)
@@ -285,7 +286,7 @@ class _Campaign:
     def _results(
         self, batches: Iterable[Sequence[Scenario | Injection]]
     ) -> Generator[tuple[Scenario | Injection, Probe | Record], None, None]:
-        """Run tasks up to a limit. Those that have started when the time is up still count."""
+        """Run tasks until a limit is reached. Tasks that have already started still count."""
         return run_rounds(
             self._run_task,
             (Round(batch, max(1, min(self._baseline.jobs, len(batch)))) for batch in batches),
@@ -315,7 +316,7 @@ class _Campaign:
         """Choose the next runs: scenarios, each with its share of injections.
 
         While high-priority scenarios wait, the share is small, as they may bring better injection
-        points. Injections like one already tried wait until no scenario is left.
+        points. Injections that resemble an earlier injection wait until no scenario is left.
         """
         queue = self._queue
         batch: list[Scenario | Injection] = []
@@ -408,7 +409,8 @@ class _Campaign:
 def _belongs_to_scenario(point: InjectionPoint, scenario: Scenario) -> bool:
     """Check whether a point should be tried in this scenario.
 
-    A generated scenario shares its first steps with the user's own, which covers their points.
+    A generated scenario shares its first steps with the user's scenario, which covers those steps'
+    points.
     """
     last = len(scenario.steps)
     overtaken = point.fault == "api-delay" and (point.step, point.span) == (last - 1, 1)

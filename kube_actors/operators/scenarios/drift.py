@@ -1,6 +1,6 @@
 """The scenarios that delete or edit an object which the operator has made. Pure.
 
-Each damages one object: an operator that notices one kind would repair all others along with it.
+Each scenario damages a single object, since noticing one object would make an operator repair all.
 """
 
 from collections.abc import Iterator

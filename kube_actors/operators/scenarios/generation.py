@@ -27,10 +27,10 @@ class Scenario:
     """A named sequence of steps.
 
     Attributes:
-        direct: The steps that create its last objects directly; empty if there are none.
-        mutation: The change of one field that it makes, if it makes one.
-        fallback: The scenario to run instead if its last objects cannot be satisfied.
-        drift: What its last step does to an object of the operator, if it damages one.
+        direct: The steps that create the scenario's final objects directly; may be empty.
+        mutation: The scenario's change of one field, if any.
+        fallback: The scenario to run instead if the final objects cannot be satisfied.
+        drift: How the last step damages an object of the operator, if it does.
     """
 
     name: str
@@ -42,9 +42,9 @@ class Scenario:
 
 
 def generate(test: OperatorTest, state: State) -> list[Scenario]:
-    """Return the scenarios, the user's own first.
+    """Return the scenarios, beginning with the user's scenario.
 
-    ``state`` is that of a cluster after a run, as the operator may install the CRD itself.
+    ``state`` is a cluster's state after a run, since the operator may install the CRD itself.
 
     Raises:
         InvalidTest: The example has no custom resource.
@@ -121,7 +121,7 @@ class _Example:
                 yield Scenario(name, steps, steps, evolve(mutation, action="create"))
 
     def updated(self, mutation: Mutation) -> Scenario:
-        """Return the scenario that makes one mutation."""
+        """Return the scenario that updates the object with one mutation."""
         action = mutation.action
         field = mutation.field
         value = mutation.value_text
@@ -162,7 +162,7 @@ class _Example:
 
 
 def select_scenarios(scenarios: Sequence[Scenario], patterns: Sequence[str]) -> list[Scenario]:
-    """Return the scenarios that match a ``*`` pattern. Raises InvalidTest if one matches none."""
+    """Return the scenarios that match the patterns. Raises InvalidTest for an unused pattern."""
     chosen = set()
     for pattern in patterns:
         names = {scenario.name for scenario in scenarios if matches(pattern, scenario.name)}

@@ -1,4 +1,4 @@
-"""Judges the runs of generated scenarios: confirms a new violation, and files it by its cause."""
+"""Judges the runs of generated scenarios: confirms new violations, and groups them by cause."""
 
 from attrs import evolve
 
@@ -25,7 +25,7 @@ class Judge:
         self.references: dict[str, Attempt] = {}
 
     def add_probe(self, probe: Probe) -> None:
-        """Add what a scenario's fault-free runs have shown, and what they could not compare."""
+        """Add the results of a scenario's fault-free runs, and any skipped comparison."""
         verdict, name = self._verdict, probe.scenario.name
         verdict.exempted.update(probe.exempted)
         verdict.matched_patterns |= probe.matched_patterns
@@ -94,7 +94,7 @@ class Judge:
         return findings
 
     def _scenario_baseline(self, test: OperatorTest) -> Baseline:
-        """Make a scenario's fault-free runs; in real time, build on what the others have shown."""
+        """Make a scenario's fault-free runs; in real time, reuse the other scenarios' mask."""
         if not test.operator.real_time:
             return Baseline(test, self._own.jobs)
         verdict = self._verdict
@@ -104,7 +104,7 @@ class Judge:
         return Baseline(test, self._own.jobs, varying=verdict.mask, doubles=doubles)
 
     def _is_warned_of(self, finding: Diagnosis, scenario: str) -> bool:
-        """Check for a path dependence that may be intended, and which a fault has shown again."""
+        """Check whether a fault has only shown a path dependence that already has a warning."""
         warnings = [warning for warning in self._verdict.warnings if warning.invariant == ORACLE]
         located = evolve(finding, scenario=scenario)
         return finding.invariant == ORACLE and index_of_cause(warnings, located) is not None

@@ -73,7 +73,7 @@ class _Field(NamedTuple):
 
 
 def mutations_of(kind: Kind, example: Object) -> Iterator[Mutation]:
-    """Yield the valid mutations of every field, the example's own and the shallow ones first."""
+    """Yield the valid mutations of every field; the example's fields and shallow fields first."""
     assert kind.definition is not None
     validator = _Validator(kind)
     for field in islice(_fields(kind.definition.tree, example), _FIELDS_MAX):
@@ -131,7 +131,7 @@ class _Validator:
         return result.obj
 
     def allows(self, before: Object, after: Object) -> bool:
-        """Check that both can be created, and that the update is accepted and has an effect."""
+        """Check that both versions can be created, and that the update is valid and has effect."""
         old, new = self._stored(before), self._stored(after)
         return bool(old and new and old != new and not validate_update(self._kind, new, old))
 
@@ -148,7 +148,7 @@ class _Validator:
 
 
 def _fields(root: Schema, example: Object) -> Iterator[_Field]:
-    """Yield the fields breadth first, those that the example has before those that it lacks."""
+    """Yield the fields breadth first, with the example's fields before fields that it lacks."""
     present = deque([_Field((), root, example, example, 0)])
     absent: deque[_Field] = deque()
     while present or absent:
@@ -162,7 +162,7 @@ def _fields(root: Schema, example: Object) -> Iterator[_Field]:
 
 
 def _children(parent: _Field) -> Iterator[_Field]:
-    """Yield the fields directly below one, including those that only the schema has."""
+    """Yield a field's direct children, including children that only the schema has."""
     path, schema, value, holder, depth = parent
     if isinstance(value, list):
         # The items of a list are alike, so the first stands for all.

@@ -21,11 +21,11 @@ _EARLY_MAX = 4
 class ScenarioQueue:
     """The generated scenarios that have yet to run, the most promising first.
 
-    Scenarios about whole objects come first, and then those that flip a boolean of the example or
-    remove a map, in turn with the first that make the operator's objects drift. Each other field is
-    changed once before any is changed again. A field loses priority if changes to its sibling
-    fields had no new effect. ``turn`` ranks the scenario of a field or a drift by what earlier
-    searches did, and takes precedence.
+    Scenarios about whole objects come first. Next are scenarios that flip a boolean of the example
+    or remove a map, alternating with the first drift scenarios. Every other field is changed once
+    before any field is changed again. A field loses priority if changes to its sibling fields had
+    no new effect. ``turn`` ranks the scenario of a field or a drift by what earlier searches did,
+    and takes precedence.
     """
 
     def __init__(
@@ -45,7 +45,7 @@ class ScenarioQueue:
 
     @property
     def has_early(self) -> bool:
-        """True while a scenario waits that goes ahead of the ordinary changes of fields."""
+        """True if a scenario with priority over ordinary field changes is waiting."""
         return any(self._cost(scenario) < (0, 0) for scenario in self._waiting)
 
     def pop(self) -> Scenario:
@@ -59,7 +59,7 @@ class ScenarioQueue:
         return scenario
 
     def observe(self, scenario: Scenario, record: Record | None) -> None:
-        """Learn from a scenario's run whether it changed a field that no other has changed."""
+        """Note whether a scenario's run changed a field that no other scenario has changed."""
         if not scenario.mutation:
             return
         changes = (
@@ -110,8 +110,8 @@ def _counters(mutation: Mutation) -> tuple[Hashable, ...]:
 class Injection(NamedTuple):
     """A fault to inject into a named scenario.
 
-    Two have equal ``likeness`` if the same fault hits the same request, in steps in which the
-    operator makes the same kinds of write.
+    Two injections have equal ``likeness`` if the same fault hits the same request, in steps in
+    which the operator makes the same kinds of write.
     """
 
     scenario: str

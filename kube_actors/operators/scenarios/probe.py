@@ -45,13 +45,13 @@ class Probe:
     """The result of a scenario without faults.
 
     Attributes:
-        scenario: The scenario that was run, which may be the fallback of the one that was asked.
-        record: Its run; None if the scenario is to get no faults.
+        scenario: The scenario that was run, which may be the fallback of the requested scenario.
+        record: The scenario's run; None if the scenario is to get no faults.
         rejection: The API's error, if it rejects the scenario.
         finding: A confirmed violation.
         warning: A difference from direct creation that may be intended.
-        mask: The mask with what this scenario has taught.
-        exempted: What its runs showed, and why that is no finding.
+        mask: The mask extended by this scenario's varying fields.
+        exempted: The observations that are not findings, with the reasons.
         matched_patterns: The patterns of ``ignore`` that matched something in the runs so far.
         measured: The invariant for which a comparison was made.
         obstacle: Why the comparison with direct creation could not be made.
@@ -134,7 +134,7 @@ class Prober:
         return self._compare(scenario, self._without_obstacle(ways))
 
     def _with_more_time(self, record: Record, steps: Sequence[Step]) -> Record:
-        """Return the run if it passed, and else its repetition with a longer wait."""
+        """Return the run if it passed; otherwise repeat the run with a longer wait."""
         record, slow = confirmation.confirm_fault_free(
             record, lambda: self._run(steps, longer=True), updates.scenario_failures
         )
@@ -154,7 +154,7 @@ class Prober:
         return evolve(probe, warning=found) if ruling.is_warning else evolve(probe, finding=found)
 
     def _check_repair(self, scenario: Scenario, drift: Drift, record: Record) -> Probe:
-        """If an object stays wrong, repeat the run with a long wait, and then a restart.
+        """Check that drift is repaired; if not, repeat the run with a long wait and a restart.
 
         The probe has no record, so these scenarios get no faults.
         """
@@ -191,7 +191,7 @@ class Prober:
         return record
 
     def _learn(self, direct: Record, steps: Sequence[Step]) -> Mask:
-        """Learn from a second run: a new object may have values that differ in every run."""
+        """Extend the mask with a second run, since a new object may have varying values."""
         return self.mask.learn(direct, self._run(steps, seed=1))
 
     def _without_obstacle(self, ways: updates.TwoWays) -> updates.TwoWays:
@@ -261,7 +261,7 @@ class Prober:
         return index_of_cause(self._known, found) is not None
 
     def _with_long_wait(self, ways: updates.TwoWays, mask: Mask) -> updates.TwoWays:
-        """Repeat the run with updates, and if the difference stays, direct creation too."""
+        """Repeat the updates with a long wait; if they still differ, repeat direct creation."""
         # A handler that is still failing may have asked for a long delay before its retry.
         failing = bool(unmet_goals(ways.changed, len(ways.steps)))
         ways = evolve(ways, changed=self._run(ways.steps, longer=True, longest=failing))
@@ -270,7 +270,7 @@ class Prober:
         return evolve(ways, direct=self._run(ways.direct_steps, longer=True))
 
     def _waits_for_server(self, scenario: Scenario, record: Record) -> bool:
-        """Check whether an offline operator reacts neither to an update nor to its reverse."""
+        """Check whether an operator without its server ignores an update and its reversal."""
         mutation = scenario.mutation
         if not (self._is_offline and mutation) or self._reacted(record, scenario.steps):
             return False
@@ -314,7 +314,8 @@ class Prober:
     ) -> Record:
         """Run steps without faults, or reuse an earlier run unless ``seed`` or ``longer`` is set.
 
-        ``longer`` extends the timeouts and adds a final wait, which ``longest`` extends as well.
+        ``longer`` extends the timeouts and adds a final wait, and ``longest`` extends that wait
+        further.
         """
         test = variant(self._test, steps)
         timing = self._user_run.timing

@@ -56,7 +56,7 @@ _UNSATISFIABLE: dict[str, Any] = {
 
 
 def type_of(schema: Schema, value: Any) -> str:
-    """Return the schema's type, or that of the value where the schema leaves it open."""
+    """Return the type in the schema, or the value's type if the schema has none."""
     kinds = {bool: "boolean", int: "integer", float: "number", str: "string", list: "array"}
     default = "string" if schema.get("x-kubernetes-int-or-string") else "object"
     return str(schema.get("type") or kinds.get(type(value), default))
@@ -77,13 +77,13 @@ def _is_count(name: str, value: Any) -> bool:
 
 
 def implied_properties(value: Mapping[str, Any]) -> Schema:
-    """Guess further fields of an object without a schema: a group of pods takes their metadata."""
+    """Guess the fields of an object without a schema: a group of pods takes pod metadata."""
     is_group = any(_is_count(name, item) for name, item in value.items())
     return {"annotations": {}, "labels": {}} if is_group else {}
 
 
 def values_for(name: str, schema: Schema, value: Any = None, depth: int = 0) -> Iterator[Any]:
-    """Yield values for a field, the most plausible first; ``value`` is None for an absent one."""
+    """Yield values for a field, the most plausible first; ``value`` is None for an absent field."""
     kind = type_of(schema, value)
     if "enum" in schema:
         yield from schema["enum"]
@@ -201,7 +201,7 @@ def _items(name: str, schema: Schema, items: list[Any], depth: int) -> Iterator[
 
 
 def _objects(name: str, schema: Schema, value: dict[str, Any], depth: int) -> Iterator[Any]:
-    """Propose a map with one more entry, or minimal contents for an object that is empty."""
+    """Propose a map with one more entry, or minimal contents for an empty object."""
     entries = schema.get("additionalProperties")
     if isinstance(entries, Mapping):
         key = "cpu" if name in ("requests", "limits") else "alpha"

@@ -69,7 +69,8 @@ def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
 def is_accepted(finding: Diagnosis, accepted: Collection[str]) -> bool:
     """Check whether every symptom of a finding is accepted.
 
-    Grouping is a heuristic, so it must not hide a new symptom or trigger behind an accepted one.
+    Grouping is a heuristic, so it must not hide a new symptom or trigger behind an accepted
+    finding.
     """
     return not _new_causes(finding, accepted)
 
@@ -95,7 +96,8 @@ def count_new(verdict: Verdict, accepted: Collection[str]) -> int:
 def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, searched: bool) -> None:
     """Turn warnings into findings if ``strict``, and set the accepted findings aside.
 
-    Unless the operator could be ``searched``, nothing is accepted: such a pass would be empty.
+    If ``searched`` is false, nothing is accepted, since the test would pass without any run with
+    faults.
     """
     if strict:
         verdict.findings = verdict.findings + verdict.warnings

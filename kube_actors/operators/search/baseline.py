@@ -1,9 +1,9 @@
 """The fault-free runs, which define the expected final state and how long to wait for it.
 
-The first run waits generously, to measure how long the operator takes. The others use that timing,
-and vary the order of requests and watch events (the schedule). A field that ends with a new value
-in almost every run is volatile, and is masked. A field that ends with one of a few values shows a
-race, which is reported and then masked too, so that no fault is blamed for it.
+The first run waits generously, to measure how long the operator takes. The other runs use that
+timing, and vary the order of requests and watch events (the schedule). A field that ends with a new
+value in almost every run is volatile, and is masked. A field that ends with one of a few values
+shows a race, which is reported and then masked too, so that no fault is blamed for it.
 """
 
 import re
@@ -62,17 +62,17 @@ _RELAXATIONS_MAX = 8
 class Baseline:
     """Runs a test without faults, to learn the final state and timing that later runs must match.
 
-    It creates ``verdict``, to which the search then adds its results. Raises InvalidTest.
+    The baseline creates ``verdict``, to which the search then adds its results. Raises InvalidTest.
 
     Args:
         test: The operator and its scenario.
         jobs: The most runs at once.
         cache: Keeps the runs that pass.
         on_findings: Gets the verdict so far whenever a round of runs has ended with findings.
-        defers: Leave the schedules to ``finish``. Until then, a run that ends as the fault-free one
-            has passed, but no failure can be judged.
+        defers: Leave the schedules to ``finish``. Until then, a run that ends like the fault-free
+            run has passed, but no failure can be judged.
         varying: A mask with the fields that another scenario has shown to vary.
-        doubles: Let ``excuses`` run as many schedules again.
+        doubles: Let ``excuses`` double the number of schedules.
 
     Attributes:
         test: The test for further runs, which tolerates what fails without faults.
@@ -106,7 +106,7 @@ class Baseline:
             on_findings(self.verdict)
 
     def _cache_is_valid(self) -> bool:
-        """Check the cached runs against a new one, as an operator may have inputs that we miss."""
+        """Compare the cached runs with a new run, since the fingerprint may miss an input."""
         cached, mask = self.verdict.fault_free, self.verdict.mask
         fresh = run_once(self.test, 0, mask=mask, timing=self._timing)
         same_writes = any(_writes(fresh) == _writes(run) for run in self._runs)
@@ -120,7 +120,7 @@ class Baseline:
     def _establish(self, test: OperatorTest, jobs: int) -> None:
         """Make the fault-free runs, relaxing the checks that fail until the runs pass, if possible.
 
-        It sets ``test``, ``usable`` and ``verdict``, whose notes say what was relaxed.
+        This sets ``test``, ``usable`` and ``verdict``, whose notes say what was relaxed.
         """
         self.test = test
         self.jobs = jobs
@@ -140,7 +140,7 @@ class Baseline:
             self.verdict.notes.append(notes.tolerated(failed, self.test.without - test.without))
 
     def _relax(self) -> bool:
-        """Begin again without the check that failed, and keep its finding; False if impossible."""
+        """Start again without the failed check, keeping its finding; return False if impossible."""
         earlier = self.verdict
         if len(self._failed_runs) == _RELAXATIONS_MAX:
             return False
@@ -164,7 +164,7 @@ class Baseline:
         return True
 
     def _run_fault_free(self) -> None:
-        """Start a new verdict with the first run, and make the other runs if that one passes."""
+        """Start a new verdict with the first run, and make the other runs if the first passes."""
         test = self.test
         self._long_run: Record | None = None
         self._mask_before_schedules: Mask | None = None
@@ -212,7 +212,7 @@ class Baseline:
 
     @property
     def is_finished(self) -> bool:
-        """True unless schedules are left for ``finish``."""
+        """True unless some schedules are deferred until ``finish``."""
         return self._mask_before_schedules is None
 
     def finish(self) -> None:
@@ -223,7 +223,7 @@ class Baseline:
             self._compare([self.verdict.fault_free, *runs])
 
     def _run_schedules(self, seeds: Sequence[int]) -> list[Record]:
-        """Run the seeds and report their violations; one at a time, if overlapping runs collide."""
+        """Run the seeds and report their violations; run them serially if parallel runs collide."""
         runs = self._run(seeds, self._timing)
         may_collide = self.jobs > 1 and self.test.operator.real_time
         if may_collide and any(_collided(run, self._runs[0]) for run in runs):
@@ -263,7 +263,7 @@ class Baseline:
         return bool(exempted)
 
     def ends_as_long_run(self, record: Record) -> bool:
-        """Check, without a further run, whether a run ends as a longer fault-free one has."""
+        """Check whether a run ends like a longer fault-free run that was already made."""
         if self._long_run is None or self.differences(record, self._long_run):
             return False
         verdict = self.verdict
@@ -340,7 +340,7 @@ class Baseline:
         return runs
 
     def _run_against(self, reference: Record, seeds: Sequence[int]) -> list[Record]:
-        """Run schedules that take the extended wait only while they differ from ``reference``."""
+        """Run schedules that wait longer only while their state differs from ``reference``."""
         test, mask, timing = self.test, self.verdict.mask, extended(self.test, self._timing)
 
         def run_seed(seed: int) -> Record:
@@ -351,7 +351,7 @@ class Baseline:
         return [record for _, record in results]
 
     def _confirm_and_report(self, record: Record) -> Record:
-        """Report a run's violations. Unless they are of safety, retry it with more time first."""
+        """Report a run's violations; unless they violate safety, retry with more time first."""
         seeds, timing = [record.seed], extended(self.test, self._timing)
         record, slow = confirm_fault_free(
             record, lambda: self._run(seeds, timing)[0], reruns.may_be_slow
@@ -410,7 +410,7 @@ class Baseline:
         return True
 
     def _long_pairs(self, seeds: Sequence[int]) -> Iterator[tuple[Record, Record]]:
-        """Yield a run with a long wait for each seed, paired with such a run of seed 0."""
+        """Yield a long-wait run for each seed, paired with the long-wait run of seed 0."""
         operator, seeds = self.test.operator, list(dict.fromkeys([0, *seeds]))
         # On skipped time a long run is costly, and the first suspect mostly suffices.
         size = min(self.jobs, 2) if getattr(operator, "skips_idle", False) else self.jobs
@@ -430,7 +430,7 @@ def _writes(record: Record) -> set[tuple[str, str]]:
 
 
 def _collided(record: Record, alone: Record) -> bool:
-    """Check whether a run suffered from others, as when the operator listens on a fixed port."""
+    """Check whether parallel runs disturbed a run, as when the operator listens on a fixed port."""
     return bool(_PORT_TAKEN.search(record.log)) or (record.exited and not alone.exited)
 
 

@@ -1,9 +1,9 @@
-"""Checkpoints: runs of one seed are forked from the start that they share.
+"""Checkpoints: runs with the same seed are forked from their common beginning.
 
 Until its first fault is armed, a run is the fault-free run. So one process makes that run, and
 leaves a paused copy of itself before each step. The operator's process is rebuilt in each fork by
-replaying its input. A forked run has the record of a run from boot; whatever goes wrong with it,
-such as an operator that does not repeat itself, the run is made from an earlier point instead.
+replaying its input. A forked run gives the same record as a full run. If a fork fails, as with a
+nondeterministic operator, the run starts from an earlier point instead.
 
 A command cannot be replayed, so its runs share only the cluster with the test's set-up applied.
 """
@@ -45,9 +45,9 @@ class Checkpoints(runner.Forks[Record]):
     Args:
         test: The operator and its scenario.
         fault_free: The run whose timing and final state most runs will be given.
-        mask: The mask that they will be given.
-        steps: Those before which a checkpoint is kept. Runs that have other steps, another mask or
-            another timing can use only that of step 0, which is the booted cluster.
+        mask: The mask that those runs will be given.
+        steps: The steps before which a checkpoint is kept. Runs that have other steps, another mask
+            or another timing can use only the checkpoint of step 0, which is the booted cluster.
     """
 
     def __init__(
@@ -80,7 +80,7 @@ class Checkpoints(runner.Forks[Record]):
         *,
         timing: Timing | None = None,
     ) -> Record:
-        """Do what ``run_once`` does. ``test`` is our own, or has other steps and no ``expect``."""
+        """Run like ``run_once``. ``test`` may differ from ours only in its steps and ``expect``."""
         timing = timing or (fault_free.timing if fault_free else None)
         if seed == SEED and mask and timing:
             variant, expectations = None, Expectations.of(test, fault_free, mask)
@@ -97,7 +97,7 @@ class Checkpoints(runner.Forks[Record]):
 class _CommandRun(OperatorRun):
     """A cluster that idles in real time, and whose forks each run a command on skipped time.
 
-    The API's listener stays behind: a fork serves the API inside the command's own network.
+    A fork does not inherit the API's listener: it serves the API inside the command's own network.
     """
 
     is_forkable = True
@@ -142,7 +142,7 @@ class _CommandRun(OperatorRun):
         self._settled = self._lasting_objects()
 
     async def _await_forkable(self) -> bool:
-        """Check that a fork would lose no thread or socket, and start as a run from boot does."""
+        """Check that a fork would lose no thread or socket, and would start like a full run."""
         with anyio.move_on_after(_SETTLE_S / 5):
             while not runner.can_fork():  # noqa: ASYNC110 - no event tells of an idle thread
                 await anyio.sleep(_REACTION_S)
@@ -162,7 +162,7 @@ def _lacked_namespaces(record: Record) -> bool:
 
 
 def worthwhile_steps(planned: Iterable[Sequence[InjectionPoint]]) -> set[int]:
-    """Return the steps at which a checkpoint pays, given the faults of each run of ``SEED``."""
+    """Return the steps at which a checkpoint saves time for the planned runs of ``SEED``."""
     runs = Counter(map(_first_step, planned))
     return {step for step, count in runs.most_common(_CHECKPOINTS_MAX) if count >= _RUNS_MIN}
 

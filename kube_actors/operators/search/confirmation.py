@@ -24,9 +24,9 @@ class Outcome:
 
     Attributes:
         confirmed: The violations that are findings.
-        unconfirmed: Those that did not happen again.
+        unconfirmed: The violations that did not happen again.
         recovery_s: The time that the operator needed, if it recovered with the longer wait.
-        exempted: The exemptions for the violations that are no findings.
+        exempted: The exemptions for the violations that are not findings.
     """
 
     record: Record
@@ -39,7 +39,7 @@ class Outcome:
 def confirm_fault_free(
     record: Record, longer_run: Callable[[], Record], is_suspect: Callable[[Record], object]
 ) -> tuple[Record, set[Exempted]]:
-    """Repeat a suspect run with more time; return the run that counts, and what was only slow."""
+    """Repeat a suspect run with more time; return the run that counts, and its exemptions."""
     if not is_suspect(record):
         return record, set()
     rerun = longer_run()
@@ -96,7 +96,7 @@ class Attempt:
         return Outcome(record, [*repeated, *proven])
 
     def findings(self, record: Record, faults: Faults) -> Iterator[Diagnosis]:
-        """Describe each violation of a run, with those of its ``faults`` that were injected."""
+        """Describe each violation of a run, with the ``faults`` that were actually injected."""
         injected = tuple(faults[index] for index in sorted(record.happened))
         for invariant in record.violations:
             if invariant != "final-state":
@@ -105,7 +105,7 @@ class Attempt:
                 yield diagnose(symptom, record, faults=injected)
 
     def exempted(self, record: Record) -> Iterator[Exempted]:
-        """Yield what a run shows, also against ``fault_free``, without failing for it."""
+        """Yield the exemptions that a run needs, alone and in comparison with ``fault_free``."""
         return review.exempted_against(record, self.fault_free, self.mask, self.test)
 
     def _recovery_s(self, record: Record, rerun: Record) -> float:
@@ -115,7 +115,7 @@ class Attempt:
     def _with_recurrence(
         self, findings: Sequence[Diagnosis], faults: Faults, made: Sequence[Record]
     ) -> list[Diagnosis]:
-        """Count how often each violation recurs in ``made``; on skipped time, rerun more."""
+        """Count how often each violation recurs in ``made``; on skipped time, add reruns."""
         missing = (
             _REPETITIONS - len(made) if getattr(self.test.operator, "skips_idle", False) else 0
         )

@@ -65,15 +65,15 @@ def search(
         seeds: Each makes one run with up to four random faults.
         explore: Make one run for each injection point, or for the points with these numbers.
             The likeliest to reveal a bug come first.
-        inject: Make one run with exactly these faults, with the seed in ``seeds`` if there is one.
-            If the operator no longer reaches one, that fault is tried at all of its points.
-        budget: The most runs with faults, not counting those that confirm and shrink a failure.
+        inject: Make one run with exactly these faults, with the seed in ``seeds`` if given. If the
+            operator no longer reaches a fault's point, the fault is tried at all of its points.
+        budget: The most runs with faults, not counting runs that confirm and shrink a failure.
         findings_max: Stop after this many findings.
         jobs: The number of forked processes. None means one for each core; two for a command with a
             network of its own; and four in real time, where a run mostly waits.
         strict: Turn warnings into findings.
         progress: Called with the verdict so far and the number of planned runs, after each run with
-            faults. A finding that takes no fault comes earlier, with 0 planned runs.
+            faults. A finding that needs no fault comes earlier, with 0 planned runs.
         option: The prefix of the options in replay commands.
         expired: Asked after each run with faults; True ends the search.
         accepted: A file with the identifiers of findings that do not fail the test.
@@ -115,7 +115,7 @@ def search(
 def note_gap(
     verdict: Verdict, test: OperatorTest, *, wanted_faults: bool, timed_out: bool = False
 ) -> None:
-    """Mark a finished search that proves nothing."""
+    """Record why a finished search proves nothing, if that is so."""
     injected = verdict.runs - verdict.missed
     verdict.gap = review.find_gap(
         test,
@@ -128,7 +128,7 @@ def note_gap(
 
 
 def confirm(baseline: Baseline, point: InjectionPoint) -> Verdict:
-    """Repeat a fault that has failed, as ``search`` injects it, with existing fault-free runs."""
+    """Repeat a run with a failing fault as ``search`` would, reusing the fault-free runs."""
     if baseline.usable:
         runs = _Runs(baseline, sys.maxsize, lambda verdict, planned: None)
         runs.make([Plan(0, (point,), f"--inject {point}", is_repetition=True)])
@@ -174,7 +174,7 @@ def _plans(
     explore: bool | Iterable[int],
     option: str,
 ) -> list[Plan]:
-    """Plan a run for each point that ``explore`` selects, and one with random faults per seed.
+    """Plan a run for each point that ``explore`` selects, and a run with random faults per seed.
 
     ``option`` is the prefix of the replay options. Raises InvalidTest if there is no such point.
     """
@@ -289,10 +289,10 @@ class _Runs:
         return plan, self._verdict.mask, known_causes
 
     def _add(self, plan: Plan, outcome: Outcome) -> None:
-        """Count a run in the verdict, and file its violations under their causes.
+        """Count a run in the verdict, and group its violations by cause.
 
         A new cause counts only if it was confirmed, and the fault-free runs do not explain it.
-        Unconfirmed ones become warnings.
+        Unconfirmed violations become warnings.
         """
         verdict = self._verdict
         record = outcome.record
@@ -341,7 +341,7 @@ class _Runs:
         return findings + self._remaining(finding)
 
     def _remaining(self, finding: Diagnosis) -> list[Diagnosis]:
-        """Describe the differences under the current mask; call those without faults a race."""
+        """Describe the differences under the current mask; without faults, they show a race."""
         verdict, record = self._verdict, finding.record
         symptom = schedules.difference_from(
             record, verdict.fault_free, verdict.mask, has_faults=bool(finding.faults)
@@ -361,7 +361,7 @@ class _Runs:
         return None
 
     def _add_finding(self, finding: Diagnosis, plan: Plan) -> int:
-        """Add a failed run to the finding that has its cause, or as a new one; return the index."""
+        """Add a failed run to the finding with its cause, or as a new finding; return the index."""
         findings = self._verdict.findings
         index = self._index_of_cause(finding)
         if index is None:

@@ -24,12 +24,12 @@ _CONSEQUENCES = {
 def make_first_run(
     cache: Cache, test: OperatorTest, varying: Mask
 ) -> tuple[Record, Mask, set[Exempted]]:
-    """Return the first run, a mask of its standing objects and ``varying``, and its exemptions.
+    """Return the first run, a mask of ``varying`` and the standing objects, and exemptions.
 
     Raises:
         InvalidTest: The test cannot be run.
     """
-    # Seed 0 comes later: the first run of a process is that in which libraries are imported.
+    # Seed 0 comes later: the first run of a process also imports the libraries.
     first = _first_run(cache, test)
     idle = test.steps and not first.wrote and "progress" not in test.without
     first, exempted = confirm_fault_free(
@@ -60,7 +60,7 @@ def cache_slot(cache: Cache, test: OperatorTest, seed: int, timing: Timing | Non
 def _first_run(
     cache: Cache, test: OperatorTest, mask: Mask | None = None, timing: Timing | None = None
 ) -> Record:
-    """Make a run with the first seed, or read it. Only runs that pass are kept."""
+    """Make the run with the first seed, or read it from the cache. Only passing runs are cached."""
     slot = cache_slot(cache, test, 1, timing)
     if cached := cache.load(slot):
         return judged(cached, Expectations.of(test, mask=mask))
@@ -73,7 +73,7 @@ def _first_run(
 def _without_standing_objects(
     cache: Cache, test: OperatorTest, first: Record, mask: Mask
 ) -> tuple[Record, Mask]:
-    """Mask the standing objects: those that the operator creates even if the user does nothing.
+    """Mask the standing objects, which the operator creates even if the user does nothing.
 
     Returns the first run, repeated if such objects had counted as leaks in it, and the new mask.
     """
@@ -92,7 +92,7 @@ def _without_standing_objects(
 
 
 def relaxed(test: OperatorTest, record: Record) -> OperatorTest | None:
-    """Return a test that tolerates the violations of a fault-free run, and little else.
+    """Return a test that tolerates a fault-free run's violations, and as little else as it can.
 
     Returns None if there is no final state to compare: the operator crash-loops, does nothing, or
     sends requests in a hot loop.

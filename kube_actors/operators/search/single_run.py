@@ -1,4 +1,4 @@
-"""One run of a test, connected with the judge."""
+"""Makes one run of a test, and has it judged."""
 
 from collections.abc import Sequence
 from copy import copy
@@ -39,9 +39,9 @@ def run_once(
         faults: The faults to inject.
         fault_free: The run whose final state this one must reach.
         mask: The fields that are not compared.
-        timing: The waits; by default those of ``fault_free``. A run with neither lingers after
-            each step, and restarts the operator at the end.
-        schedule: Unless it is 0, it seeds short delays of requests and watch events.
+        timing: The waits; by default the waits of ``fault_free``. With neither argument, the run
+            waits long after each step, and restarts the operator at the end.
+        schedule: If not 0, the seed of short delays of requests and watch events.
 
     Raises:
         InvalidTest: The API rejects the scenario.
@@ -84,7 +84,7 @@ def draft_stand_ins(test: OperatorTest) -> tuple[str, int]:
     """Make one run in which every HTTP request is answered, and draft a stand-ins file from it.
 
     Returns:
-        YAML with the test's rules and one for each unmatched call, and the number of the latter.
+        YAML with the test's rules and a rule for each unmatched call, and the number of new rules.
 
     Raises:
         InvalidTest: The test cannot be run.

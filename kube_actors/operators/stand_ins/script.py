@@ -32,7 +32,7 @@ def matches(pattern: str, text: str) -> bool:
 
 @frozen(kw_only=True)
 class Rule:
-    """A response that applies ``when`` variables have some values, and then changes some."""
+    """A response that applies if variables have the values in ``when``; it may set variables."""
 
     when: Mapping[str, Scalar] = Factory(dict)
     set: Mapping[str, Scalar] = Factory(dict)
@@ -57,7 +57,7 @@ class HttpRule(Rule):
         return match[1].lower(), match[2] or "*", match[3] or "*"
 
     def accepts(self, method: str, authority: str, target: str, body: str) -> bool:
-        """Check a request. Its query counts only if the rule has one."""
+        """Check whether a request matches. The query is compared only if the rule has a query."""
         host, port, path = self.parts
         name, _, number = authority.lower().partition(":")
         return (
@@ -85,7 +85,7 @@ class HttpRule(Rule):
 
 @frozen
 class ExecRule(Rule):
-    """The result of the commands that match, with their words joined by spaces."""
+    """The scripted result of matching ``exec`` commands, whose words are joined by spaces."""
 
     command: str
     pod: str = "*"
@@ -95,14 +95,14 @@ class ExecRule(Rule):
     exit_code: int = 0
 
     def accepts(self, pod: str, container: str, command: str) -> bool:
-        """Check a command in a container."""
+        """Check whether a command in a container matches."""
         patterns = (self.pod, self.container, self.command.strip())
         return all(map(matches, patterns, (pod, container, command.strip())))
 
 
 @frozen
 class Script:
-    """The rules of a stand-ins file; the first that matches a call answers it."""
+    """The rules of a stand-ins file; the first matching rule answers a call."""
 
     http: tuple[HttpRule, ...] = ()
     exec: tuple[ExecRule, ...] = ()

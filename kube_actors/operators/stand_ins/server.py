@@ -1,4 +1,4 @@
-"""Answers one run's calls to stand-ins, records them, and applies the faults that hit them."""
+"""Answers and records one run's calls to stand-ins, and injects faults into them."""
 
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from typing import Any, Protocol, TypeVar
@@ -56,7 +56,7 @@ class StandIns:
         self.fault_at: Callable[[Traced], str] = lambda call: ""
 
     def serves(self, host: str, port: int | None = None) -> bool:
-        """Check whether a rule names a host, on this port or on any."""
+        """Check whether a rule names a host, with this port or without a port."""
         return any(
             matches(name, host) and (port is None or number in ("*", str(port)))
             for name, number, _ in (rule.parts for rule in self._script.http)
@@ -80,8 +80,8 @@ class StandIns:
     def _respond(self, scope: Any, body: str) -> HttpRule:
         """Record an HTTP request, and return the rule that holds its response.
 
-        An unmatched request or an injected error gets a made-up rule. Raises ConnectionAbortedError
-        if a fault loses the request or its response.
+        An unmatched request or an injected error gets a generated rule. Raises
+        ConnectionAbortedError if a fault loses the request or its response.
         """
         method = scope["method"]
         path = scope["raw_path"].decode("latin-1")
@@ -104,7 +104,7 @@ class StandIns:
     def exec(
         self, pod: str, container: str, words: Sequence[str], *, is_real: bool = False
     ) -> Session | None:
-        """Return the scripted session of a command, if there is one. Raises RuntimeRefused.
+        """Return a command's scripted session, if a rule matches. Raises RuntimeRefused.
 
         If the container ``is_real``, a command needs no rule.
         """

@@ -1,4 +1,4 @@
-"""A stand-ins file to fill in, made from the calls of a run that no rule matched. Pure."""
+"""Drafts a stand-ins file from the calls of a run that no rule matched. Pure."""
 
 import re
 
@@ -13,7 +13,7 @@ _HEADING = (
 
 
 def skeleton(script: Script, record: Record) -> tuple[str, int]:
-    """Return the script's rules and one for each unmatched call as YAML, and how many are new."""
+    """Return YAML with the script's rules and a rule per unmatched call, and the count added."""
     calls = dict.fromkeys(
         (call.verb, _generalized(call.target))
         for call in record.remarks
@@ -30,7 +30,7 @@ def skeleton(script: Script, record: Record) -> tuple[str, int]:
 
 
 def _generalized(call: str) -> str:
-    """Put wildcards for redacted secrets, and for what differs in the next run."""
+    """Replace redacted secrets, and parts that would differ in the next run, with wildcards."""
     call = re.sub(r"\b10(\.\d+){3}\b", "10.*", call)
     call = re.sub(r"‹[^›]*›", "*", call)
     return mask_volatile(call)
