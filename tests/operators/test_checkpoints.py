@@ -127,7 +127,7 @@ def drawn_with(seed: int) -> Callable[[Sequence[InjectionPoint]], list[Injection
 
 @pytest.mark.soak
 @pytest.mark.parametrize("name", sorted(set(NAMES) - {"hot_loop"}))
-def test_forked_runs_at_new_points_equal_the_runs_from_boot(
+def test_forked_runs_at_unseen_injection_points_equal_runs_from_boot(
     name: str, from_boot: list[object], first_seed: int
 ) -> None:
     test = example_test(name, settle_s=10)
@@ -167,7 +167,7 @@ def test_forked_run_with_a_pod_threads_and_webhooks_equals_the_run_from_boot(
 
 @pytest.mark.soak
 @pytest.mark.parametrize("masters", [1, 3])
-def test_forked_runs_with_webhooks_at_new_points_equal_the_runs_from_boot(
+def test_forked_runs_with_webhooks_at_unseen_injection_points_equal_runs_from_boot(
     masters: int, from_boot: list[object], first_seed: int
 ) -> None:
     records, expected, _ = run_forked_and_from_boot(with_webhooks(masters), drawn_with(first_seed))
@@ -209,7 +209,7 @@ def test_an_operator_that_cannot_be_replayed_is_forked_before_it_starts(
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_run_with_other_steps_is_forked_but_not_with_another_seed_or_a_dead_checkpoint(
+def test_a_run_with_other_steps_is_forked_unless_its_seed_differs_or_the_checkpoint_died(
     folder: Path, from_boot: list[object]
 ) -> None:
     test = write_operator(folder)

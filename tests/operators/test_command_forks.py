@@ -49,7 +49,7 @@ def test_forks_share_one_boot_and_serve_the_api_and_webhooks(
 
 @pytest.mark.parametrize(("is_coarse", "counts"), [(False, (1, 0)), (True, (0, 1))])
 @pytest.mark.linux("operators as commands")
-def test_safety_violation_after_coarse_jumps_must_recur_to_be_a_finding(
+def test_a_safety_violation_after_coarse_clock_jumps_is_a_finding_only_if_it_recurs(
     monkeypatch: pytest.MonkeyPatch, is_coarse: bool, counts: tuple[int, int]
 ) -> None:
     monkeypatch.setattr(confirmation, "run_once", lambda *_, **__: Record(0, lasted_s=9))
@@ -63,7 +63,7 @@ def test_safety_violation_after_coarse_jumps_must_recur_to_be_a_finding(
 
 @pytest.mark.parametrize(("is_forked", "jobs"), [(False, 2), (True, 4)])
 @pytest.mark.linux("operators as commands")
-def test_two_forks_share_a_core(
+def test_the_default_is_two_forked_command_runs_for_each_core(
     monkeypatch: pytest.MonkeyPatch, is_forked: bool, jobs: int
 ) -> None:
     monkeypatch.delitem(sys.modules, "coverage", raising=False)
@@ -74,9 +74,11 @@ def test_two_forks_share_a_core(
 
 
 @pytest.mark.linux("operators as commands")
-def test_violation_in_only_the_long_run_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_violation_that_only_the_long_confirmation_run_shows_is_a_warning(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     changed, direct, crashed = (writing(data(size=size)) for size in "122")
-    crashed.violate("alive", "it has ended 3 times")
+    crashed.violate("alive", "has exited 3 times")
     steps = [Step("create"), Step("update")]
     prober = Prober(OperatorTest(Command("true")), direct, Mask(), Mock())
 

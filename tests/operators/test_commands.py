@@ -42,7 +42,7 @@ def test_a_shell_script_is_killed_between_its_two_writes(kube_actors_test: Any) 
         )
     (injected,) = broken.value.verdict.findings[0].record.injected
     assert injected.endswith("crashes just after `create configmaps default/first`")
-    assert re.search(r"it recurred in [123] of \d repetitions", str(broken.value))
+    assert re.search(r"recurred in [123] of \d repetitions", str(broken.value))
     assert set(psutil.Process().children(recursive=True)) <= before
 
 
@@ -89,7 +89,7 @@ def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_pat
     scenario = ["--python", "-m", "backups", "--setup", str(SETUP), "--settle", "5"]
     options = ["--", "--namespace", "elsewhere"]
     result = invoke("test", *scenario, "--schedules=1", "--seeds=0", *options, cwd=tmp_path)
-    assert "it writes nothing" in result.stdout
+    assert "writes nothing" in result.stdout
     (replay,) = re.findall("replay: kube-actors (.*)", result.stdout)
     words = shlex.split(replay)
     assert (words[1:6], words[-5:]) == (scenario[:5], ["--runs", "0", *options])

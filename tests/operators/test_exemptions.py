@@ -141,7 +141,7 @@ def respelled(spec: Any, actual: Any, expected: Any) -> Judged:
     ],
 )
 @pytest.mark.parametrize("second", [1, 5])
-def test_an_instant_of_the_manifests_is_compared_in_any_spelling(
+def test_a_timestamp_from_the_manifests_is_compared_in_any_format(
     spelling: str, second: int
 ) -> None:
     result = respelled(f"2026-01-01T10:00:0{second}Z", spelling.format(1), spelling.format(2))
@@ -658,18 +658,22 @@ each_case = pytest.mark.parametrize(
 
 
 @each_case
-def test_false_alarm_is_exempted_by_name(exemption: Exemption, case: Case) -> None:
+def test_each_known_false_alarm_is_exempted_under_the_expected_name(
+    exemption: Exemption, case: Case
+) -> None:
     is_finding, exempted = case(False)
     assert not is_finding
     assert exemption in {each.exemption for each in exempted}
 
 
 @each_case
-def test_nearest_true_bug_is_not_exempted(exemption: Exemption, case: Case) -> None:
+def test_the_real_bug_that_resembles_each_false_alarm_is_not_exempted(
+    exemption: Exemption, case: Case
+) -> None:
     assert case(True).is_finding
 
 
-def test_every_exemption_is_in_the_table_and_has_a_case() -> None:
+def test_every_exemption_is_listed_and_has_a_test_case() -> None:
     defined = {each for each in vars(exemptions).values() if isinstance(each, Exemption)}
     assert defined == set(exemptions.EXEMPTIONS) == {exemption for exemption, _ in CASES}
 

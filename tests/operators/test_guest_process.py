@@ -82,7 +82,7 @@ print(time.time(), datetime.datetime.utcnow())
 """
 
 
-def test_the_seed_decides_the_order_of_threads_and_all_randomness(folder: Path) -> None:
+def test_the_seed_decides_the_thread_order_and_all_randomness_of_the_operator(folder: Path) -> None:
     first, other, again = (run(folder, THREADS, seed) for seed in (1, 2, 1))
     assert first == again
     assert first[0] != other[0]
@@ -104,13 +104,15 @@ asyncio.run(main())
 """
 
 
-def test_the_order_of_a_set_does_not_depend_on_addresses(folder: Path) -> None:
+def test_set_iteration_order_in_the_operator_does_not_depend_on_memory_addresses(
+    folder: Path,
+) -> None:
     first, again = run(folder, SETS), run(folder, SETS)
     assert first == again
     assert first[1:] == ["it has exited"]
 
 
-def test_a_thread_closes_a_stream_that_another_is_reading(folder: Path) -> None:
+def test_a_thread_can_close_a_stream_that_another_thread_is_reading(folder: Path) -> None:
     text = """
 import socket, threading, time
 stream = socket.create_connection(("kubernetes.default", 443)).makefile("rb")
@@ -133,7 +135,7 @@ with socket.create_server(("", 80)) as server:
     assert run(folder, text) == [str([10_240] * 4 + [9040, 0]), "it has exited"]
 
 
-def test_a_loop_of_requests_is_slowed_down(folder: Path) -> None:
+def test_a_tight_loop_of_requests_advances_virtual_time(folder: Path) -> None:
     text = """
 import socket, time
 api = socket.create_connection(("kubernetes.default", 443))
@@ -179,7 +181,7 @@ import unittest
 
 
 @pytest.mark.system("python3.8")
-def test_pathlib_of_the_oldest_python_sees_the_files(folder: Path) -> None:
+def test_pathlib_on_the_oldest_supported_python_sees_the_pods_files(folder: Path) -> None:
     text = """
 import pathlib
 key = pathlib.Path("/no/such/folder/tls.key")
@@ -208,7 +210,9 @@ asyncio.run(main())
 
 
 @pytest.mark.parametrize("name", SERVERS)
-def test_the_host_connects_to_a_listening_port(folder: Path, name: str) -> None:
+def test_the_cluster_can_connect_to_a_port_on_which_the_operator_listens(
+    folder: Path, name: str
+) -> None:
     async def client(guest: GuestProcess, network: OperatorNetwork) -> None:
         await anyio.sleep(1)
         with pytest.raises(ConnectionRefusedError):
@@ -316,7 +320,7 @@ open(os.pipe()[0]).read()
         ),
     ],
 )
-def test_a_command_line_is_parsed(
+def test_a_programs_command_line_is_split_into_interpreter_target_and_arguments(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str, expected: Any
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -342,7 +346,9 @@ def test_a_program_that_cannot_start_is_rejected(source: str, options: Any, mess
 
 
 @pytest.mark.linux("waitid")
-def test_a_thread_in_waitid_lets_the_others_run_and_may_leave_the_child(folder: Path) -> None:
+def test_a_thread_blocked_in_waitid_lets_other_threads_run_and_supports_wnowait(
+    folder: Path,
+) -> None:
     text = """
 import os, subprocess, threading, time
 child = subprocess.Popen(["sh", "-c", "cat; exit 3"], stdin=subprocess.PIPE)

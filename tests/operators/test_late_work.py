@@ -28,7 +28,7 @@ def test_a_grace_period_that_spans_two_steps_is_awaited_in_every_run(folder):
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_late_object_is_awaited_although_an_earlier_one_has_its_resource(folder):
+def test_a_late_object_is_awaited_although_another_object_of_its_resource_came_earlier(folder):
     main = """
     age = 0
     for names in polls():

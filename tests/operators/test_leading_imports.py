@@ -19,7 +19,9 @@ from kube_actors.simulation.processes.leading_imports import leading_imports
         ("import kopf; (", []),
     ],
 )
-def test_imports_count_until_other_code_may_run(command, source, expected, tmp_path, monkeypatch):
+def test_leading_imports_end_at_the_first_statement_that_may_run_other_code(
+    command, source, expected, tmp_path, monkeypatch
+):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "main.py").write_text(source)
     (tmp_path / "requests.py").write_text("import httpx; configure()")

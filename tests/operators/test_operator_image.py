@@ -81,7 +81,7 @@ def image_test(*settings: str) -> OperatorTest:
     return OperatorTest(operator, deployment=deployment, steps=["../sample.yaml"])
 
 
-def test_the_image_runs_with_all_of_its_pod_also_after_a_restart() -> None:
+def test_the_operator_image_runs_with_its_whole_pod_also_after_a_restart() -> None:
     record = run_once(image_test(), 0)
     assert record.violations == {}, record.log
     (data,) = (obj["data"] for key, obj in record.end.items() if str(key) == "configmaps shop/a")
@@ -99,7 +99,9 @@ def test_the_image_runs_with_all_of_its_pod_also_after_a_restart() -> None:
 
 
 @pytest.mark.parametrize("is_mended", [False, True])
-def test_an_ordinary_user_finds_a_bug_that_needs_a_crash(home: Path, is_mended: bool) -> None:
+def test_a_user_without_root_finds_a_crash_bug_in_an_operator_image(
+    home: Path, is_mended: bool
+) -> None:
     if os.geteuid():
         pytest.skip("only root can become another user")
     subprocess.run(["chown", "-Rh", f"{UID}:{UID}", home], check=True)
@@ -115,7 +117,7 @@ def test_an_ordinary_user_finds_a_bug_that_needs_a_crash(home: Path, is_mended: 
         assert re.search("kube-actors test --operator-image .*--runtime oci.* --inject", output)
 
 
-def test_the_charts_sample_is_tested_although_the_image_of_its_pod_is_missing() -> None:
+def test_the_charts_sample_is_tested_although_its_pods_image_is_missing() -> None:
     code, output = search("--runtime=oci", "--scenario=steps", "--runs=0", "--set=sidecar=none:1")
     assert code == 0, output
     assert "apply widget/offered" in output

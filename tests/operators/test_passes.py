@@ -48,7 +48,7 @@ UPDATES = (data(size="1"), data(size="2"))
         ([COUNT], {"without": "final-state"}, 1, None),
     ],
 )
-def test_a_pass_needs_a_fault_and_something_to_check(
+def test_a_search_passes_only_if_it_injected_a_fault_and_had_something_to_check(
     hidden: list[str], options: Any, injected: int, gap: Gap | None
 ) -> None:
     test = OperatorTest(never_run(), steps=[ORDER], **options)
@@ -65,7 +65,9 @@ def test_updates_of_only_an_ignored_field_leave_no_work_to_compare(
     assert hides_all_work(Mask((f"widgets.status.{field}",)), record, 1) == is_hidden
 
 
-def test_a_search_that_proves_nothing_is_green_in_no_format(tmp_path: Path) -> None:
+def test_a_search_that_proves_nothing_is_not_shown_as_passed_in_any_output_format(
+    tmp_path: Path,
+) -> None:
     verdict = Verdict(Record(0), Mask(), gap=Gap.NO_FAULT)
     assert not verdict.passed
     assert verdict.headline.startswith("the test proves nothing: no fault was injected")
@@ -77,7 +79,7 @@ def test_a_search_that_proves_nothing_is_green_in_no_format(tmp_path: Path) -> N
     ("timed_out", "injected", "advice"),
     [(True, 0, "a longer --time)"), (False, 0, "--runs 0)"), (True, 1, "with faults")],
 )
-def test_the_advice_names_what_kept_the_faults_away(
+def test_a_search_without_faults_names_the_option_that_prevented_them(
     timed_out: bool, injected: int, advice: str
 ) -> None:
     test = OperatorTest(never_run(), steps=[ORDER])
@@ -86,7 +88,7 @@ def test_the_advice_names_what_kept_the_faults_away(
     assert Verdict(record, Mask(), runs=injected, gap=gap).headline.endswith(advice)
 
 
-def test_junit_shows_a_finding_that_no_runs_case_has() -> None:
+def test_junit_gets_a_case_for_a_finding_that_belongs_to_no_run() -> None:
     record = Record(0)
     record.violate("path-independence", "it differs")
     strict = Diagnosis("path-independence", (), record, run=1)
@@ -115,7 +117,7 @@ def test_terminal_json_page_and_junit_name_the_same_exemption(folder: Path, tmp_
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_time_that_ends_before_the_first_fault_is_no_pass(tmp_path: Path) -> None:
+def test_a_search_whose_time_ends_before_the_first_fault_does_not_pass(tmp_path: Path) -> None:
     options = {"setup": CRD, "example": widget(size=3), **QUICK}
     with pytest.raises(InvalidTest, match="proves nothing: no fault was injected"):
         OperatorSearch()(Program(OPERATOR), time_s=0, **options)

@@ -36,7 +36,7 @@ def search(directory: Path, *options: str, as_user: bool, more: str = "") -> tup
 @pytest.mark.parametrize(
     ("operator", "as_user"), [(COMMAND, False), (("--python", str(OPERATOR)), True)]
 )
-def test_the_operator_reaches_the_api_and_its_stand_ins(
+def test_without_namespaces_the_operator_still_reaches_the_api_and_its_stand_ins(
     tmp_path: Path, operator: tuple[str, str], as_user: bool
 ) -> None:
     options = (*operator, "--sandbox", "--stand-ins", "stand-ins.yaml")
@@ -46,13 +46,15 @@ def test_the_operator_reaches_the_api_and_its_stand_ins(
     assert ("it shares this machine's network" in output) == (operator == COMMAND)
 
 
-def test_a_failure_of_an_operator_without_its_volumes_is_no_finding(tmp_path: Path) -> None:
+def test_an_operator_that_fails_for_lack_of_its_volumes_is_a_setup_error_not_a_finding(
+    tmp_path: Path,
+) -> None:
     code, output = search(tmp_path, *COMMAND, as_user=True, more=VOLUME)
     assert code == 2, output
     assert "this machine may be the cause: the pod's files are not mounted" in output
 
 
-def test_real_images_are_refused_with_the_remedy(tmp_path: Path) -> None:
+def test_without_namespaces_real_images_are_refused_with_a_remedy(tmp_path: Path) -> None:
     code, output = search(tmp_path, *COMMAND, "--runtime", "oci", as_user=False)
     assert code == 2
     assert "real images need mount and PID namespaces" in output

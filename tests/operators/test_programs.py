@@ -131,7 +131,9 @@ def test_seeds_start_at_different_times_of_the_same_hour() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_the_certificate_has_the_address_if_the_client_sent_no_name(folder: Path) -> None:
+def test_the_server_certificate_names_the_ip_address_if_the_client_sent_no_sni(
+    folder: Path,
+) -> None:
     main = """
     import socket
     TLS.check_hostname = False

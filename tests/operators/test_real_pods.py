@@ -127,7 +127,7 @@ def test_a_crash_before_the_operator_initializes_its_real_server_is_found(is_men
 
 
 @pytest.mark.system("runc", "busybox", "nft")
-def test_an_image_that_cannot_start_is_no_finding(project: Path) -> None:
+def test_an_image_that_cannot_start_is_a_setup_error_and_not_a_finding(project: Path) -> None:
     store_image(project, tar(("data", b"")), Cmd=["/server"])
     with pytest.raises(InvalidTest, match="the image site:1 of the pod site cannot be started"):
         run_once(OperatorTest(Command("sleep 1000"), setup=POD, runtime="oci"), 0)
@@ -135,7 +135,9 @@ def test_an_image_that_cannot_start_is_no_finding(project: Path) -> None:
 
 @pytest.mark.system("runc", "busybox", "nft")
 @pytest.mark.parametrize("keeps_crashing", [False, True])
-def test_ignored_restarts_hide_no_slow_crash_loop(project: Path, keeps_crashing: bool) -> None:
+def test_ignoring_restart_counts_does_not_hide_a_slow_crash_loop(
+    project: Path, keeps_crashing: bool
+) -> None:
     def ending(script: str) -> Record:
         store_image(project, busybox(), Cmd=["sh", "-c", script])
         return run_once(test, 0)
@@ -154,7 +156,7 @@ def test_ignored_restarts_hide_no_slow_crash_loop(project: Path, keeps_crashing:
 
 @pytest.mark.system("runc", "busybox", "nft", "kubectl")
 @pytest.mark.usefixtures("server_image")
-def test_a_rule_answers_before_a_real_pod_and_the_rest_reaches_the_pod() -> None:
+def test_a_stand_in_rule_answers_first_and_unmatched_calls_reach_the_real_pod() -> None:
     rules = {
         "http": [{"url": "idp.example", "body": "idp"}],
         "exec": [{"command": "whoami", "stdout": "scripted"}],
@@ -175,7 +177,9 @@ def test_a_rule_answers_before_a_real_pod_and_the_rest_reaches_the_pod() -> None
         (1, {"runtime": "oci", "nodes": 0}, "at least one node"),
     ],
 )
-def test_what_real_pods_cannot_have_is_rejected(pace: int, options: Any, message: str) -> None:
+def test_options_that_conflict_with_real_pods_are_rejected(
+    pace: int, options: Any, message: str
+) -> None:
     with pytest.raises(InvalidTest, match=message):
         OperatorTest(Command("true", pace=pace, skip_idle=False), **options)
 
@@ -196,7 +200,7 @@ def test_the_cache_forgets_runs_when_an_image_changes(project: Path) -> None:
     assert Cache(project / "cache").load("slot") is None
 
 
-def test_exec_excuses_a_difference_only_in_simulated_pods() -> None:
+def test_an_exec_call_excuses_a_difference_only_if_the_pods_are_simulated() -> None:
     moments = [Moment(0, 1, Traced(at_s=0, verb="create", resource="pods/exec", code=101))]
     assert outside_calls(Record(0, moments=moments)) == {"pods/exec"}
     assert outside_calls(Record(0, moments=moments, images={})) == set()
@@ -227,11 +231,13 @@ RUNNING: Any = {"running": {}}
         (pod(RUNNING, ready=True) | {"metadata": {"deletionTimestamp": "now"}}, "stopping"),
     ],
 )
-def test_a_run_waits_only_for_pods_that_go_on_by_themselves(given: Any, expected: str) -> None:
+def test_a_run_waits_only_for_pod_transitions_that_finish_by_themselves(
+    given: Any, expected: str
+) -> None:
     assert transition(given) == expected
 
 
-def test_a_crash_loop_is_the_machines_only_where_containers_have_one_user() -> None:
+def test_a_crash_loop_is_blamed_on_the_machine_only_if_containers_cannot_change_user() -> None:
     crashing = pod({"terminated": {"exitCode": 1, "reason": "Error"}}, restarts=2)
     assert image_problem(crashing) == ""
     assert image_problem(crashing, "no range").endswith("subordinate IDs: no range")
@@ -249,7 +255,7 @@ def test_a_crash_loop_is_the_machines_only_where_containers_have_one_user() -> N
         ([], True, False),
     ],
 )
-def test_a_wrong_image_is_a_set_up_error_only_if_the_test_did_not_provoke_it(
+def test_a_bad_image_is_a_setup_error_only_if_no_injected_fault_caused_it(
     remarks: list[Remark], is_reordered: bool, is_error: bool
 ) -> None:
     record = Record(0, moments=[Moment(0, 1, each) for each in remarks])
@@ -279,7 +285,7 @@ def test_a_real_pod_that_never_gets_ready_is_unfinished_work(
 
 @pytest.mark.system("runc", "busybox", "nft", "kubectl")
 @pytest.mark.parametrize("is_calling", [False, True])
-def test_endless_calls_to_a_real_pod_count_but_not_its_probes(
+def test_endless_failed_calls_to_a_real_pod_are_an_unmet_goal_but_its_probes_are_not(
     project: Path, is_calling: bool
 ) -> None:
     store_image(project, busybox(), Cmd=["sleep", "1000"])
@@ -294,7 +300,7 @@ def test_endless_calls_to_a_real_pod_count_but_not_its_probes(
 
 
 @pytest.mark.system("runc", "busybox", "nft", "kubectl")
-def test_a_strict_search_fails_if_an_engine_cannot_be_asked(project: Path) -> None:
+def test_a_strict_search_fails_if_docker_or_podman_does_not_answer(project: Path) -> None:
     store_image(project, busybox(), Cmd=["sleep", "1000"])
     (project / "podman").write_text("#!/bin/sh\necho broken >&2; exit 1")
     operator = Command(CALLER.partition("sleep 13")[0] + "sleep 1000")
@@ -305,7 +311,7 @@ def test_a_strict_search_fails_if_an_engine_cannot_be_asked(project: Path) -> No
 
 
 @pytest.mark.linux("operators as commands")
-def test_a_doubtful_image_is_one_warning_whose_test_says_how_to_run_it() -> None:
+def test_a_possibly_outdated_image_gives_one_warning_and_a_runnable_regression_test() -> None:
     test = OperatorTest(Command("true", skip_idle=False))
     test.runtime = "oci"
     record = Record(0, image_doubts={"site:1": "podman failed"})

@@ -62,7 +62,7 @@ class Session:
         return yaml.safe_load(render(translate(self.transcript, installed)))["steps"]
 
 
-def test_writes_lose_what_only_the_recorded_cluster_knows():
+def test_recorded_writes_drop_the_uids_and_revisions_of_the_recorded_cluster():
     session = Session()
     sent = {"metadata": {"generateName": "a-"}, "data": {"x": "1"}, "unknown": 1}
     own = {"uid": "1", "generateName": "a-"}
@@ -90,7 +90,7 @@ def test_writes_lose_what_only_the_recorded_cluster_knows():
         ({"failed": False, "archived": True}, None, "jsonpath={.status.archived}=true"),
     ],
 )
-def test_a_read_is_a_wait_if_it_shows_a_lasting_change(seen, later, condition):
+def test_a_recorded_read_becomes_a_wait_step_if_it_shows_a_lasting_change(seen, later, condition):
     session = Session()
     session.call("create", "a", config("a"))
     session.store("a", config("a", status=seen))
@@ -111,7 +111,7 @@ def test_a_read_is_a_wait_if_it_shows_a_lasting_change(seen, later, condition):
     ],
 )
 @pytest.mark.parametrize("is_last", [False, True])
-def test_a_long_pause_is_a_wait_unless_a_condition_explains_it(
+def test_a_long_pause_becomes_a_timed_wait_unless_a_condition_explains_it(
     read_s, status, write_s, waits, is_last
 ):
     session = Session()
@@ -146,7 +146,7 @@ def test_the_operator_and_the_cluster_start_at_the_date_of_the_scenario(
     assert made["metadata"]["creationTimestamp"].startswith(start)
 
 
-def test_a_new_label_is_awaited_by_its_escaped_key():
+def test_a_wait_for_a_new_label_escapes_the_labels_key():
     before, seen = config("a"), config("a", {"labels": {"example.com/my-type": "b"}})
     holds = parse_condition(condition_of(before, seen, seen)).holds
     assert (holds(before), holds(seen)) == (False, True)
@@ -200,7 +200,7 @@ def test_a_saved_patch_turns_the_old_object_into_the_new(old, new):
         ("steps:\n- apply: pod.yaml", "2: expected objects"),
         ("steps:\n- patch: {apiVersion: v1, kind: Pod}", "2: a patch needs metadata.name"),
         ("steps:\n- wait pod/a jsonpath=", "2: invalid condition"),
-        ("steps: [wait 1s]\n---\nkind: Pod", "3: a scenario file has one document"),
+        ("steps: [wait 1s]\n---\nkind: Pod", "3: a scenario file has only one YAML document"),
     ],
 )
 def test_a_mistake_in_a_scenario_file_is_named_with_its_line(text, problem, tmp_path):
@@ -276,7 +276,7 @@ def test_a_recorded_kubectl_script_reveals_a_bug(tmp_path):
 
 
 @pytest.mark.system("kubectl")
-def test_a_failed_client_is_no_pass_and_no_file_is_lost(tmp_path):
+def test_a_failed_client_fails_the_recording_and_keeps_the_scenario_file(tmp_path):
     (tmp_path / "kube-actors-scenario.yaml").write_text("edited")
     done = record(tmp_path, "kubectl create secret generic a --from-literal a=b; exit 7")
     assert done.returncode == 2
@@ -299,7 +299,7 @@ def test_a_program_in_real_time_reaches_the_api_by_name_and_has_its_files(folder
 
 
 @pytest.mark.system
-def test_a_command_says_that_it_cannot_run_at_the_date_of_the_scenario(folder, tmp_path):
+def test_a_note_says_that_a_command_operator_cannot_run_at_the_scenarios_date(folder, tmp_path):
     (tmp_path / "s.yaml").write_text("date: 2020-01-01\nsteps: [wait 1s]")
     script(folder, "any(polls())")
     command = Command([sys.executable, folder / "main.py"])
@@ -331,7 +331,7 @@ api(MAPS), time.sleep(999)
 
 
 @pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.system)])
-def test_clients_that_use_no_proxy_reach_stand_ins_on_either_clock(folder, real_time):
+def test_clients_that_ignore_the_proxy_reach_stand_ins_in_real_and_virtual_time(folder, real_time):
     rules = [{"url": "idp.test", "body": "idp"}, {"url": "localhost:8200", "body": "vault"}]
     operator = script(folder, RAW_CLIENTS)
     if real_time:
@@ -356,7 +356,9 @@ RENDERED = "helm template widgets chart -n ops --include-crds --no-hooks | kubec
     ],
     ids=["helm install", "helm upgrade", "create", "apply", "server-side apply"],
 )
-def test_a_client_may_install_the_operator_which_is_no_step(installation, tmp_path, monkeypatch):
+def test_a_client_that_installs_the_operator_adds_no_step_to_the_scenario(
+    installation, tmp_path, monkeypatch
+):
     as_process()
     for program in (HELM, KUBECTL):
         monkeypatch.setenv("PATH", os.path.dirname(program), prepend=os.pathsep)
@@ -393,7 +395,7 @@ def test_a_recording_that_drafts_stand_ins_answers_every_call(folder, tmp_path):
     assert "idp.test/users" in (tmp_path / "new.yaml").read_text()
 
 
-def test_installed_objects_that_are_the_only_inputs_arrive_anew():
+def test_a_client_can_create_input_objects_that_the_test_had_already_installed():
     session, sample = Session(), config("a", data={"x": "1"})
     session.store("a", sample)
     session.call("patch", "a", sample)

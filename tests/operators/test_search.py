@@ -129,7 +129,7 @@ def test_report_redacts_secret_values(tmp_path: Path) -> None:
         (
             {"steps": "apiVersion: v1\nkind: Secret\nmetadata: {name: s, finalizers: [a.b/c]}"},
             "finalizers",
-            "secrets default/s does not go",
+            "secrets default/s is stuck in deletion",
         ),
     ],
 )
@@ -146,7 +146,7 @@ def test_expect_always_and_finalizer_violations_are_reported(
 def test_operator_is_limited_by_its_service_accounts_rbac() -> None:
     account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: poor}"
     record = run_once(short_test("hot_loop", setup=(SETUP, account), account="default/poor"), 0)
-    assert record.violations["progress"].text == "`list databases` is forbidden to it"
+    assert record.violations["progress"].text == "`list databases` is forbidden to the operator"
 
 
 @pytest.mark.usefixtures("no_workloads")
@@ -168,7 +168,7 @@ async def crashing_apply(call: Any) -> Any:
         ({"faults": ["crash-afer"]}, "did you mean 'crash-after'"),
         ({"without": ["no-leaks"]}, "did you mean 'no-leak'"),
         ({"ignore": "database.status"}, "ignore: database.status: .*did you mean 'databases'"),
-        ({"steps": "delete main"}, "steps: say 'delete KIND/NAME"),
+        ({"steps": "delete main"}, "steps: expected 'delete KIND/NAME"),
         ({"steps": "delete database/mian"}, 'delete database/mian: .*"mian" not found'),
         ({"steps": [42]}, "steps: a manifest must be"),
         ({"steps": "apiVersion: v1\nkind: Cat\nmetadata: {name: a}"}, "apply cat/a: "),
@@ -177,7 +177,7 @@ async def crashing_apply(call: Any) -> Any:
         ({"expect": "{kind: Pod, count: 0, spek: {}}"}, "expect: line 1: unknown field .spek"),
         ({"setup": "# nothing\n"}, "setup: the manifest: no objects"),
         ({"always": "nowhere.yaml"}, "always: .*No such file"),
-        ({"account": "default/nobody"}, "put it into the setup"),
+        ({"account": "default/nobody"}, "add the service account"),
     ],
 )
 @pytest.mark.usefixtures("no_workloads")

@@ -45,11 +45,11 @@ def test_leader_election_acquires_and_keeps_the_lease_while_idle_time_is_skipped
 
 
 @pytest.mark.system
-def test_any_command_skips_idle_time_unless_it_has_a_pace():
+def test_every_command_operator_skips_idle_time_unless_it_has_a_pace():
     assert Command("make run").skips_idle == (not skipping_obstacle())
     assert not Command("make run", skip_idle=False).skips_idle
     assert not Command("make run", pace=2).skips_idle
-    with pytest.raises(ValueError, match="takes no pace"):
+    with pytest.raises(ValueError, match="pace cannot be combined"):
         Command("make run", pace=2, skip_idle=True)
 
 

@@ -42,7 +42,7 @@ def sentences(tree):
     return [text for text in texts if isinstance(text, str) and len(text.split()) >= 5]
 
 
-def test_nothing_but_the_judge_finds_a_violation_or_grants_an_exemption():
+def test_only_the_judge_finds_violations_and_grants_exemptions():
     outside = ((name, tree) for name, tree in modules() if not name.startswith("judge/"))
     assert {name: found for name, tree in outside if (found := calls(tree, DECISIONS))} == {}
 
@@ -56,7 +56,7 @@ def test_only_the_report_puts_a_violation_into_a_record():
 
 
 @pytest.mark.parametrize("folder", ["judge", "search"])
-def test_the_judge_and_the_search_write_no_sentence(folder):
+def test_the_judge_and_search_packages_contain_no_user_facing_sentences(folder):
     checked = ((name, tree) for name, tree in modules(folder) if name not in FIXED_TEXTS)
     found = {name: texts for name, tree in checked if (texts := sentences(tree))}
     found.pop("search/acceptance.py", None)  # It has the header of the file of accepted findings.

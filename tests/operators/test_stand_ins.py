@@ -76,7 +76,7 @@ def test_a_url_pattern_matches_host_port_path_and_query(
         ("{url: /users}", "expected a URL"),
         ("{url: a.test, status: 20}", "from 200 to 599"),
         ("{url: a.test, code: 200}", 'unknown field "code"'),
-        ("{url: a.test, when: {typo: 1}}", "a name that a rule sets"),
+        ("{url: a.test, when: {typo: 1}}", "a variable that some rule sets"),
         ('{url: a.test, headers: {a: "b\\nc"}}', "one line"),
     ],
 )
@@ -142,7 +142,7 @@ def test_fault_at_a_stand_in_call_finds_a_missing_retry(folder: Path) -> None:
         assert (record.happened, record.violations) == ({0}, {})
 
 
-def test_the_skeleton_adds_the_unmatched_calls_without_secrets(folder: Path) -> None:
+def test_drafted_stand_ins_include_the_unmatched_calls_without_secrets(folder: Path) -> None:
     text = """
 call("https://chat.test/hooks/hunter2-hunter2?key=1", b"{}"), call("http://localhost:8200/health")
 call("https://idp.test/users/1"), time.sleep(3), execute("login", "hunter2-hunter2")

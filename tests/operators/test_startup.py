@@ -31,7 +31,7 @@ time.sleep(999)
 
 @pytest.mark.system
 @pytest.mark.parametrize("real_time", [False, True])
-def test_users_kubeconfig_is_shadowed_by_one_with_the_operators_client_certificate(
+def test_the_users_kubeconfig_is_hidden_behind_the_operators_kubeconfig(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, real_time: bool
 ) -> None:
     user_config = tmp_path / ".kube" / "config"
@@ -82,7 +82,9 @@ def test_a_crash_loop_that_a_step_causes_is_a_finding(folder: Path) -> None:
     assert [finding.invariant for finding in verdict.findings] == ["alive"]
 
 
-def test_custom_objects_of_the_setup_wait_for_the_operators_own_crd(folder: Path) -> None:
+def test_custom_objects_of_the_setup_wait_for_a_crd_that_the_operator_installs(
+    folder: Path,
+) -> None:
     text = f"""
     api(MAPS), time.sleep(5)
     api("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {objects_of(CRD)[0]})
@@ -108,13 +110,13 @@ def test_wait_step_blocks_until_its_duration_or_condition(
 
 @pytest.mark.parametrize("step", ["wait", "wait -1", "wait soon", "wait 999h", "wait pod/a -n b"])
 def test_a_malformed_wait_step_is_rejected(folder: Path, step: str) -> None:
-    with pytest.raises(InvalidTest, match="say 'wait DURATION'"):
+    with pytest.raises(InvalidTest, match="expected 'wait DURATION'"):
         OperatorTest(script(folder, ""), steps=[step])
 
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_an_account_that_is_too_long_for_a_certificate_uses_its_token(folder):
+def test_a_service_account_name_too_long_for_a_certificate_falls_back_to_its_token(folder):
     name = "node-maintenance-operator-controller-manager"
     account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name}}
     program = script(folder, "api('/api'), time.sleep(999)")

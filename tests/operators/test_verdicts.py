@@ -65,7 +65,7 @@ def verdict_on(main: Any, **options: Any) -> Verdict:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_slow_poller_sees_every_step_and_its_period_is_learned() -> None:
+def test_a_slowly_polling_operator_sees_every_step_and_its_poll_period_is_learned() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         stamped = child(database, f"size-{database['spec']['size']}", "Secret")
         stamped["metadata"]["annotations"] = {"synced": datetime.now().isoformat()}
@@ -298,7 +298,7 @@ def test_failed_connections_of_an_async_function_are_recorded() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_logged_secret_is_recorded_with_those_in_its_line_and_a_user_name_is_exempted() -> None:
+def test_a_logged_secret_is_recorded_with_others_in_its_line_and_user_names_are_exempt() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         for name in "abc":
             values = {"db": f"password-{name}", "username": "administrator"}
@@ -389,7 +389,7 @@ def test_the_report_has_the_log_after_the_fault_and_a_junit_case_for_each_run(
 
 
 @pytest.mark.system
-def test_a_verdict_names_the_pod_that_a_missing_claim_keeps_unready() -> None:
+def test_a_verdict_names_the_pod_that_is_not_ready_because_its_claim_is_missing() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         claim = f"data-{database['spec']['size']}"
         storage = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}

@@ -288,7 +288,9 @@ def _installable(objects: Sequence[Object], namespace: str) -> tuple[list[Object
             skipped.append(_describe(obj))
     if not skipped:
         return installable, []
-    return installable, [f"not installed, as nothing here serves them: {', '.join(skipped)}"]
+    return installable, [
+        f"objects that are not installed, as no CRD defines their kind: {', '.join(skipped)}"
+    ]
 
 
 def _operator_pod(workload: Object, container_name: str) -> Object:
@@ -322,7 +324,7 @@ def _without_other_containers(whole_pod: Object) -> tuple[Object, list[str]]:
     others = [each.get("name", "") for each in (*(spec.pop("initContainers", ()) or ()), *sidecars)]
     note = f"the operator is container {own.get('name', '')}; not run: {', '.join(others)}"
     spec["containers"] = [own]
-    return pod, [*[note] * bool(others), *move_shared_tmp(own, sidecars)]
+    return pod, [*([note] if others else []), *move_shared_tmp(own, sidecars)]
 
 
 def _likelihood(container: Object, workload: Object) -> tuple[bool, ...]:

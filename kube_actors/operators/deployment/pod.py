@@ -83,7 +83,7 @@ class Pod:
         is_image = isinstance(self._operator, OperatorImage)
         for path in () if is_image else unseen_mounts(pod, is_process=self._is_process):
             self._stage.note(
-                f"files in its volume at {path} are not compared, as this machine has that "
+                f"files in the volume at {path} are not compared, as this machine has that "
                 "directory: mount the volume elsewhere"
             )
         metadata = pod["metadata"]
@@ -167,7 +167,7 @@ class Pod:
             files = read_volumes(self._written_root, self.writable)
             if len(files) == FILES_MAX and not is_cut:
                 is_cut = True
-                self._stage.note(f"only the first {FILES_MAX:,} files in its volumes are compared")
+                self._stage.note(f"only the first {FILES_MAX:,} files of the operator are compared")
             report({path: content for path, content in files.items() if is_compared(path)})
 
     def file_hashes(self) -> dict[str, str]:

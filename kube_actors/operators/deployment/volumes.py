@@ -65,7 +65,7 @@ def move_shared_tmp(container: Object, containers: Sequence[Object]) -> list[str
     words[:] = [_TMP.sub(_MOVED_TMP, word) for word in words]
     for variable in variables:
         variable["value"] = _TMP.sub(_MOVED_TMP, variable["value"])
-    return [f"its shared volume is at {_MOVED_TMP} instead of /tmp"]
+    return [f"the operator's shared volume is at {_MOVED_TMP} instead of /tmp"]
 
 
 def summarize(content: bytes) -> str:

@@ -32,7 +32,7 @@ def build_prefix(command: str, show: Callable[[str], None]) -> list[str]:
     if needs is None or not has_sandbox():
         return []
     network = "use this machine's network, and " if needs.downloads else ""
-    show(f"  it can {network}change {', '.join(filter(None, (needs.text, *needs.caches)))}")
+    show(f"  the build can {network}change {', '.join(filter(None, (needs.text, *needs.caches)))}")
     for cache in needs.caches:
         os.makedirs(cache, exist_ok=True)
     return process.sandbox_prefix(

@@ -37,7 +37,9 @@ _INSTALLATIONS_MAX, _PROGRAMS_MAX = 3, 4
 _ANTI_AFFINITY = re.compile(r"[pP]odAntiAffinity|pod_anti_affinity")
 _LISTS, _NAMES = ("from", "values", "set"), ("namespace", "deployment")
 _NEED_INSTALLATION = {"values", "set", *_NAMES, "no-args", "host-network"}
-_SANDBOX = Choice("sandbox", True, "it is a guess; --no-sandbox lets it reach this machine")
+_SANDBOX = Choice(
+    "sandbox", True, "the program is a guess; --no-sandbox lets it reach this machine"
+)
 _IMAGE = Choice("operator-image", True, "there is no source to run")
 
 
@@ -67,7 +69,8 @@ class Candidate:
 
     def __str__(self) -> str:
         programs = [c.value for c in self.program if c.option in ("python", "operator")]
-        text = f"`{programs[0]}`" if programs else "the operator" + "'s image" * self.is_image
+        unnamed = "the operator's image" if self.is_image else "the operator"
+        text = f"`{programs[0]}`" if programs else unnamed
         if self.deployment is None:
             return f"{text} without an installation"
         return f"{text} from {self.installation[0].value}" if self.installation else text
@@ -111,7 +114,9 @@ class Candidates:
             if installation and deployment:
                 extras += self._access(deployment, Path(str(installation[0].value)))
             if "nodes" not in given and _ANTI_AFFINITY.search(self.repository.source):
-                extras.append(Choice("nodes", "3", "its source gives pods an anti-affinity"))
+                extras.append(
+                    Choice("nodes", "3", "the operator's source gives pods an anti-affinity")
+                )
             if not _has_definitions([*(deployment.objects if deployment else ()), *self.setup]):
                 extras += (choice for choice, _ in self.definitions)
                 if rendered and not self.definitions:
@@ -127,7 +132,7 @@ class Candidates:
                 for program in self._of_named_program(deployment):
                     yield Candidate(installation, program, extras, deployment)
                 continue
-            sandboxed = [*extras, *[_SANDBOX] * ("sandbox" not in given)]
+            sandboxed = [*extras] if "sandbox" in given else [*extras, _SANDBOX]
             try:
                 for program in islice(find_programs(self.repository, deployment), _PROGRAMS_MAX):
                     has_program = True
@@ -181,7 +186,7 @@ class Candidates:
     @cached_property
     def definitions(self) -> list[tuple[Choice, list[Object]]]:
         """The options that install the repository's CRDs, each with its objects."""
-        reason = "it has CRDs that nothing else installs"
+        reason = "nothing else installs the CRDs in this path"
         return [
             (Choice("setup", path.as_posix(), reason), objects)
             if is_whole
@@ -196,8 +201,8 @@ class Candidates:
         if not objects or "account" in self.given:
             return []
         is_admin = "roleRef" in objects[-1]
-        lacks = "roles, so it gets all permissions" if is_admin else "service account"
-        return [Choice("setup", inline(objects), f"its installation has no {lacks}")]
+        lacks = "roles, so the operator gets all permissions" if is_admin else "service account"
+        return [Choice("setup", inline(objects), f"the installation has no {lacks}")]
 
     def _installations(self, passed_over: Callable[[str], None]) -> Iterator[list[Choice]]:
         if "from" not in self.given:

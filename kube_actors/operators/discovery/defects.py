@@ -34,12 +34,12 @@ class Defects:
         if choice.option == "env" and name not in _OF_THIS_MACHINE:
             return self._allows_variable(name)
         if choice.option == "arguments" and name.startswith("--"):
-            return self._refuse(f"its container lacks the flag {name}")
+            return self._refuse(f"the operator's container lacks the flag {name}")
         # The arguments may be those of an entry point that the repository does not show.
         if choice.option == "no-args" and (
             self._container.get("command") or self._inputs.repository.named(DOCKERFILE)
         ):
-            return self._refuse("it rejects the arguments of its container")
+            return self._refuse("the operator rejects the arguments of its container")
         return True
 
     def allows_object(self, obj: Object, record: Record, of_input: Collection[str] = ()) -> bool:
@@ -54,11 +54,11 @@ class Defects:
         if defined_kinds(obj):
             groups = {each["spec"]["group"] for each in own.objects if defined_kinds(each)}
             is_foreign = obj["spec"]["group"] not in groups
-            return is_foreign or self._refuse(f"its manifests lack the CRD {name}")
+            return is_foreign or self._refuse(f"the operator's manifests lack the CRD {name}")
         is_setting = own.pod and kind in ("ConfigMap", "Secret", "ServiceAccount")
         is_beside = obj["metadata"].get("namespace", own.namespace) == own.namespace
         if is_setting and is_beside and not (name in of_input or self._is_documented(kind, name)):
-            return self._refuse(f"its manifests lack the {kind} {name}")
+            return self._refuse(f"the operator's manifests lack the {kind} {name}")
         return True
 
     def _allows_variable(self, name: str) -> bool:
@@ -72,7 +72,7 @@ class Defects:
             for source in self._container.get("envFrom") or ()
             for kind, field in (("ConfigMap", "configMapRef"), ("Secret", "secretRef"))
             if source.get(field)
-        ) or self._refuse(f"its container lacks the variable {name}")
+        ) or self._refuse(f"the operator's container lacks the variable {name}")
 
     def _is_documented(self, kind: str, name: str) -> bool:
         """Check whether an object has a sample, or a line of the docs names its kind and name."""

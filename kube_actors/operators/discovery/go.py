@@ -42,7 +42,9 @@ def find_go_programs(repository: Repository, executable: str) -> Iterator[list[C
         chdir_option = ["-C", module.as_posix()] if module.parts else []
         build = shlex.join(["go", "build", *chdir_option, "-o", output, package])
         data = main.parent / "kodata"
-        variable = Choice("env", f"KO_DATA_PATH={data.as_posix()}", "ko puts this into the image")
+        variable = Choice(
+            "env", f"KO_DATA_PATH={data.as_posix()}", "ko puts this directory into the image"
+        )
         env = [variable] if data.is_dir() else []
         names = (executable, Path(output).name, main.absolute().parent.name, Path.cwd().name)
         paths = (module / folder / name for folder in _OUTPUTS for name in names)
@@ -51,17 +53,17 @@ def find_go_programs(repository: Repository, executable: str) -> Iterator[list[C
             yield [
                 *env,
                 Choice("build", build, f"{main.as_posix()} starts the manager"),
-                Choice("operator", _command(module / output), "the result of that build"),
+                Choice("operator", _command(module / output), "the program that --build makes"),
             ]
         elif binary:
             obstacle = "go is not on the PATH" if has_module else "there is no go.mod"
-            yield [*env, Choice("operator", _command(binary), f"{obstacle} to rebuild it")]
+            yield [*env, Choice("operator", _command(binary), f"{obstacle} to rebuild this binary")]
         elif shutil.which("go"):
-            reason = "it has no go.mod, so a copy is built"
+            reason = "there is no go.mod, so a copy of the source is built"
             yield [
                 *env,
                 Choice("build", _build_without_module(repository, output, package), reason),
-                Choice("operator", _command(Path(output)), "the result of that build"),
+                Choice("operator", _command(Path(output)), "the program that --build makes"),
             ]
         else:
             problems.append(f"the operator is not built, and go is not on the PATH: run `{build}`")

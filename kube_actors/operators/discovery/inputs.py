@@ -88,7 +88,7 @@ class Input:
         if self.is_made_up:
             origin = ", ".join([origin, *dict.fromkeys(_keys(self.main))])
         others = len(self.objects) - len(self.supplied) - 1
-        text = f"{self.main['kind']}{f' and {others} more' * bool(others)} ({origin})"
+        text = f"{self.main['kind']}{f' and {others} more' if others else ''} ({origin})"
         if self.wait_s:
             text += f" after {self.wait_s} s"
         return f"{text} with {', '.join(self.supplied)}" if self.supplied else text
@@ -108,9 +108,11 @@ def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
     if not has_custom_group(chosen.main):
         yield Choice("step", value, reason)
         if chosen.update:
-            yield Choice("step", inline(chosen.update), "a change of that")
+            yield Choice("step", inline(chosen.update), "an update of the previous step")
         if chosen.wait_s:
-            yield Choice("step", f"wait {chosen.wait_s}s", "it acts only on older objects")
+            yield Choice(
+                "step", f"wait {chosen.wait_s}s", "the operator acts only on older objects"
+            )
         return
     others: dict[str, str] = {}
     for other in ranked:
@@ -121,7 +123,7 @@ def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
     # Scenarios are generated from the example's first custom resource.
     index = chosen.objects.index(chosen.main)
     if chosen.supplied and any(map(has_custom_group, chosen.objects[:index])):
-        yield Choice("setup", inline(chosen.objects[:index]), "the example needs these")
+        yield Choice("setup", inline(chosen.objects[:index]), "the example needs these objects")
         value = inline(chosen.objects[index:])
     yield Choice("example", value, reason)
 

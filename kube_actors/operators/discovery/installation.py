@@ -43,7 +43,9 @@ def find_installations(
         is_example = is_auxiliary(sources[0])
         if has_found and (is_part or (is_example and not _has_own_image(repository, sources[0]))):
             continue
-        options = [Choice("from", path.as_posix(), "it belongs with that") for path in sources]
+        options = [
+            Choice("from", path.as_posix(), "part of the same installation") for path in sources
+        ]
         options += _crd_switches(repository, sources[0])
         try:
             variants = list(_renderable(repository, options, read))
@@ -56,7 +58,7 @@ def find_installations(
                 continue
             name = deployment.pod["metadata"]["name"].removesuffix("-test")
             (container,) = deployment.pod["spec"]["containers"]
-            reason = f"it has {name}, with the container {container.get('name')}"
+            reason = f"this installs {name}, with the container {container.get('name')}"
             choices[0] = choices[0]._replace(reason=reason)
             is_own = re.match(_own_image(repository), container.get("image") or "")
             if _bound_namespaces(deployment):
@@ -115,7 +117,7 @@ def _renderable(
         read(choices)
     except AmbiguousWorkload as error:
         for name in sorted(error.names, key=lambda name: not _OPERATOR.search(name)):
-            yield [*choices, Choice("deployment", name, "one of several")]
+            yield [*choices, Choice("deployment", name, "one of several workloads")]
     except ValueError as error:
         value = _required_value(repository, Path(str(choices[0].value)), str(error))
         if value is None or value in choices:
@@ -130,7 +132,7 @@ def _required_value(repository: Repository, chart: Path, error: str) -> Choice |
     if place := re.search(r"\([^/()]+/(templates/[^:]+):(\d+)", error):
         line = "".join(repository.text(chart / place[1]).splitlines()[int(place[2]) - 1 :][:1])
         if "required" in line and (key := re.search(r"\.Values\.([\w.]*\w)", line)):
-            reason = "the chart requires it; the value is made up"
+            reason = "the chart requires this setting; the value is made up"
             return Choice("set", f"{key[1]}={value_for(key[1])}", reason)
     return None
 
@@ -138,7 +140,10 @@ def _required_value(repository: Repository, chart: Path, error: str) -> Choice |
 def _in_bound_namespace(choices: list[Choice], read: Reader) -> list[Choice]:
     deployment = read(choices)
     if deployment.namespace not in (namespaces := _bound_namespaces(deployment)):
-        moved = [*choices, Choice("namespace", namespaces[0], "its roles are bound there")]
+        moved = [
+            *choices,
+            Choice("namespace", namespaces[0], "the operator's roles are bound in this namespace"),
+        ]
         with suppress(ValueError):  # The workload may name its own.
             read(moved)
             return moved

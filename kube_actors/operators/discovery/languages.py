@@ -57,7 +57,8 @@ def _is_unlikely(name: object) -> bool:
 
 
 def _line(folder: Path, *words: str) -> str:
-    return f"cd {shlex.quote(str(folder))} && exec " * bool(folder.parts) + shlex.join(words)
+    line = shlex.join(words)
+    return f"cd {shlex.quote(str(folder))} && exec {line}" if folder.parts else line
 
 
 def _is_current(repository: Repository, built: Path, suffix: str) -> bool:
@@ -89,14 +90,14 @@ def _node(repository: Repository, project: Path, command: Sequence[str]) -> Iter
     build = []
     if (folder / "tsconfig.json").is_file() and not _is_current(repository, entry, ".ts"):
         words = ("npm", "run", "build") if "build" in scripts else ("node_modules/.bin/tsc",)
-        build = [Choice("build", _line(folder, *words), "its TypeScript is not compiled")]
+        build = [Choice("build", _line(folder, *words), "the TypeScript is not compiled")]
     if files or (build and (plain or not script)):
         line = _line(folder, "node", os.path.relpath(entry, folder))
         yield [*build, Choice("operator", line, f"the entry point of {project}")]
     if script and not (plain and (files or build)):
         line = _line(folder, "npm", "run", "--no-update-notifier", script, "--")
         runs_source = re.search(r"\.ts\b|ts-node|tsx", scripts[script])
-        yield [*build * (not runs_source), Choice("operator", line, f"a script of {project}")]
+        yield [*([] if runs_source else build), Choice("operator", line, f"a script of {project}")]
 
 
 def _rust(repository: Repository, project: Path, command: Sequence[str]) -> Iterator[list[Choice]]:
@@ -122,7 +123,7 @@ def _rust(repository: Repository, project: Path, command: Sequence[str]) -> Iter
         raise NotDiscovered(f"the operator is not built, and cargo is not on the PATH: `{build}`")
     yield [
         Choice("build", build, f"{project} has a Kubernetes client"),
-        Choice("operator", shlex.quote(f"{target}/debug/{name}"), "the result of that build"),
+        Choice("operator", shlex.quote(f"{target}/debug/{name}"), "the program that --build makes"),
     ]
 
 
@@ -156,4 +157,4 @@ def _script(layout: Layout, file: Path) -> Iterator[list[Choice]]:
     if _CLIENT.search(text + repository.source) and (interpreter or os.access(file, os.X_OK)):
         path = os.path.relpath(file, folder)
         words = [interpreter, path] if interpreter else [f"./{path}"]
-        yield [Choice("operator", _line(folder, *words), "its container runs this")]
+        yield [Choice("operator", _line(folder, *words), "the container runs this script")]

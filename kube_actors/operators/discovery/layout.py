@@ -83,8 +83,12 @@ def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:
     for path in sorted(mentioned):
         is_outermost = mentioned.isdisjoint(map(str, PurePosixPath(path).parents))
         if is_outermost and (local := layout.copied(path)):
-            yield Choice("copy", f"{local.as_posix()}:{path}", "the Dockerfile copies it there")
+            yield Choice(
+                "copy", f"{local.as_posix()}:{path}", "the Dockerfile copies the file to this path"
+            )
         elif is_outermost and path.count("/") > 1:
             for target, source in layout.copies:
                 if target.is_relative_to(path):
-                    yield Choice("copy", f"{source}:{target}", "the Dockerfile copies it there")
+                    yield Choice(
+                        "copy", f"{source}:{target}", "the Dockerfile copies the file to this path"
+                    )

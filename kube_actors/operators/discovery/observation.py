@@ -149,7 +149,7 @@ def assess(record: Record) -> Reaction:
     goals = [unmet for unmet in unmet_goals(record, step) if unmet.sign is not Sign.NO_WRITE]
     violations = [violation.text for violation in record.violations.values()]
     forbidden = denied_requests(record)
-    denials = [f"`{line.about}` is forbidden to it" for line in forbidden[:1]]
+    denials = [f"`{line.about}` is forbidden to the operator" for line in forbidden[:1]]
     if work and not work[0].is_status:
         blocked = list(filter(_is_stuck, goals))
         if stuck := [*violations, *map(describe_unmet, blocked)]:
@@ -158,13 +158,15 @@ def assess(record: Record) -> Reaction:
         return Reaction(Grade.WORKS, f"real work: `{work[0].text}`", record)
     if violations or any(is_write(line) or not record.wrote for line in forbidden):
         return Reaction(Grade.FAULTY, [*violations, *denials][0], record, "".join(violations[:1]))
-    calls = [f"it needs a server ({call})" for call in sorted(outside_calls(record))]
+    calls = [f"the operator needs a server ({call})" for call in sorted(outside_calls(record))]
     failed = Grade.UNFINISHED if record.wrote else Grade.FAILS
     if problems := [*calls[:1], *map(describe_unmet, goals[:1]), *denials]:
         return Reaction(failed, "; ".join(problems[:2]), record, goals[0].message if goals else "")
     if work:
-        return Reaction(Grade.STATUS, f"it writes only a status: `{work[0].text}`", record)
-    text = "it does only bookkeeping" if record.wrote else "it writes nothing"
+        return Reaction(
+            Grade.STATUS, f"the operator writes only a status: `{work[0].text}`", record
+        )
+    text = "the operator does only bookkeeping" if record.wrote else "the operator writes nothing"
     if error := last_error(without_probes(record.output)):
         return Reaction(failed, f"{text}, and logs {error.text}", record, error.text)
     return Reaction(Grade.IDLE, text, record)
@@ -183,18 +185,18 @@ def missing_objects(record: Record, kinds: Sequence[Served]) -> Iterator[Missing
     status.
     """
     by_word = {word: kind for kind in reversed(kinds) for word in (kind.plural, kind.kind.lower())}
-    asked = [
+    requested = [
         key_of(line)[1:]
         for line in record.lines
         if line.code == 404 and line.verb in ("get", "patch", "update") and line.name
     ]
     statuses = (str((change.after or {}).get("status")) for change in record.changes)
     text = "\n".join([record.log, *statuses])
-    asked += ((word.lower(), "", name) for word, name in _NOT_FOUND.findall(text))
+    requested += ((word.lower(), "", name) for word, name in _NOT_FOUND.findall(text))
     creations = [line for line in record.lines if line.verb == "create"]
-    asked += (("namespaces", "", line.namespace) for line in creations if line.code == 404)
+    requested += (("namespaces", "", line.namespace) for line in creations if line.code == 404)
     known = {(line.resource, line.name) for line in creations}
-    for word, namespace, name in asked:
+    for word, namespace, name in requested:
         if (kind := by_word.get(word)) is None or not name or (kind.plural, name) in known:
             continue
         known.add((kind.plural, name))

@@ -94,15 +94,15 @@ class _Finder:
         )
         has_go = is_go and self._repository.sources(".go")
         for layout, command, arguments in self._images[: 1 if has_go else None]:
-            reason = f"its container runs {shlex.join(command)}"
+            reason = f"the container runs {shlex.join(command)}"
             own = self._without_pod_arguments(arguments)
-            no_args = Choice("no-args", True, "the entry point does not pass them on as they are")
+            no_args = Choice("no-args", True, "the entry point changes the container's arguments")
             if program := python.translate(layout, command):
                 options = python.python_options(
                     layout, program, arguments if own is None else own, reason
                 )
                 yield from self._in_environments(
-                    layout, [*[no_args] * (own is None), *options], arguments
+                    layout, [no_args, *options] if own is None else options, arguments
                 )
                 return
 
@@ -147,7 +147,7 @@ class _Finder:
     def _variables(self, layout: Layout) -> Iterator[Choice]:
         for name, value in layout.image.env.items():
             if name not in self._overridden and not _IMAGE_ONLY_VARIABLE.fullmatch(name):
-                yield Choice("env", f"{name}={value}", "the Dockerfile sets it")
+                yield Choice("env", f"{name}={value}", "the Dockerfile sets this variable")
 
 
 def watched_namespace(program: Sequence[Choice], deployment: Deployment | None) -> str:

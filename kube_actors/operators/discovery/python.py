@@ -59,7 +59,7 @@ def guess_programs(repository: Repository) -> Iterator[tuple[list[str], str]]:
     if handlers := [path for path, text in sources.items() if _HANDLER.search(text)]:
         words = [word for path in handlers for word in _importable(path)]
         program = ["-m", "kopf", "run", *words] if handlers[1:] else words
-        yield program, "it registers kopf handlers"
+        yield program, "the program registers kopf handlers"
     for project in repository.named(_PROJECT) if clients else ():
         for script in _SCRIPT.findall(repository.text(project)):
             is_likely = re.search("operator|controller", script) or script == Path.cwd().name
@@ -68,10 +68,10 @@ def guess_programs(repository: Repository) -> Iterator[tuple[list[str], str]]:
     scripts = [path for path in clients if not is_tool(path.stem)]
     for path in scripts:
         if re.search("main|operator|controller", path.stem) and _has_control_loop(path, sources):
-            yield [path.as_posix()], "it watches or polls with a Kubernetes client"
+            yield [path.as_posix()], "the program watches or polls with a Kubernetes client"
     for path in scripts:
         if "__main__" in sources[path] and _CONTROL_LOOP.search(sources[path]):
-            yield [path.as_posix()], "it watches or polls with a Kubernetes client"
+            yield [path.as_posix()], "the program watches or polls with a Kubernetes client"
 
 
 def _has_control_loop(program: Path, sources: Mapping[Path, str]) -> bool:
@@ -130,7 +130,9 @@ def python_options(
     ]
     implied = (None, workdir) if modules not in ([], ["kopf"]) else (None,)
     if paths := dict.fromkeys(str(root) for root in roots if root not in implied):
-        yield Choice("env", f"PYTHONPATH={os.pathsep.join(paths)}", "its modules are there")
+        yield Choice(
+            "env", f"PYTHONPATH={os.pathsep.join(paths)}", "the operator's modules are there"
+        )
 
 
 def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
@@ -155,7 +157,7 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
         line = f'env PATH={shlex.quote(os.path.dirname(python))}:"$PATH" {line}'
     if workdir != ".":
         line = f"cd {shlex.quote(workdir)} && exec {line}"
-    yield Choice("operator", line, "it cannot run on virtual time")
+    yield Choice("operator", line, "the operator cannot run on virtual time")
     for choice in choices:
         name, _, paths = str(choice.value).partition("=")
         if name == "PYTHONPATH":

@@ -211,12 +211,12 @@ def repair_start(
     for missing in missing_objects(record, served_kinds([])):
         keys = list(_keys_used(pod, missing.name))
         for obj in _supply(missing, "", keys, inputs):
-            yield Choice("setup", inline([obj]), "it does not start without this")
+            yield Choice("setup", inline([obj]), "the operator does not start without this")
     if pod and _BAD_FLAG.search(output):
-        yield Choice("no-args", True, "it rejects the arguments of its container")
+        yield Choice("no-args", True, "the operator rejects the arguments of its container")
     yield from missing_arguments(log)
     if "serving-certs" in output and '"ENABLE_WEBHOOKS"' in repository.source:
-        yield Choice("env", "ENABLE_WEBHOOKS=false", "its webhooks are not installed")
+        yield Choice("env", "ENABLE_WEBHOOKS=false", "the operator's webhooks are not installed")
     else:
         yield from missing_files(output, repository)
     for module in re.findall(r"No module named '(\w+)'", output)[:1]:
@@ -241,10 +241,10 @@ def missing_arguments(output: str) -> Iterator[Choice]:
     flags = re.findall(r'(?:--|(?<= )")(\w[\w-]*)', " ".join(_REQUIRED_FLAGS.findall(output)))
     for flag in dict.fromkeys(flags):
         word = f"--{flag}={made_up.value_for(flag.replace('-', '_'))}"
-        yield Choice("arguments", word, "it requires this flag; the value is made up")
+        yield Choice("arguments", word, "the operator requires this flag; the value is made up")
     offered = re.findall(r"(?m)^\s+([\w-]+)", "".join(_COMMAND_LIST.findall(output)))
     if not flags and (word := next((each for each in _SUBCOMMANDS if each in offered), "")):
-        yield Choice("arguments", word, "its usage message offers this command")
+        yield Choice("arguments", word, "the operator's usage message offers this command")
 
 
 def missing_files(output: str, repository: Repository) -> Iterator[Choice]:
@@ -256,7 +256,9 @@ def missing_files(output: str, repository: Repository) -> Iterator[Choice]:
         if path.suffix in (".crt", ".key", ".pem") or path.name in ("cert", "key"):
             key = path.with_suffix(".key") if path.suffix == ".crt" else path
             for each in dict.fromkeys((path, key)):
-                yield Choice("certificate", each.as_posix(), "it does not start without this")
+                yield Choice(
+                    "certificate", each.as_posix(), "the operator does not start without this"
+                )
             continue
         similar = [
             each
@@ -266,7 +268,7 @@ def missing_files(output: str, repository: Repository) -> Iterator[Choice]:
         ]
         if similar:
             local = max(similar, key=lambda each: each.parent.name == path.parent.name)
-            yield Choice("copy", f"{local}:{path}", "it does not start without this")
+            yield Choice("copy", f"{local}:{path}", "the operator does not start without this")
 
 
 def _keys_used(value: Any, name: str) -> Iterator[str]:
@@ -293,7 +295,9 @@ def missing_variables(output: str, namespace: str, repository: Repository) -> It
                 else made_up.value_for(name)
             )
             yield Choice(
-                "env", f"{name}={value}", "it asks for this variable; the value is made up"
+                "env",
+                f"{name}={value}",
+                "the operator asks for this variable; the value is made up",
             )
 
 
@@ -346,10 +350,12 @@ def _definition(repository: Repository, api_version: str, kind: str) -> Choice:
     for path in repository.manifests(CRD, mentions):
         defined = list(map(defined_kinds, repository.objects(path)))
         if all(defined) and any((api_version, kind) in pairs for pairs in defined):
-            return Choice("setup", path.as_posix(), f"it asks for the kind {kind}")
+            return Choice("setup", path.as_posix(), f"the operator asks for the kind {kind}")
     for sample in find_samples(repository, CRD):
         for obj in sample.objects:
             if obj["apiVersion"].endswith("/v1") and (api_version, kind) in defined_kinds(obj):
                 return Choice("setup", inline([obj]), f"the CRD of {kind} in {sample.path}")
     definition = inline([made_up.open_definition(api_version, kind)])
-    return Choice("setup", definition, f"it asks for the kind {kind}; this CRD is made up")
+    return Choice(
+        "setup", definition, f"the operator asks for the kind {kind}; this CRD is made up"
+    )

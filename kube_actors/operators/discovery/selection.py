@@ -44,7 +44,7 @@ _OF_PYTHON = ("python", "interpreter", "workdir")
 _ISOLATION = Choice(
     "from",
     "{apiVersion: v1, kind: Namespace, metadata: {name: default}}",
-    "an empty installation keeps it off this machine's network",
+    "an empty installation keeps the operator off this machine's network",
 )
 
 
@@ -108,7 +108,7 @@ class Selection:
 
         self._show("looking for the operator in this repository")
         if given.get("sandbox") is False:
-            self._show("--no-sandbox: what is tried can reach your files, processes and servers")
+            self._show("--no-sandbox: tried programs can reach your files, processes and servers")
         elif "host-network" in given:
             self._show("--host-network: a process that is tried can reach your servers")
 
@@ -140,13 +140,15 @@ class Selection:
             notes.append(self._candidates.image_advice(self._results[0].candidate))
         if best.grade is None and self._lacking:
             name, result = self._lacking
-            advice = f"its dependency {name} is missing, so no other program is tried: install it"
+            advice = f"the dependency {name} is missing, so no other program is tried: install it"
             raise NothingWorks("\n".join([result.text, advice, *notes]), result.candidate.choices)
         if not is_lenient and (best.grade is None or best.grade < Grade.UNFINISHED):
             prefix = "" if best.grade is None else "the operator starts, but does no real work: "
             raise NothingWorks("\n".join([prefix + best.text, *notes]), choices)
         if best.grade is Grade.UNFINISHED:
-            self._show(f"nothing lets it finish; going on {shorten(best.text, _LINE_MAX)}")
+            self._show(
+                f"no input lets the operator finish; going on {shorten(best.text, _LINE_MAX)}"
+            )
         return choices
 
     def as_process(self) -> list[Choice] | None:
@@ -224,9 +226,8 @@ class Selection:
             result = _Result(None, failure, candidate) if failure else search.result()
             if search.repairs:
                 self._show(f"  again with {', '.join(map(_describe, search.repairs))}")
-                self._results += [result] * (
-                    result.grade is not None and result.grade >= Grade.UNFINISHED
-                )
+                if result.grade is not None and result.grade >= Grade.UNFINISHED:
+                    self._results.append(result)
                 repaired = evolve(candidate, extras=[*candidate.extras, *search.repairs])
                 if not repaired.deployment and any(
                     c.option == "certificate" for c in search.repairs
@@ -257,7 +258,7 @@ class Selection:
             failure = describe_start_failure(record)
             summary = describe_start_cause(record)
             if (logged := last_error(record.output)) and logged.text[:20] not in summary:
-                summary = f"it logs {logged.text}; {summary}"
+                summary = f"the operator logs {logged.text}; {summary}"
         self._show(f"  {shorten(summary, _LINE_MAX)}")
         if test:
             search.note_denials(record)
@@ -332,7 +333,7 @@ class _InputSearch:
     def _name_definitions(self, choice: Choice) -> None:
         for obj in render(str(choice.value)) if choice.option == "setup" else ():
             for version, kind in defined_kinds(obj):
-                text = f"it needs the CRD of {kind} ({version}), which its manifests lack"
+                text = f"the operator needs the CRD of {kind} ({version}), which its manifests lack"
                 self.defects.found[f"{text}: give that CRD with --setup FILE"] = None
                 self.lacks_definition = True
 
@@ -345,7 +346,9 @@ class _InputSearch:
         count = len(self.defects.found)
         for line in denied_requests(record) if self.candidate.has_roles else ():
             if not namespaces or line.namespace in namespaces:
-                self.defects.found[f"its roles do not allow `{line.verb} {line.resource}`"] = None
+                self.defects.found[
+                    f"the operator's roles do not allow `{line.verb} {line.resource}`"
+                ] = None
         return len(self.defects.found) > count
 
     def next_input(self, seen: Observation, record: Record) -> Input | None:
@@ -415,8 +418,10 @@ class _InputSearch:
         candidate = self.candidate
         if not self._candidates.needs_inputs:
             if self.lacks_definition:
-                return _Result(Grade.IDLE, "it waits for a CRD", candidate)
-            return _Result(Grade.IDLE if self.repairs else Grade.WORKS, "it starts", candidate)
+                return _Result(Grade.IDLE, "the operator waits for a CRD", candidate)
+            return _Result(
+                Grade.IDLE if self.repairs else Grade.WORKS, "the operator starts", candidate
+            )
         best = _Result(
             Grade.IDLE, f"{_describe_watches(self._seen)}; no input was found", candidate
         )
@@ -457,4 +462,4 @@ def _describe_watches(seen: Observation) -> str:
         + (f" with {watch.selector}" if watch.selector else "")
         for watch in seen.watches
     }
-    return shorten(f"it watches {', '.join(sorted(watches)) or 'nothing'}", _LINE_MAX)
+    return shorten(f"the operator watches {', '.join(sorted(watches)) or 'nothing'}", _LINE_MAX)

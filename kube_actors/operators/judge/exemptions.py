@@ -12,16 +12,18 @@ ISSUED: Final = Exemption(
     "issued", "The value or name came from the clock or the cluster, or is generated anew."
 )
 VARIES: Final = Exemption(
-    "varies", "It also happens without faults: in another schedule, on a timer, or later."
+    "varies",
+    "The difference also occurs without faults: in another schedule, on a timer, or later.",
 )
 REPORTED: Final = Exemption(
     "reported", "The field is in a finding or warning, or ends as it does after direct creation."
 )
 HISTORY: Final = Exemption(
-    "history", "It records the way to the state: older entries, their order or their number."
+    "history",
+    "The field is a history, which differs in its older entries or their order or number.",
 )
 BOOKKEEPING: Final = Exemption(
-    "bookkeeping", "It is kopf's or kubectl's record of how the object was handled."
+    "bookkeeping", "The field is kopf's or kubectl's record of how the object was handled."
 )
 LAPSED: Final = Exemption(
     "lapsed-condition",
@@ -29,8 +31,8 @@ LAPSED: Final = Exemption(
 )
 IGNORED: Final = Exemption(
     "ignored",
-    "It matches a pattern of --ignore. With --runtime oci, so do containers' restart counts and "
-    "last states.",
+    "The field matches a pattern of --ignore, or is a real container's restart count or "
+    "last state.",
 )
 OPAQUE_FILE: Final = Exemption(
     "opaque-file", "The file is a log, a scratch file, binary or large, so its bytes say little."
@@ -56,10 +58,12 @@ NEEDS_SERVER: Final = Exemption(
     "needs-server", "The operator failed to connect to a server, or called into a simulated pod."
 )
 BY_DESIGN: Final = Exemption(
-    "by-design", "An update need not change this, most are ignored, or a deleted object is in use."
+    "by-design",
+    "The field is fixed at creation, the operator ignores most updates, or the object is in use.",
 )
 OTHER_INPUT: Final = Exemption(
-    "other-input", "The spec cannot be satisfied, or the two ways to it ended with other inputs."
+    "other-input",
+    "The spec cannot be satisfied, or update and direct creation ended with different specs.",
 )
 NEVER_REPAIRED: Final = Exemption(
     "never-repaired", "The operator's object was deleted or edited, and no restart repairs it."

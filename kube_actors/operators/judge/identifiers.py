@@ -89,7 +89,7 @@ def signature(symptom: Symptom) -> str:
         difference="".join(map(_difference, symptom.differences[:1])),
     )
     if re.search(r"/\S*$", text):  # The stored hashes include a detail that follows a name.
-        text += symptom.detail + _RACE * symptom.is_race
+        text += symptom.detail + (_RACE if symptom.is_race else "")
     return _PARTICULARS.sub("", text).strip()
 
 

@@ -153,7 +153,7 @@ def parse_point(text: str) -> InjectionPoint:
     if values.get("nth") == 0 and fault not in _STEP_FAULTS:
         raise ValueError(f"nth counts from 1 in {text!r}")
     if fault == "time-travel" and not 0 < values.get("span", 0) <= values["step"]:
-        raise ValueError(f"{text!r} needs a span from 1 to its step")
+        raise ValueError(f"{text!r} needs a span from 1 up to the number of its step")
     return InjectionPoint(fault, **values)
 
 

@@ -33,7 +33,9 @@ def check_runtime(
         if obstacle := feature.obstacle():
             raise ValueError(f"real pods beside an operator need {feature.name}: {obstacle}")
     if not oci_program(runtime):
-        raise ValueError(f"{runtime} is not installed: oci takes the one that is")
+        raise ValueError(
+            f"{runtime} is not installed: --runtime oci picks runc or crun automatically"
+        )
 
 
 def unscheduled(obj: Object, own_pod: Object | None) -> Object:

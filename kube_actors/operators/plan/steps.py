@@ -101,7 +101,9 @@ def _scenario_document(value: Any) -> Document | None:
     if not isinstance(first, dict) or "kind" in first or not first.keys() & {"format", "steps"}:
         return None
     if documents[1:]:
-        raise documents[1].error("a scenario file has one document: move this into `steps`")
+        raise documents[1].error(
+            "a scenario file has only one YAML document: move this content into `steps`"
+        )
     return documents[0]
 
 
@@ -159,7 +161,7 @@ def _delete_step(text: str) -> Step:
         kind, namespace, name, labels = split_target(match[1])
         if name and not labels:
             return Step(text, deleted=(kind, name, namespace or match[2]))
-    raise ValueError(f"say 'delete KIND/NAME [-n NAMESPACE]', not {text!r}")
+    raise ValueError(f"expected 'delete KIND/NAME [-n NAMESPACE]', not {text!r}")
 
 
 def _wait_step(text: str) -> Step:
@@ -172,7 +174,7 @@ def _wait_step(text: str) -> Step:
         if 0 < wait_s <= _WAIT_MAX_S:
             return Step(text, wait_s=wait_s)
     raise ValueError(
-        "say 'wait DURATION', such as 90s or 2h and at most 168h, "
+        "expected 'wait DURATION', such as 90s or 2h and at most 168h, "
         f"or 'wait KIND/NAME CONDITION [-n NAMESPACE]', not {text!r}"
     )
 

@@ -18,11 +18,11 @@ from kube_actors.operators.record.incidents import Incident, SecretValue
 from kube_actors.operators.record.instants import NEAR_S, UNIX_TIME, instant_of, unix_seconds
 
 INVARIANTS: Mapping[str, str] = {
-    "expect": "what is expected comes true once the faults have stopped",
-    "always": "what must always hold does so after every change",
+    "expect": "the `expect` checks pass once the faults have stopped",
+    "always": "the `always` checks pass after every change",
     "final-state": "the final state is the same as without faults",
     "race": "without faults, every schedule leads to the same final state",
-    "path-independence": "reaching a spec through changes ends as creating it directly does",
+    "path-independence": "updating to a spec gives the same state as creating that spec directly",
     "drift": "the operator repairs its objects if someone deletes or edits them",
     "no-loss": "the operator deletes no surviving object more often than without faults",
     "quiescence": "the operator stops writing when nothing changes",

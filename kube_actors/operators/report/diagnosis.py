@@ -58,7 +58,7 @@ class Diagnosis(Failure):
             deleted = self.invariant != "idempotent" and CleanUpStarted() in remarks
             then = ", then deleted the steps' objects" if deleted else ""
             lines.append(f"after the last step, the test killed and restarted the operator{then}")
-        lines = lines or ["it takes no fault at all"]
+        lines = lines or ["this happens without any fault"]
         exits = [each for each in remarks if isinstance(each, Exited)]
         if exits and self.invariant != "alive":
             lines.append(f"the operator exited, and was restarted: {exits[0].reason[:300]}")
@@ -95,15 +95,15 @@ class Diagnosis(Failure):
         if error := self.error:
             lines.append(f"last exception: {error.text[:300]}")
         if not self.repeats:
-            lines.append("a second run did not show it: it depends on timing")
+            lines.append("a second run did not show the failure, so it depends on timing")
         if self.recurrence:
             recurred, repetitions = self.recurrence
-            lines.append(f"it recurred in {recurred} of {repetitions} repetitions")
+            lines.append(f"the failure recurred in {recurred} of {repetitions} repetitions")
         if other_faults:
             situations = ", ".join(dict.fromkeys(cause.situation for cause in self.causes))
             lines.append(f"same cause ({situations}), in further runs: {other_faults}")
         if symptoms := [*dict.fromkeys(run.symptom for run in self.also if run.symptom)]:
-            lines.append(f"its other symptoms: {abbreviate(symptoms, '; ')}")
+            lines.append(f"other symptoms: {abbreviate(symptoms, '; ')}")
         if other_scenarios:
             lines.append(f"also in: {abbreviate(other_scenarios, ', ')}")
         if self.replay:

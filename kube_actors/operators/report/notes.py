@@ -11,9 +11,9 @@ from kube_actors.operators.record import COUNT, Timing, truncated
 
 LISTED_MAX, _REJECTION_MAX = 4, 300
 NO_FINAL_STATE = "no fault was injected: there is no final state to compare"
-COLLIDED = "runs did not overlap: two instances of the operator collide"
-POINT_NOT_REACHED = "an injection point was not reached: the others were tried"
-NOTHING_ACCEPTED = "no finding is accepted while one prevents the search"
+COLLIDED = "runs did not overlap, because two instances of the operator disturb each other"
+POINT_NOT_REACHED = "an injection point was not reached, so its fault was tried at all other points"
+NOTHING_ACCEPTED = "no finding is accepted while a finding prevents the runs with faults"
 _OBSTACLES = {
     updates.Obstacle.OTHER_SPEC: "the operator or a webhook gives direct creation another spec",
     updates.Obstacle.UNSATISFIABLE: "the operator cannot satisfy the spec even if created directly",
@@ -40,7 +40,7 @@ def stopped_early(limit: Limit) -> str:
 
 def new_symptom(number: int, cause: Cause) -> str:
     """Say why a finding fails the test although its ID is accepted."""
-    return f"finding {number} is accepted but for a new symptom or fault, {cause.id}"
+    return f"finding {number} is accepted, but has a new symptom or fault: {cause.id}"
 
 
 def unseen(accepted_ids: Collection[str]) -> str:
@@ -59,7 +59,7 @@ def scenarios(total: int, run: Mapping[str, int], rejected: Mapping[str, str]) -
 def scenario_points(runs: int, total: int, faults: Iterable[str], novel: int) -> str:
     """Count the injection points of the generated scenarios."""
     tried = f"their injection points: {runs} of {total} ({_counts(Counter(faults))})"
-    return f"{tried}; {novel} of the rest are unlike any that was tried"
+    return f"{tried}; {novel} kinds of injection point were not tried"
 
 
 def not_measured(
@@ -87,7 +87,7 @@ def learned(mask: Mask) -> str:
     """List the ``learned_fields``, and say how to turn their variation into a finding."""
     if not (fields := learned_fields(mask)):
         return ""
-    override = f"if one must not vary, say so as in --ignore '!{fields[0]}'"
+    override = f"if a field must not vary, say so as in --ignore '!{fields[0]}'"
     return f"varies without faults, so masked: {abbreviate(fields, ', ')} ({override})"
 
 

@@ -6,32 +6,38 @@ from kube_actors.operators.record import Exited, NamespacesDenied, Record, Unmat
 
 _LINES_MAX, _LINE_MAX = 12, 240
 _STAND_INS = (
-    "it calls a server outside the cluster: --save-stand-ins FILE writes responses to fill in"
+    "the operator calls a server outside the cluster: --save-stand-ins FILE drafts responses"
 )
-_REAL_PODS = "--runtime oci runs the real images of the pods that it calls; or, if "
+_REAL_PODS = "--runtime oci runs the real images of the pods that the operator calls; or, if "
 _REMEDIES = (
     (
         r"the init container \S+ has exited",
-        "correct that init container, as with --set or --values",
+        "correct the init container, for example with --set or --values",
     ),
     (
         r"No module named|ImportError|PackageNotFoundError",
-        "install its dependencies in a virtual environment, and name that with --interpreter",
+        "install the operator's dependencies in a virtual environment, and pass --interpreter",
     ),
-    (r"flag \S+ set at \S+ before being defined", "build it with the version of Go in its go.mod"),
-    (r"SyntaxError", "name the Python version that it needs with --interpreter"),
+    (
+        r"flag \S+ set at \S+ before being defined",
+        "build the operator with the Go version in its go.mod",
+    ),
+    (r"SyntaxError", "name the operator's Python version with --interpreter"),
     (
         r"(?i)no such option|unrecognized arguments|flag provided but not|unknown flag|usage: ",
-        "give its arguments after --; --no-args leaves out those of its container",
+        "give the operator's arguments after --; --no-args leaves out the container's arguments",
     ),
     (
         r"KeyError: '[A-Z][A-Z\d_]+'|(?i:env(ironment)? var|must be set|is not set|field required)",
-        "set the variable with --env NAME=VALUE, or give its Deployment with --from",
+        "set the variable with --env NAME=VALUE, or give the operator's Deployment with --from",
     ),
-    (r"(?i)address already in use", "free the port, or give it its own network with --from"),
+    (
+        r"(?i)address already in use",
+        "free the port, or give the operator its own network with --from",
+    ),
     (
         r"(?i)no matches for kind|could not find the requested resource",
-        "add the CRDs that it needs with --setup",
+        "add the CRDs that the operator needs with --setup",
     ),
     (
         r"(?i)No such file or directory",
@@ -54,7 +60,7 @@ def describe_start_failure(record: Record) -> str:
     lines = [line.expandtabs(4)[:_LINE_MAX] for line in record.log.splitlines() if line.strip()][
         -_LINES_MAX:
     ]
-    output = ["its last output:", *(f"    {line}" for line in lines)] if lines else []
+    output = ["the operator's last output:", *(f"    {line}" for line in lines)] if lines else []
     remedy = _remedy(record, cause, "\n".join(lines))
     if remedy == _STAND_INS and record.images is None:
         remedy = _REAL_PODS + remedy
@@ -74,10 +80,10 @@ def _remedy(record: Record, cause: str, output: str) -> str:
         return _STAND_INS
     for line in reversed(record.lines):
         if line.code == 403:
-            return f"`{line.about}` is forbidden to it: add a role with --setup"
+            return f"`{line.about}` is forbidden to the operator: add a role with --setup"
         if line.code == 404:
             return f"`{line.about}` finds nothing: add that object or its CRD with --setup"
     return (
-        "start it as its pod does: give its manifests with --from, variables with --env, "
+        "start the operator as its pod does: give its manifests with --from, variables with --env, "
         "and arguments after --"
     )

@@ -8,28 +8,26 @@ from kube_actors.operators.record import COUNT, HOT_LOOP_WINDOW_S, IncidentType,
 
 _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
     IncidentType.HOT_LOOP: f"`{{s.subject}}` came {{s.count}} times within {HOT_LOOP_WINDOW_S} s",
-    IncidentType.NO_QUIESCENCE: "there is no end of changes; its last write: {last_write}",
-    IncidentType.LIVELOCK: "it spins without waiting for anything: {s.subject}",
-    IncidentType.EXIT_AT_START: "it ends: {s.subject}",
-    IncidentType.API_UNUSED: "it asks nothing of the API: does it read $KUBECONFIG?",
-    IncidentType.CRD_ABSENT: "it never installs the CRD of {s.subject}",
-    IncidentType.WEBHOOK_DOWN: "its webhook does not answer: {s.subject}",
-    IncidentType.WEBHOOK_SILENT: "no call of its webhook was answered at port {s.subject}",
-    IncidentType.SIDECAR_CRASHING: "its sidecar {s.subject} keeps exiting: see the report's log",
+    IncidentType.NO_QUIESCENCE: "the operator never stops writing; last write: {last_write}",
+    IncidentType.LIVELOCK: "the operator spins without waiting for anything: {s.subject}",
+    IncidentType.EXIT_AT_START: "the operator exits: {s.subject}",
+    IncidentType.API_UNUSED: "the operator sends no API request: does it read $KUBECONFIG?",
+    IncidentType.CRD_ABSENT: "the operator never installs the CRD of {s.subject}",
+    IncidentType.WEBHOOK_DOWN: "the operator's webhook does not answer: {s.subject}",
+    IncidentType.WEBHOOK_SILENT: "the operator's webhook answered no call at port {s.subject}",
+    IncidentType.SIDECAR_CRASHING: "the operator's sidecar {s.subject} keeps exiting",
     IncidentType.STEP_TIMEOUT: "the step `{s.subject}` timed out",
-    IncidentType.SECRET_LOGGED: "{s.logged[0]} is in its output",
-    Flaw.CRASH_LOOP: "it has ended {s.count} times, at last: {s.detail}",
-    Flaw.STUCK_DELETION: "{s.key} does not go: its finalizers are {names}",
+    IncidentType.SECRET_LOGGED: "{s.logged[0]} is in the operator's output",
+    Flaw.CRASH_LOOP: "the operator has exited {s.count} times, most recently: {s.detail}",
+    Flaw.STUCK_DELETION: "{s.key} is stuck in deletion: its finalizers are {names}",
     Flaw.DIFFERENCE: "{s.differences[0]}",
     Flaw.REPLACED_PASSWORD: "a password was replaced: {s.differences[0]}",
     Flaw.REGENERATED_VALUE: "an update replaces a generated value: {s.differences[0]}",
     Flaw.LEAK: "{s.key} is still there after the user deleted everything",
-    Flaw.LOSS: (
-        "{s.key} was deleted {s.loss.times} times, not {s.loss.allowed}: what it held is lost"
-    ),
+    Flaw.LOSS: ("{s.key} was deleted {s.loss.times} times, not {s.loss.allowed}: its data is lost"),
     Flaw.UNMET_GOALS: "{goals}",
     Flaw.UNCOMPARED_WORK: (
-        "it wrote {listed} only in the first fault-free run, so they are not compared"
+        "the operator wrote {listed} only in the first fault-free run, so they are not compared"
     ),
     Flaw.RACE: "{s.differences[0].key}: {field} is {outcomes} of the fault-free runs",
     Flaw.STALE_IMAGE: "the image {s.subject} may be outdated: {s.detail}",
@@ -42,14 +40,14 @@ _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
 }
 """The template for each kind of symptom. A kind that is not listed prints its ``subject``."""
 _DOUBTS: Mapping[Doubt, str] = {
-    Doubt.OFFLINE: "it may be waiting for its server",
+    Doubt.OFFLINE: "the operator may be waiting for its server",
     Doubt.NEEDS_SERVER: "the update may need a real server: {listed}",
     Doubt.NEEDS_REAL_PODS: (
         "the update may need a real server: {listed} (--runtime oci runs the pods' images)"
     ),
-    Doubt.NOT_RETRIED: "it is not retried, so this may be only kopf's record of an undone change",
-    Doubt.IN_USE: "another of your objects names it, so it may be protected while it is in use",
-    Doubt.IGNORES_UPDATES: "it ignores most updates, which may be intended",
+    Doubt.NOT_RETRIED: "the handler is not retried, so kopf may only have kept an obsolete error",
+    Doubt.IN_USE: "another of your objects refers to this object, which may protect it",
+    Doubt.IGNORES_UPDATES: "the operator ignores most updates, which may be intended",
 }
 _ONLY_THIS_SCHEDULE = "another fault-free schedule passed, so this is a race"
 _GOALS_MAX = 3
@@ -61,16 +59,14 @@ _SIGNS: Mapping[Sign, str] = {
     Sign.NOT_STARTING: "{key} does not start: {message}",
     Sign.BAD_PHASE: "{key} is still {subject}",
     Sign.FAILING_REQUEST: "`{subject}` still fails with {message}",
-    Sign.FAILING_CONNECTION: "it keeps failing to connect to {subject}",
-    Sign.FORBIDDEN: "`{subject}` is forbidden to it",
-    Sign.NO_WRITE: "it writes nothing, so there is no final state to compare",
-    Sign.NO_READ: (
-        "it writes nothing, and never reads what the steps change: see its log in the report"
-    ),
-    Sign.ONLY_BOOKKEEPING: "it writes only bookkeeping, such as finalizers or kopf's annotations",
+    Sign.FAILING_CONNECTION: "the operator keeps failing to connect to {subject}",
+    Sign.FORBIDDEN: "`{subject}` is forbidden to the operator",
+    Sign.NO_WRITE: "the operator writes nothing, so there is no final state to compare",
+    Sign.NO_READ: ("the operator writes nothing, and never reads the steps' objects: see its log"),
+    Sign.ONLY_BOOKKEEPING: "the operator writes only bookkeeping, such as finalizers",
     Sign.LOGGED_GIVING_UP: "{message}",
-    Sign.LOGGED_LAST: "its last action was to log {message}",
-    Sign.LOGGED_REPEATEDLY: "it keeps logging {message}",
+    Sign.LOGGED_LAST: "the operator's last action was to log {message}",
+    Sign.LOGGED_REPEATEDLY: "the operator keeps logging {message}",
 }
 
 

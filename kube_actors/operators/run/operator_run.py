@@ -143,7 +143,7 @@ class OperatorRun(ClusterRun[Record]):
         except determinism.Nondeterminism as error:
             reason = str(error).partition(" in a simulated run")[0]
             raise NeedsProcess(
-                f"it cannot run on virtual time, for {reason}: try it as a process"
+                f"the operator cannot run on virtual time, for {reason}: try it as a process"
             ) from None
         except determinism.Livelock as error:
             add_incident(self.record, Incident(IncidentType.LIVELOCK, str(error)))
@@ -233,7 +233,7 @@ class OperatorRun(ClusterRun[Record]):
             cluster.health.poll_s = math.inf  # The load balancer has no choice to make.
         self.tasks.start_soon(observer.follow, cluster.store)
         if test.date_s and abs(cluster.system.clock.now() - test.date_s) > _SAME_DATE_S:
-            observer.note("a command runs at the machine's date, not at that of the scenario")
+            observer.note("a command runs at the machine's date, not at the scenario's date")
         self._user = User(cluster.client, test, observer, self._faults)
         if test.runtime:
             if cluster.wiring.address_note:

@@ -64,7 +64,7 @@ def image_problem(pod: Object, one_user: str = "") -> str:
             reason = state.get("reason")
             why = state.get("message") or reason
             if reason in _NO_IMAGE:
-                advice = "build it, log in to its registry, or give it an entry in --images"
+                advice = "build the image, log in to its registry, or list it in --images"
                 return f"{subject} cannot be had: {why}: {advice}"
             if reason in _NO_START:
                 return f"{subject} cannot be started: {why}"

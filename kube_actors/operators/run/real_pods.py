@@ -127,7 +127,7 @@ class RealPods:
         observer = self._observer
         one_user = ""
         if not has_other_ids():
-            one_user = SUBORDINATE_IDS.obstacle() or f"run this below `{mapping_command()}`"
+            one_user = SUBORDINATE_IDS.obstacle() or f"run this command under `{mapping_command()}`"
         while True:
             changed = observer.next_change("pods", "events")
             for pod in self._pods():

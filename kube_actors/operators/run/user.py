@@ -77,7 +77,7 @@ class User:
         response = await self._client.raw(ApiRequest("POST", path, body=_TOKEN_REQUEST))
         body = orjson.loads(response.body)
         if response.status >= 400:
-            raise InvalidTest(f"account: {body['message']}: put it into the setup")
+            raise InvalidTest(f"account: {body['message']}: add the service account to the setup")
         return namespace, body["status"]["token"]
 
     async def take(self, step: Step) -> None:

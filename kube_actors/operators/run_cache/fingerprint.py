@@ -106,7 +106,7 @@ def _strings(value: Any) -> Iterator[str]:
     elif isinstance(value, str | bytes | int | float | PurePath | None):
         yield str(value)
     else:
-        raise UnknownInputs(f"it cannot tell when a {type(value).__name__} changes")
+        raise UnknownInputs(f"changes of a {type(value).__name__} cannot be detected")
 
 
 class _Files:

@@ -82,9 +82,11 @@ class Command:
         if not runs_processes():
             raise ValueError("testing an operator as a command needs Linux: use WSL or a VM")
         if not command or not 1 <= pace <= 100:
-            raise ValueError("an operator is a command, and its cluster's pace is from 1 to 100")
+            raise ValueError(
+                "the operator's command must not be empty, and pace must be from 1 to 100"
+            )
         if skip_idle and pace != 1:
-            raise ValueError("skipping idle time keeps both clocks equal, so it takes no pace")
+            raise ValueError("pace cannot be combined with skipping idle time: leave out either")
         self._line = command if isinstance(command, str) else shlex.join(map(str, command))
         self._env = dict(env or {})
         self._copies = copies
@@ -207,7 +209,8 @@ class Process:
 
     def _note_skipping(self) -> None:
         status = skipping_status()
-        for text in (*["idle time was skipped"] * bool(status.jumps), *status.notes, *self._notes):
+        skipped = ["idle time was skipped"] if status.jumps else []
+        for text in (*skipped, *status.notes, *self._notes):
             self._note(text)
 
     def _on_output(self, stream: str, data: bytes) -> None:

@@ -50,7 +50,7 @@ class OperatorImage(Command):
     def of_pod(self, pod: Object) -> "OperatorImage":
         """Fetch the pod's images, and return the operator that runs them. Raises ValueError."""
         if obstacle := NAMESPACES.obstacle() or NETWORK_NAMESPACES.obstacle():
-            raise ValueError(f"it needs {NAMESPACES.name}: {obstacle}")
+            raise ValueError(f"the operator's image needs {NAMESPACES.name}: {obstacle}")
         bound, name = copy(self), pod["spec"]["containers"][0].get("image")
         bound.image_ids, notes = find_images(pod, self.find_image)
         bound._remarks = [f"the operator runs from its image {name}", *notes]

@@ -120,7 +120,9 @@ class Namespaces:
             self._stage.remark(NamespacesDenied(NAMESPACES.obstacle() or status))
         if not listeners:
             if self._stage.servers and status and not self._proxy:
-                self._stage.note("without its own network, it reaches no HTTP stand-in or operand")
+                self._stage.note(
+                    "without its own network, the operator reaches no HTTP stand-in or operand"
+                )
             self._private = self._private and not status
             return
         self._control = control

@@ -64,7 +64,7 @@ def confine_to(kubeconfig: Path, stack: ExitStack) -> tuple[list[str], dict[str,
     sys.stderr.write(
         f"warning: there is no mount namespace here ({NAMESPACES.obstacle() or obstacle}): "
         "the client gets another $HOME, "
-        f"but can open these by their full paths: {', '.join(covers)}\n"
+        f"but can open these files by their full paths: {', '.join(covers)}\n"
     )
     home = _substitute(Path.home(), partial(_link_home, kubeconfig), stack)
     return [], env | {"HOME": str(home)}

@@ -86,7 +86,10 @@ def record_scenario(
     if run.exit_code is None:
         raise StartFailure(describe_start_failure(record))
     if not _kept(entries):
-        hint = "; ".join(_notes(entries)) or "it must use $KUBECONFIG, and create or change objects"
+        hint = (
+            "; ".join(_notes(entries))
+            or "the command must use $KUBECONFIG, and create or change objects"
+        )
         raise InvalidTest(f"the command exited with {run.exit_code}, and took no step: {hint}")
     if any(map(_is_wait, _kept(entries))):
         dated = copy(test)
@@ -123,7 +126,9 @@ def _leave_out_unmet_waits(test: OperatorTest, entries: Sequence[Entry]) -> None
         if violation is None or not len(test.steps) < violation.step <= len(steps):
             return
         unmet = kept[violation.step - len(test.steps) - 1]
-        unmet.left_out = "it timed out in a replay, so it is a passing or random state, or a bug"
+        unmet.left_out = (
+            "the wait timed out in a replay: the state is transient or random, or a bug"
+        )
 
 
 def _kept(entries: Sequence[Entry]) -> list[Entry]:

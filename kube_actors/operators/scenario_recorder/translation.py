@@ -30,7 +30,7 @@ _PAUSE_MIN_S = 10.0
 """A shorter pause may be the start of a program on a busy machine."""
 _HELM_RELEASE = "helm.sh/release.v1"
 _STREAMS = ("exec", "attach", "portforward", "proxy")
-_CLEAN_UP = "the client's clean-up; every run compares the state before it, and then cleans up"
+_CLEAN_UP = "this is the client's clean-up; every run cleans up after comparing the state"
 
 
 @define
@@ -74,7 +74,9 @@ class _Translation:
                 self._reads.append(call)
         elif line.code >= 300:
             if line.code not in (404, 409):
-                self._entries.append(Entry(line.about, f"the API rejected it with {line.code}"))
+                self._entries.append(
+                    Entry(line.about, f"the API rejected the request with {line.code}")
+                )
         elif keys := self._transcript.targets(call):
             reads = [each for each in self._reads if key_of(each.line) in keys]
             if reads == self._reads[-1:] and not line.verb.startswith("delete"):
@@ -121,7 +123,9 @@ class _Translation:
             return
         self._known[key] = after
         if after is None:
-            self._entries.append(Entry(call.line.about, "it forced a deletion past finalizers"))
+            self._entries.append(
+                Entry(call.line.about, "the client forced a deletion past finalizers")
+            )
         elif before is None:
             self._created.add(key)
             self._add_creation(manifest_of(call.body or after, after), call.line.at_s)

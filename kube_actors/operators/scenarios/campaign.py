@@ -155,7 +155,7 @@ def _name_own_scenario(verdict: Verdict) -> None:
 
 def _require_example(test: OperatorTest) -> None:
     if test.example is None:
-        raise InvalidTest("scenarios are generated from an example: give one")
+        raise InvalidTest("scenarios are generated from an example: give --example")
 
 
 class _Campaign:

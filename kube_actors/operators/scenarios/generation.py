@@ -89,7 +89,7 @@ class _Example:
         custom = [obj for obj in self._step.applied if (obj["apiVersion"], obj["kind"]) in kinds]
         if not custom or not (custom[0].get("metadata") or {}).get("name"):
             raise InvalidTest(
-                "example: it has no custom resource with a name; give other objects with --step"
+                "example: the manifest has no custom resource with a name; use --step instead"
             )
         self.obj = custom[0]
         self.kind = kinds[self.obj["apiVersion"], self.obj["kind"]]

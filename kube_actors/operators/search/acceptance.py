@@ -20,7 +20,9 @@ from kube_actors.serialization import (
 )
 
 _ENTRY = re.compile(r"(?:id:\s*)?(([a-z-]+)-[0-9a-f]{8})")
-_HEADER = "# Findings of `kube-actors test` that do not fail it. Delete a line once it is fixed.\n"
+_HEADER = (
+    "# Findings of `kube-actors test` that are accepted. Delete a line once its bug is fixed.\n"
+)
 
 
 def read_accepted(path: str | Path | None) -> frozenset[str]:

@@ -133,7 +133,7 @@ def _parse(value: Any) -> Script:
         for index, conditions in enumerate(rule.when for rule in rules):
             path = f"{section}[{index}]"
             for name in conditions:
-                _check(path, "when", name, name in variables, "a name that a rule sets")
+                _check(path, "when", name, name in variables, "a variable that some rule sets")
     return script
 
 

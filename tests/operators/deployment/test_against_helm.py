@@ -80,7 +80,7 @@ def test_the_archive_of_a_chart_with_a_longer_name_is_not_the_dependency(tmp_pat
 
 
 @pytest.mark.parametrize("source", ["pipe", "stdin", 'a,"b".yaml'])
-def test_values_reach_every_call_of_helm_wherever_they_come_from(source, tmp_path, monkeypatch):
+def test_helm_values_from_every_source_reach_every_helm_call(source, tmp_path, monkeypatch):
     template = "{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Values.name }} }, data: {}}"
     app = write_chart(tmp_path / "app", files={"templates/named.yaml": template})
     read_end, write_end = os.pipe()
@@ -141,7 +141,7 @@ def hook(name, events, policy):
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
 
 
-def test_the_hooks_that_are_rendered_are_those_that_helm_install_leaves(tmp_path):
+def test_rendering_keeps_only_the_hook_objects_that_helm_install_leaves_behind(tmp_path):
     cases = product([*EVENTS, *UNKNOWN_EVENTS], POLICIES)
     hooks = [hook(f"hook-{number}", *case) for number, case in enumerate(cases)]
     definition = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}

@@ -97,7 +97,7 @@ def test_step_is_retried_while_the_operators_webhook_is_down() -> None:
 @pytest.mark.usefixtures("no_workloads")
 def test_a_webhook_that_never_answers_is_a_finding() -> None:
     record = run(Program(OPERATOR, {"BUG": "no-webhooks"}), rendered())
-    assert "its webhook does not answer" in record.violations["alive"].text
+    assert "the operator's webhook does not answer" in record.violations["alive"].text
 
 
 @pytest.mark.system
@@ -107,7 +107,7 @@ def test_an_optional_webhook_that_never_answers_is_a_warning() -> None:
     for hook in objects["MutatingWebhookConfiguration"]["webhooks"]:
         hook["failurePolicy"] = "Ignore"
     record = run(Program(OPERATOR, env={"BUG": "no-webhooks"}), objects)
-    assert "no call of its webhook was answered" in record.violations["goal"].text
+    assert "webhook answered no call" in record.violations["goal"].text
 
 
 @pytest.mark.system

@@ -46,7 +46,7 @@ def test_a_chart_is_rendered_with_its_values_and_gets_a_certificate(tmp_path: Pa
 
 @pytest.mark.system("helm")
 @pytest.mark.usefixtures("helm")
-def test_the_chart_gives_the_objects_that_other_tests_use_without_helm() -> None:
+def test_helm_renders_the_same_objects_as_the_fixture_that_other_tests_use() -> None:
     rendered, plain = (
         [obj for obj in read_deployment(source, namespace="ops").objects if obj["kind"] != "Secret"]
         for source in (CHART, widgets.manifests())
@@ -91,7 +91,7 @@ def test_operator_is_the_workload_with_a_role_binding_without_its_rbac_proxy() -
     deployment = read_deployment([workload("a"), operator, binding, monitor])
     assert deployment.account == "default/robot"
     assert deployment.notes == [
-        "not installed, as nothing here serves them: Probe m",
+        "objects that are not installed, as no CRD defines their kind: Probe m",
         "the operator is container main; not run: kube-rbac-proxy",
     ]
 
@@ -165,7 +165,9 @@ def test_an_unknown_field_is_dropped_with_a_note() -> None:
 
 
 @pytest.mark.parametrize("end", [";", " ; # done", "\n\n  # done\n"])
-def test_a_trailing_separator_or_comment_does_not_hide_the_arguments(end: str) -> None:
+def test_a_trailing_separator_or_comment_in_a_shell_command_does_not_hide_its_arguments(
+    end: str,
+) -> None:
     assert program_arguments(["sh", "-c"], [f"true; exec operator --flag{end}"], {}) == ["--flag"]
 
 

@@ -21,7 +21,7 @@ metadata: {name: migrate, annotations: {helm.sh/hook: "pre-install, pre-upgrade"
 
 
 @pytest.mark.system("helm")
-def test_a_chart_sees_no_removed_version_and_its_hook_is_named(tmp_path, monkeypatch):
+def test_a_chart_is_offered_no_removed_api_version_and_a_note_names_its_hook(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(Path(HELM).parent), prepend=os.pathsep)
     (tmp_path / "templates").mkdir()
     (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0}")

@@ -59,12 +59,12 @@ def test_file_comparison_ignores_timestamps_logs_and_binary_content(
 @pytest.mark.parametrize(
     ("mount", "reason"),
     [
-        ("/tmp", "files in its volume at /tmp are not compared"),
+        ("/tmp", "files in the volume at /tmp are not compared"),
         ("/shop-data", "do not count as work: /shop-data/order.log"),
     ],
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_an_operator_that_seems_to_write_nothing_is_told_which_files_do_not_count(
+def test_verdict_names_the_files_that_do_not_count_as_work_if_the_operator_wrote_no_other(
     folder: Path, mount: str, reason: str
 ) -> None:
     main = """
@@ -77,12 +77,12 @@ def test_an_operator_that_seems_to_write_nothing_is_told_which_files_do_not_coun
     deployment = read_deployment(manifests(container, volumes=[{"name": "data", "emptyDir": {}}]))
     test = OperatorTest(script(folder, main), deployment=deployment, steps=[ORDER], **QUICK)
     text = str(search(test))
-    assert "it writes nothing" in text
+    assert "writes nothing" in text
     assert reason in text
 
 
 @pytest.mark.parametrize(("is_process", "unseen"), [(False, ["/tmp"]), (True, ["/tmp", "/usr"])])
-def test_a_command_does_not_get_a_volume_where_the_machine_has_a_directory(
+def test_a_volume_is_not_mounted_over_an_existing_directory_of_the_machine(
     monkeypatch: pytest.MonkeyPatch, is_process: bool, unseen: list[str]
 ) -> None:
     monkeypatch.setattr("os.path.isdir", lambda path: path == "/usr")

@@ -59,7 +59,9 @@ def roles(*resources):
         ("no-args", True, {}, True),
     ],
 )
-def test_only_what_a_user_would_supply_is_made_up(option, value, container, is_allowed):
+def test_discovery_generates_only_the_inputs_that_a_user_would_supply(
+    option, value, container, is_allowed
+):
     repository({"README.md": "kubectl create secret generic login\nThe settings are simple."})
     inputs, choice = Candidates({}).inputs, Choice(option, value, "")
     defects = Defects(read_deployment([*manifests(container), *render(CRD)]), inputs)
@@ -72,14 +74,16 @@ def test_only_what_a_user_would_supply_is_made_up(option, value, container, is_a
     ("verb", "code", "is_allowed"),
     [("create", 403, False), ("list", 403, False), ("create", 422, False), ("get", 404, True)],
 )
-def test_discovery_makes_up_no_object_whose_request_failed(verb, code, is_allowed):
+def test_discovery_does_not_generate_an_object_that_the_operator_failed_to_create(
+    verb, code, is_allowed
+):
     record = Record(0, [Moment(0, 1, Traced(at_s=0, verb=verb, resource="secrets", code=code))])
     defects = Defects(read_deployment(manifests({})), Candidates({}).inputs)
     secret = minimal("v1", "Secret", {"name": "a"})
     assert defects.allows_object(secret, record, of_input=["a"]) is is_allowed
 
 
-def test_a_forgotten_account_or_binding_is_not_supplied():
+def test_discovery_does_not_supply_a_service_account_or_binding_that_the_chart_forgot():
     workload, binding = manifests({}, serviceAccountName="shop")
     role = minimal(f"{RBAC}/v1", "ClusterRole", {})
     for access in (role, binding):
@@ -88,7 +92,7 @@ def test_a_forgotten_account_or_binding_is_not_supplied():
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_the_input_that_shows_a_missing_permission_is_kept():
+def test_discovery_keeps_the_input_that_reveals_a_missing_permission():
     text = """
     while not time.sleep(20):
         for each in api("/apis/example.com/v1/widgets")["items"]:
@@ -102,7 +106,7 @@ def test_the_input_that_shows_a_missing_permission_is_kept():
     files = roles("widgets", "configmaps") | {"examples/widget2.yaml": json.dumps(widget(size=20))}
     code, output = tried(text, files)
     assert (code, "--example examples/widget.yaml" in output) == (0, True), output
-    assert "its roles do not allow `create secrets`" in output
+    assert "the operator's roles do not allow `create secrets`" in output
 
 
 @pytest.mark.system
@@ -111,7 +115,7 @@ def test_the_input_that_shows_a_missing_permission_is_kept():
     ("start", "defect"),
     [("api(MAPS)", "do not allow `list configmaps`"), ("os.environ['ZONE']", "variable ZONE")],
 )
-def test_a_defect_is_not_avoided_by_leaving_out_the_installation(start, defect):
+def test_discovery_does_not_drop_a_defective_installation_to_make_the_operator_start(start, defect):
     code, output = tried(
         f"{start}, api('/version'), time.sleep(9999)", roles("a"), "--step=wait 1s"
     )
@@ -128,7 +132,7 @@ def test_a_defect_is_not_avoided_by_leaving_out_the_installation(start, defect):
         ("a", ""),
     ],
 )
-def test_without_a_program_the_advice_is_the_image(dockerfile, build):
+def test_discovery_suggests_the_image_if_it_finds_no_program(dockerfile, build):
     repository({dockerfile: "FROM a"}, image="a/shop:1")
     with pytest.raises(NotDiscovered) as caught:
         list(discover({"from": (Path("deploy"),), "namespace": "default"}))
@@ -139,13 +143,13 @@ def test_without_a_program_the_advice_is_the_image(dockerfile, build):
     ]
 
 
-def test_a_failed_build_advises_the_image():
+def test_discovery_suggests_the_image_if_the_build_fails():
     repository({"op.py": HANDLERS})
     code, output = run("--build", "false", "--no-sandbox")
     assert (code, "rbac.yaml --runtime oci --operator-image" in output) == (2, True), output
 
 
-def test_made_up_dates_are_first_in_the_past():
+def test_generated_examples_try_past_dates_before_future_dates():
     crd = open_definition("example.com/v1", "Widget")
     spec = {"required": ["at"], "properties": {"at": {"type": "string", "format": "date-time"}}}
     crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"] = {"spec": spec}
@@ -154,7 +158,7 @@ def test_made_up_dates_are_first_in_the_past():
 
 
 @pytest.mark.parametrize(("name", "expected"), [("op.py", ["A=1"]), ("other.py", [])])
-def test_a_named_program_keeps_the_options_that_go_with_it(name, expected):
+def test_discovery_adds_the_matching_options_to_a_program_that_the_user_names(name, expected):
     repository({"op.py": HANDLERS, ".venv/pyvenv.cfg": "", "Dockerfile": DOCKERFILE})
     program = next(Candidates({"python": name}).ranked(print)).program
     assert [choice.value for choice in program] == [".venv", *expected]

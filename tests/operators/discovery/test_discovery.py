@@ -140,11 +140,11 @@ def test_webhook_deployment_is_not_mistaken_for_the_operator():
     named = [workload | {"metadata": {"name": name}} for name in ("operator-webhook", "operator")]
     bundle = "\n---\n".join([CRD.read_text(), *map(json.dumps, [*named, binding])])
     repository({"h.py": HANDLERS + "podAntiAffinity = {}", "bundle.yaml": bundle})
-    assert next(discover({})).reason.startswith("it has operator, ")
+    assert next(discover({})).reason.startswith("installs operator, ")
     assert {"from bundle.yaml", "nodes 3"} <= set(discovered_options())
 
 
-def test_a_sample_comes_from_the_readme_or_else_from_the_schema() -> None:
+def test_a_sample_is_taken_from_the_readme_or_else_generated_from_the_schema() -> None:
     block = "apiVersion: example.com/v1\nkind: Widget\nmetadata: {name: one}\nspec: {size: 2}"
     repository({"h.py": HANDLERS, "README.md": f"```sh\nls\n```\n```yaml\n{block}\n```\n"})
     shutil.rmtree("examples")
@@ -218,7 +218,7 @@ def test_a_malformed_configuration_is_rejected_with_its_line(line: str, message:
     assert (code, message in output, "line 2" in output) == (2, True, True), output
 
 
-def test_a_sample_comes_from_restructured_text() -> None:
+def test_a_sample_is_found_in_restructuredtext_docs() -> None:
     block = "  apiVersion: example.com/v1\n  kind: Widget\n\n  metadata:\n    name: a"
     repository({"h.py": HANDLERS, "README.rst": f".. code-block:: yaml\n\n{block}\n\nApply it.\n"})
     shutil.rmtree("examples")
@@ -247,7 +247,7 @@ def test_a_file_that_is_copied_to_an_existing_directory_does_not_replace_it() ->
     assert not [option for option in discovered_options() if option.startswith("workdir")]
 
 
-def test_config_values_arrive_as_typed() -> None:
+def test_config_file_values_are_passed_on_exactly_as_the_user_typed_them() -> None:
     text = "python: h.py\nenv: {A: 1.10, NO: 0022, C: }\nset: {on.x: off}\narguments: [1e3]"
     Path("kube-actors-test.yaml").write_text(text)
     _, output = run("--dry-run")
@@ -287,7 +287,7 @@ def test_a_helm_value_in_the_config_takes_the_type_of_its_default(setting, expec
         ("tests/a.py", f"w = {widget(size=1)}"),
     ],
 )
-def test_samples_come_from_templates_scripts_and_tests(name: str, text: str) -> None:
+def test_samples_are_found_in_templates_scripts_and_tests(name: str, text: str) -> None:
     head = "apiVersion: example.com/v1\nkind: Widget"
     repository({"h.py": HANDLERS, name: text.replace("%s", head)})
     shutil.rmtree("examples")
@@ -295,7 +295,7 @@ def test_samples_come_from_templates_scripts_and_tests(name: str, text: str) -> 
     assert (json.loads(str(sample.value))["spec"], name in sample.reason) == ({"size": 1}, True)
 
 
-def test_the_sample_that_its_kustomization_names_comes_first() -> None:
+def test_a_sample_that_a_kustomization_lists_is_ranked_first() -> None:
     files = {f"config/samples/{name}.yaml": json.dumps(widget(size=1)) for name in "ab"}
     listing = {"config/samples/kustomization.yaml": "resources:\n- b.yaml\n"}
     repository({"h.py": HANDLERS, **files, **listing})
@@ -330,7 +330,7 @@ def tried(text: str, files: dict[str, str], *words: str, **container: Any) -> tu
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_trials_supply_what_the_operator_misses_and_build_once() -> None:
+def test_trials_supply_the_objects_that_the_operator_lacks_and_build_it_only_once() -> None:
     text = """
     os.environ["TOKEN"], os.environ["SHOP_REGION"] or exit("SHOP_REGION must be set")
     while not time.sleep(20):
@@ -354,7 +354,7 @@ def test_trials_supply_what_the_operator_misses_and_build_once() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_the_next_program_gets_a_built_in_object_with_the_marker_of_the_readme() -> None:
+def test_second_candidate_gets_a_built_in_object_with_the_label_that_the_readme_names() -> None:
     text = """# import kubernetes
 while "shop.io/copy" not in str(api(MAPS)):
     time.sleep(20)
@@ -378,7 +378,7 @@ def test_the_entry_points_of_other_images_are_not_candidates() -> None:
     }
 
 
-def test_fields_that_the_api_rejects_are_mended_from_the_schema() -> None:
+def test_fields_that_the_api_rejects_are_replaced_with_values_from_the_schema() -> None:
     repository({"examples/widget.yaml": json.dumps(widget(size="large", old=1))})
     inputs = Candidates({}).inputs
     seen = Observation(served_kinds(render(CRD)), [], "default")
@@ -388,7 +388,7 @@ def test_fields_that_the_api_rejects_are_mended_from_the_schema() -> None:
     assert mended.main["spec"] == {"size": 2}
 
 
-def test_a_controller_of_pods_gets_a_rollout_and_old_objects() -> None:
+def test_an_operator_that_watches_pods_is_given_a_rollout_and_aged_objects() -> None:
     repository({"examples/app.yaml": json.dumps(manifests({})[0])})
     seen = Observation(served_kinds([]), [Watch("", "pods", "shop")], "default", polls=True)
     first, *_, last = Candidates({}).inputs.built_in(seen)
@@ -397,13 +397,13 @@ def test_a_controller_of_pods_gets_a_rollout_and_old_objects() -> None:
     assert (rollout["metadata"]["namespace"], last.wait_s) == ("shop", 1200)
 
 
-def test_a_controller_of_nodes_also_gets_a_new_node() -> None:
+def test_an_operator_that_watches_nodes_is_also_given_a_new_node() -> None:
     seen = Observation(served_kinds([]), [Watch("", "nodes")], "default")
     first, *_, last = Candidates({}).inputs.built_in(seen)
     assert [each.main["metadata"]["name"] for each in (first, last)] == ["node-1", "sample"]
 
 
-def test_a_label_is_read_from_the_default_of_a_setting() -> None:
+def test_discovery_reads_the_operators_label_from_a_settings_default_value() -> None:
     repository({"main.py": "name = os.getenv('COPY_LABEL',\n    'shop.example/copy')"})
     seen = Observation(served_kinds([]), [Watch("", "secrets")], "default")
     first = Candidates({}).inputs.built_in(seen)[0]
@@ -412,7 +412,7 @@ def test_a_label_is_read_from_the_default_of_a_setting() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_an_idle_operator_ends_with_a_file_to_complete() -> None:
+def test_discovery_saves_a_config_to_complete_if_the_operator_does_no_work() -> None:
     text = "api('/version'), time.sleep(9999)"
     code, output = tried(text, {}, "--save-config", "--from", "deploy")
     assert (code, "does no real work" in output, "--record -- COMMAND" in output) == (2, True, True)
@@ -430,7 +430,9 @@ def test_an_idle_operator_ends_with_a_file_to_complete() -> None:
         ({"metadata": {"labels": {"a": "b"}}}, Grade.WORKS),
     ],
 )
-def test_bookkeeping_is_not_real_work(change: dict[str, Any], grade: Grade) -> None:
+def test_finalizers_and_kopf_annotations_do_not_count_as_real_work(
+    change: dict[str, Any], grade: Grade
+) -> None:
     key = Key("example.com", "widgets", "default", "a")
     before: dict[str, Any] = {"metadata": {}}
     write = Moment(0, 1, Traced(at_s=0, verb="patch", code=200, version=7, **key._asdict()))

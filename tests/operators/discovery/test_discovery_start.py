@@ -80,7 +80,7 @@ def test_placeholders_in_an_installation_are_filled():
     assert "placeholder" in str(objects["Deployment"])
 
 
-def test_only_a_shared_volume_at_tmp_is_compared():
+def test_a_volume_at_tmp_is_compared_only_if_another_container_shares_it():
     mounts = [{"name": "a", "mountPath": "/tmp/"}]
     main = {"volumeMounts": mounts, "args": ["--to=/tmp/a"]}
     reader = {"name": "shell", "volumeMounts": [dict(mounts[0])]}
@@ -95,12 +95,12 @@ def test_only_a_shared_volume_at_tmp_is_compared():
 
 
 @pytest.mark.parametrize("log", ["ERROR LABEL is not set", "label\n  Field required"])
-def test_variables_are_read_from_errors(log):
+def test_required_environment_variables_are_read_from_the_operators_error_messages(log):
     repository({"a.js": "log('ERROR', process.env.LABEL)"})
     assert [each.value for each in missing_variables(log, "a", Repository())] == ["LABEL=sample"]
 
 
-def test_saved_numbers_are_not_quoted():
+def test_numbers_in_a_saved_config_are_not_quoted():
     run("--python", "a.py", "--time", "45s", "--save-config", "--dry-run")
     assert "time: 45\n" in Path("kube-actors-test.yaml").read_text()
     assert run("--dry-run")[0] == 0
@@ -108,7 +108,7 @@ def test_saved_numbers_are_not_quoted():
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_missing_files_are_supplied():
+def test_discovery_supplies_the_files_that_the_operator_did_not_find():
     text = """
     open("/shop-certs/a.crt"), open("/shop-certs/a.key"), open("/shop-etc/shop.ini")
     api(MAPS), time.sleep(9999)
@@ -142,7 +142,7 @@ def test_an_operator_that_only_reports_an_error_is_still_tested():
     """
     crd = json.dumps(open_definition("example.com/v1", "Widget"))
     code, output = tried(text, {"crds/widget.yaml": crd})
-    assert (code, "nothing lets it finish" in output) == (0, True), output
+    assert (code, "no input lets the operator finish" in output) == (0, True), output
 
 
 def test_an_example_without_roles_installs_the_projects_own_image():
@@ -170,7 +170,7 @@ def test_arguments_are_read_from_a_usage_message(usage, words):
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_kopf_gets_the_crd_that_its_repository_lacks():
+def test_discovery_generates_the_crd_that_a_kopf_operator_lacks():
     creates = "patch.meta.labels['seen'] = 'yes'"
     handlers = HANDLERS.replace("**_): pass", f"patch, **_): {creates}")
     repository({"op.py": handlers, "crds/widget.yaml": ""})
@@ -189,7 +189,7 @@ def test_no_further_candidate_is_tried_after_the_time_limit(monkeypatch):
     assert (code, output.count("trying "), "used up --time" in output) == (2, 1, True), output
 
 
-def test_an_old_crd_beside_the_workload_is_converted():
+def test_a_v1beta1_crd_beside_the_workload_is_converted_to_v1():
     old = open_definition("example.com/v1", "Widget")
     old["apiVersion"] += "beta1"
     repository({"op.py": HANDLERS, "crds/widget.yaml": "", "deploy/crd.yaml": json.dumps(old)})
@@ -197,14 +197,14 @@ def test_an_old_crd_beside_the_workload_is_converted():
     assert ("deploy/crd.yaml" in options, 'k8s.io/v1"' in options) == (False, True)
 
 
-def test_a_config_that_is_saved_meanwhile_is_kept(monkeypatch):
+def test_a_config_file_that_appears_during_discovery_is_not_overwritten(monkeypatch):
     path = configuration.DEFAULT_FILE
     monkeypatch.setattr(configuration, "_file_text", lambda _: str(path.write_text("mine")))
     code, _ = run("--python", "a.py", "--save-config", "--dry-run")
     assert (code, path.read_text()) == (2, "mine")
 
 
-def test_an_edited_input_is_kept():
+def test_an_input_file_that_the_user_edited_is_not_overwritten():
     value = f"{{apiVersion: v1, kind: Secret, metadata: {{name: a}}, type: {'a' * 300}}}"
     path = Path(configuration._as_file("setup", value))
     assert configuration._as_file("setup", value) == path.as_posix()
@@ -222,5 +222,7 @@ def test_an_edited_input_is_kept():
         ("SERVICE_ACCOUNT discount TRANSPORT report HASHTAG nadir FOOTPATH", "sample"),
     ],
 )
-def test_a_made_up_value_follows_the_last_whole_word_of_its_name(names: str, value: str) -> None:
+def test_a_generated_value_is_chosen_by_the_last_whole_word_of_the_field_name(
+    names: str, value: str
+) -> None:
     assert {name: value_for(name) for name in names.split()} == dict.fromkeys(names.split(), value)

@@ -90,13 +90,15 @@ def test_no_other_program_is_tried_after_a_missing_dependency():
     repository({"a.py": "import absent", "h.py": HANDLERS, "Dockerfile": "FROM a\nCMD python a.py"})
     code, output = run("--without", "goal")
     assert (code, output.count("trying ")) == (2, 1)
-    assert "its dependency absent is missing" in output
+    assert "dependency absent is missing" in output
 
 
 @pytest.mark.system("bash", "unshare")
 @pytest.mark.parametrize("user", [[], ORDINARY_USER], ids=["same", "ordinary"])
 @pytest.mark.parametrize("command", ["/run.sh", "python a.py"])
-def test_a_discovered_program_reaches_nothing_of_the_users(command, user, home):
+def test_a_discovered_program_cannot_reach_the_users_files_processes_or_servers(
+    command, user, home
+):
     with socket.create_server(("127.0.0.1", 0)) as server:
         pids, port = os.readlink("/proc/self/ns/pid"), server.getsockname()[1]
         Path("run.sh").write_text(CARELESS.format(pids=pids, port=port))
@@ -114,7 +116,7 @@ def test_a_discovered_program_reaches_nothing_of_the_users(command, user, home):
 
 
 @pytest.mark.linux("operators as commands")
-def test_without_a_sandbox_the_user_is_told_before_the_start(monkeypatch, capsys):
+def test_the_user_is_warned_before_a_program_starts_without_a_sandbox(monkeypatch, capsys):
     monkeypatch.setattr(process, "sandbox_obstacle", lambda: "denied")
     Command("true", sandbox=True, skip_idle=False)
     assert "(denied): the operator and its build can change your files" in capsys.readouterr().err
@@ -176,7 +178,7 @@ def test_a_recorded_client_finds_only_the_test_cluster(
 
 
 @pytest.mark.system
-def test_a_kubeconfig_that_is_replaced_during_a_recording_stays_covered(home, stack):
+def test_a_kubeconfig_that_is_replaced_during_a_recording_stays_hidden_from_the_client(home, stack):
     real = [home / ".kube/config", home / "dotfiles/prod"]
     for path in real:
         write_output(path, "clusters: real", ANY_FILE)
@@ -229,19 +231,21 @@ def texts(directory):
         ("printf kept > kuberc; mv kuberc ~/.kube; rm ~/.kube/config", {}),
     ],
 )
-def test_what_a_recorded_client_puts_in_the_kube_directory_is_kept(script, added, record, home):
+def test_files_that_a_recorded_client_creates_in_the_kube_directory_are_kept(
+    script, added, record, home
+):
     record(script).close()
     assert texts(home / ".kube") == BEFORE | added
     assert not list(home.rglob("kube-actors-client-*"))
 
 
-def test_a_recorded_clients_links_and_modes_are_kept(record, home):
+def test_symlinks_and_file_modes_that_a_recorded_client_creates_are_kept(record, home):
     record("touch login; chmod 750 login; ln -s absent link; mv login link ~/.kube").close()
     assert (home / ".kube/login").stat().st_mode & 0o777 == 0o750
     assert os.readlink(home / ".kube/link") == "absent"
 
 
-def test_changes_from_another_terminal_during_a_recording_stand(record, home):
+def test_kube_directory_changes_from_another_terminal_survive_a_recording(record, home):
     with record("true"):
         (home / ".kube/keys/old").unlink()
         (home / ".kube/keys").rmdir()
@@ -250,7 +254,9 @@ def test_changes_from_another_terminal_during_a_recording_stand(record, home):
     assert not (home / ".kube/keys").exists()
 
 
-def test_a_clients_file_that_cannot_be_moved_stays_and_is_named(record, home, monkeypatch, capsys):
+def test_a_client_file_that_cannot_be_moved_is_kept_and_named_in_a_warning(
+    record, home, monkeypatch, capsys
+):
     def rename(*_):
         raise OSError(errno.ENOSPC, "No space left")
 

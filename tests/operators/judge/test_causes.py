@@ -54,13 +54,15 @@ GO = '{"level":"error","msg":"Reconciler error","reconcileID":"a%d","error":"it 
     ],
     ids=["same line", "other caller", "other status", "usual", "repeated", "passing"],
 )
-def test_an_exception_joins_different_symptoms(one, other, usual, same):
+def test_runs_with_the_same_exception_share_a_cause_despite_different_symptoms(
+    one, other, usual, same
+):
     known = failed("crash-after", "secrets", one, usual)
     assert known.explains(failed("api-status:500", "pods", other)) == same
 
 
 @pytest.mark.parametrize(("other", "same"), [("", True), (traceback(8), False)])
-def test_one_symptom_is_one_cause_unless_the_exceptions_differ(other, same):
+def test_runs_with_the_same_symptom_share_a_cause_unless_their_exceptions_differ(other, same):
     known = failed("crash-after", "secrets", traceback(7))
     assert known.explains(failed("api-status:500", "secrets", other)) == same
 
@@ -68,7 +70,7 @@ def test_one_symptom_is_one_cause_unless_the_exceptions_differ(other, same):
 @pytest.mark.parametrize(
     ("line", "codes", "same"), [(141, [409], True), (160, [409], False), (141, [409, 201], False)]
 )
-def test_a_write_that_one_line_abandons_is_one_cause(line, codes, same):
+def test_runs_that_abandon_a_write_at_the_same_source_line_share_a_cause(line, codes, same):
     def run(fault, line, codes):
         finding = failed(fault, "pods", f"E1231 19:46:01.75  39 main.go:{line}] cannot create")
         writes = (Traced(at_s=1, verb="create", resource="pods", code=code) for code in codes)
@@ -79,16 +81,18 @@ def test_a_write_that_one_line_abandons_is_one_cause(line, codes, same):
 
 
 @pytest.mark.parametrize(("secret", "same"), [("a", True), ("b", True), ("c", False)])
-def test_leaks_of_one_secret_or_in_one_line_are_one_cause(secret, same):
+def test_logged_secrets_share_a_cause_if_they_have_the_same_secret_or_log_line(secret, same):
     def leak(key, *secrets):
         logged = tuple(SecretValue(key, Key("", "secrets", "n", name)) for name in secrets)
         record = Record(0)
-        record.violate("no-secret-logged", f"{logged[0]} is in its output", Facts(logged=logged))
+        record.violate(
+            "no-secret-logged", f"{logged[0]} is in the operator's output", Facts(logged=logged)
+        )
         return Diagnosis("no-secret-logged", (), record)
 
     findings = [leak("id", "a", "b")]
     add_finding(findings, leak("key", secret))
-    assert ("its other symptoms: key of" in str(findings[0])) == same
+    assert ("other symptoms: key of" in str(findings[0])) == same
 
 
 @pytest.mark.parametrize(
@@ -110,7 +114,7 @@ def test_leaks_of_one_secret_or_in_one_line_are_one_cause(secret, same):
         ),
     ],
 )
-def test_a_violations_id_is_the_one_that_users_have_stored(invariant, text, detail, stored):
+def test_a_violation_keeps_the_id_that_earlier_releases_gave_it(invariant, text, detail, stored):
     record = Record(0)
     record.violate(invariant, text, Facts(detail))
     assert Diagnosis(invariant, (), record).id == stored
@@ -135,13 +139,13 @@ FRAMES = [{"filename": "main.py", "lineno": 7}, {"filename": "api.py", "lineno":
         {"exception": [{"exc_type": "KeyError", "exc_value": "'colour'", "frames": FRAMES}]},
     ],
 )
-def test_a_traceback_is_read_from_any_field_of_json(entry, padding):
+def test_a_traceback_is_found_in_any_field_of_a_json_log_line(entry, padding):
     error = last_error(output(json.dumps(entry | {"object": padding}) + '\n{"message": "done"}'))
     assert error.text == "KeyError: 'colour' (api.py, line 3)"
     assert error.signature == last_error(output(traceback(7))).signature
 
 
-def test_a_finding_names_the_restart_that_the_test_made():
+def test_a_finding_says_that_the_test_restarted_the_operator():
     record = Record(0, [Moment(0, 2, RestartRequested()), Moment(0, 2, CleanUpStarted())])
     record.violate("finalizers", "it does not go")
     text = str(Diagnosis("finalizers", (), record))
@@ -150,7 +154,7 @@ def test_a_finding_names_the_restart_that_the_test_made():
 
 
 @pytest.mark.parametrize(("name", "index"), [("a", 0), ("b", 1)])
-def test_an_object_that_never_goes_explains_its_failed_recreation(name, index):
+def test_a_stuck_deletion_and_the_failed_recreation_of_that_object_are_one_finding(name, index):
     record = Record(0)
     record.violate("finalizers", "it does not go", Facts(stuck=Key("", "pods", "n", "a")))
     record.violate("path-independence", "differs")
@@ -160,7 +164,7 @@ def test_an_object_that_never_goes_explains_its_failed_recreation(name, index):
 
 
 @pytest.mark.parametrize(("path", "index"), [(".data.size", 0), (".data.colour", 1)])
-def test_a_field_that_is_neither_changed_nor_removed_is_one_finding(path, index):
+def test_an_ignored_change_and_an_ignored_removal_of_a_field_are_one_finding(path, index):
     def stale(path, expected):
         record = Record(0)
         record.violate("path-independence", "differs")
@@ -170,13 +174,13 @@ def test_a_field_that_is_neither_changed_nor_removed_is_one_finding(path, index)
     assert add_finding([stale(".data.size", "2")], stale(path, None)) == index
 
 
-def test_a_failed_probe_for_definitions_is_not_quoted_as_the_last_error() -> None:
+def test_a_denied_crd_listing_of_kopf_is_not_quoted_as_the_last_error() -> None:
     probe = "ERROR GET https://api/customresourcedefinitions -> APIForbiddenError()\n"
     finding = failed("conflict", "secrets", f"ERROR the size is invalid\n{probe}")
     assert finding.error.text == "ERROR the size is invalid"
 
 
-def test_a_field_that_depends_on_the_path_is_not_said_to_vary() -> None:
+def test_a_path_dependent_field_is_not_reported_as_varying_between_runs() -> None:
     finding = evolve(failed("conflict", "secrets", ""), invariant="path-independence")
     key, path, *_ = finding.differences[0]
     mask = Mask().hide([(key, path), (key, ".token")]).with_reported([(key, path)])

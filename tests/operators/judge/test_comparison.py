@@ -49,7 +49,7 @@ def deployment(seed: int, image: str = "v1") -> Record:
 
 
 @pytest.mark.parametrize("seed", range(0, 40, 4))
-def test_the_dependents_of_a_generated_name_are_compared_in_full(seed: int) -> None:
+def test_objects_owned_by_an_object_with_a_generated_name_are_compared_in_full(seed: int) -> None:
     mask = Mask().learn(deployment(seed), deployment(seed + 1))
     assert (mask.learned, mask.names.patterns) == (frozenset(), {("deployments", "worker-*")})
     assert differences(mask, deployment(seed + 2), deployment(seed)) == []
@@ -151,7 +151,9 @@ def test_a_field_is_periodic_if_it_still_changes_at_the_end(times_s: Any, masked
 
 
 @pytest.mark.parametrize(("size", "count"), [(1, 0), (2, 1)])
-def test_a_copy_of_an_object_is_compared_without_its_type(size: int, count: int) -> None:
+def test_a_stored_copy_of_an_object_is_compared_without_its_kind_and_api_version(
+    size: int, count: int
+) -> None:
     def with_copy(**copy: Any) -> Record:
         annotations = {"spec": orjson.dumps(copy).decode()}
         return run(obj("ingresses", "a", metadata={"annotations": annotations}))

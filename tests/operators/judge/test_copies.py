@@ -28,7 +28,7 @@ def beside(fields: Callable[[str], Any], key: Key = WIDGET) -> Scenario:
 IN_STATUS = beside(lambda value: {"status": {"id": value}})
 
 
-def test_a_plain_copy_of_a_secret_is_compared_and_not_shown() -> None:
+def test_a_plain_text_copy_of_a_secret_value_is_compared_but_never_printed() -> None:
     scenario = beside(lambda value: {"data": {"id": digest(value.encode())}}, SECRET)
     copy, hashed = (digest(token.encode()) for token in TOKENS[2:])
     assert differences(scenario, TOKENS) == [
@@ -44,11 +44,13 @@ def test_a_uuid_is_found_in_a_longer_text() -> None:
     ("values", "count"),
     [(TOKENS, 1), ([f"login@41{n}" for n in range(4)], 0), (["ab", "cd", "ef", "gh"], 0)],
 )
-def test_revisions_and_short_values_are_no_copies(values: list[str], count: int) -> None:
+def test_revisions_and_short_values_do_not_count_as_copies_of_a_generated_value(
+    values: list[str], count: int
+) -> None:
     assert len(differences(IN_STATUS, values)) == count
 
 
-def test_an_ignored_copy_may_differ() -> None:
+def test_a_copy_of_a_generated_value_may_differ_if_its_field_is_ignored() -> None:
     assert not differences(IN_STATUS, TOKENS, "widgets.status.id")
 
 
@@ -63,10 +65,10 @@ def test_an_ignored_copy_may_differ() -> None:
     ],
     ids=["annotation", "list in a status", "uid", "one object", "one of two fields"],
 )
-def test_fields_that_need_not_agree(scenario: Scenario) -> None:
+def test_fields_that_only_happen_to_share_a_value_need_not_agree(scenario: Scenario) -> None:
     assert not differences(scenario, UUIDS)
 
 
-def test_fields_that_differ_in_one_fault_free_run_are_no_copies() -> None:
+def test_fields_that_differ_in_any_fault_free_run_do_not_count_as_copies() -> None:
     runs = [IN_STATUS(UUIDS[one], UUIDS[other]) for one, other in ((0, 0), (1, 1), (2, 3))]
     assert not Mask().learn(*runs).compare(IN_STATUS(UUIDS[3], UUIDS[2]), runs[0])

@@ -168,7 +168,9 @@ def test_numeric_annotation_is_ignored_only_if_it_was_incremented(values: str, e
 
 
 @pytest.mark.parametrize(("metadata", "is_lost"), [({}, True), ({"generateName": "s"}, False)])
-def test_a_generated_name_identifies_nothing_in_real_time(metadata: Any, is_lost: bool) -> None:
+def test_equal_generated_names_do_not_identify_the_same_object_in_real_time(
+    metadata: Any, is_lost: bool
+) -> None:
     kept, deleted = run((POD, {"metadata": metadata})), run((POD, {}), (POD, None))
     line = Traced(at_s=0, verb="delete", resource="pods", namespace="n", name="server", code=200)
     deleted.moments.append(Moment(0, 1, line))
@@ -176,7 +178,7 @@ def test_a_generated_name_identifies_nothing_in_real_time(metadata: Any, is_lost
     assert bool(loss(deleted, kept, 1, real_time=True)) == is_lost
 
 
-def test_what_follows_from_a_stuck_deletion_is_no_second_finding() -> None:
+def test_a_difference_caused_by_a_stuck_deletion_is_not_a_second_finding() -> None:
     changed = run((SECRET, {"metadata": {"deletionTimestamp": "now"}}))
     changed.supplied = {SECRET}
     assert tuple(map(len, compare_paths(changed, run((SECRET, {})), Mask()))) == (0, 1)

@@ -22,7 +22,7 @@ SECRET = Key("", "secrets", "n", "login")
 POD = Key("", "pods", "n", "web-0")
 
 
-def test_a_learned_field_is_listed_as_the_pattern_that_overrides_it():
+def test_a_learned_field_is_listed_as_an_ignore_pattern_that_the_user_can_negate():
     runs = [writing((CONFIG, {"items": [{"token": token}]})) for token in ("a", "b", "c", "d")]
     mask, racy = schedules.learn_variations(Mask(), runs)
     (pattern,) = notes.learned_fields(mask)
@@ -89,7 +89,9 @@ def test_a_password_that_a_crash_replaces_is_a_finding_although_its_value_varies
     ("writes", "expect", "is_idle"),
     [([status(phase="Done")], (), True), ([data()], (), False), ([status()], "widget/a", False)],
 )
-def test_a_pass_without_the_main_job_says_so_in_its_first_line(writes, expect, is_idle):
+def test_the_headline_of_a_pass_says_if_the_operator_never_did_its_main_job(
+    writes, expect, is_idle
+):
     record = evolve(writing((WIDGET, {}), *writes), supplied={WIDGET})
     test = OperatorTest(never_run(), steps="wait 1s", expect=expect and (lambda objects: True))
     first_line = str(Verdict(record, Mask(), test=test)).splitlines()[0]
@@ -142,7 +144,7 @@ def test_a_generated_value_in_a_config_map_may_not_be_empty():
     assert [bool(mask.compare(writing(data(token=each)), expected)) for each in ("c", "")] == [0, 1]
 
 
-def test_an_update_that_generates_a_password_anew_is_a_warning():
+def test_an_update_that_regenerates_a_password_is_a_warning():
     direct = passwords_by_step("x")
     mask = Mask().learn(direct, passwords_by_step("y"))
     kept, renewed = (
@@ -154,7 +156,7 @@ def test_an_update_that_generates_a_password_anew_is_a_warning():
 
 
 @pytest.mark.parametrize("key", [CONFIG, SECRET])
-def test_a_generated_line_hides_no_other_line_of_its_file(key):
+def test_a_varying_line_of_a_file_does_not_mask_the_files_other_lines(key):
     def holding(password, size):
         text = f"password={password}\nsize={size}\n".encode()
         record = writing(

@@ -29,18 +29,22 @@ def warnings(verdict: Verdict) -> list[str]:
         ("volume-files/data/cache", "volume-files/data/cache/*"),
     ],
 )
-def test_a_near_miss_is_suggested_and_matches(pattern: str, meant: str) -> None:
+def test_an_unmatched_ignore_pattern_gets_a_similar_suggestion_that_matches(
+    pattern: str, meant: str
+) -> None:
     (warning,) = warnings(verdict_with(pattern))
     assert warning.endswith(f"did you mean {meant!r}?")
     assert not warnings(verdict_with(meant))
 
 
 @pytest.mark.parametrize("pattern", ["configmaps.data.early", "*.size"])
-def test_a_pattern_that_matches_at_any_time_has_no_warning(pattern: str) -> None:
+def test_an_ignore_pattern_that_matches_at_any_time_in_a_run_causes_no_warning(
+    pattern: str,
+) -> None:
     assert not warnings(verdict_with(pattern))
 
 
-def test_a_field_that_only_a_fault_brings_counts_as_a_match() -> None:
+def test_an_ignore_pattern_may_match_a_field_that_appears_only_under_a_fault() -> None:
     verdict = verdict_with("widgets.status.attempts")
     (warning,) = warnings(verdict)
     assert "did you mean" not in warning

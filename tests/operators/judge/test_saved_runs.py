@@ -45,7 +45,7 @@ def test_a_saved_run_with_a_fault_gives_the_released_finding(name, text, release
 
 
 @pytest.mark.parametrize("name", ["kopf-children", "immortal-containers"])
-def test_a_fault_free_run_passes_and_has_done_its_job(name):
+def test_a_saved_fault_free_run_passes_and_shows_the_operators_main_job(name):
     saved = load(name)
     assert not judged(saved["first"], Expectations(None, Mask(), saved["steps"])).violations
     assert not judged(saved["second"], expectations_of(saved)).violations
@@ -56,7 +56,7 @@ def test_a_fault_free_run_passes_and_has_done_its_job(name):
     ("name", "released_id"),
     [("synator", "no-leak-8e5cd7f9"), ("kube-operator", "progress-52ad73f3")],
 )
-def test_a_bug_without_faults_shows_unless_its_invariant_is_off(name, released_id):
+def test_a_saved_fault_free_run_shows_its_bug_unless_the_invariant_is_turned_off(name, released_id):
     saved = load(name)
     expectations = Expectations(None, Mask(), saved["steps"])
     first = judged(saved["first"], expectations)

@@ -38,7 +38,7 @@ ENCODINGS: dict[str, Callable[[str], str]] = {
 
 
 @pytest.mark.parametrize("encode", ENCODINGS.values(), ids=list(ENCODINGS))
-def test_an_encoded_value_is_found_whole_and_a_similar_one_is_not(
+def test_an_encoded_secret_is_found_in_full_and_a_similar_value_is_not(
     encode: Callable[[str], str],
 ) -> None:
     text = encode(VALUE)
@@ -62,7 +62,7 @@ LAYOUTS: dict[str, Callable[[str], str]] = {
 
 
 @pytest.mark.parametrize("lay_out", LAYOUTS.values(), ids=list(LAYOUTS))
-def test_a_wrapped_value_is_found_and_redacted_and_another_key_is_not(
+def test_a_line_wrapped_secret_is_found_and_redacted_and_a_different_key_is_not(
     lay_out: Callable[[str], str],
 ) -> None:
     text = f"before {lay_out(PEM)} after"
@@ -87,7 +87,7 @@ def test_a_wrapped_value_is_found_and_redacted_and_another_key_is_not(
         *((word, f"is {word} now", False) for word in ("v1.2.3", "sha256", "1000Mi", "utf8mb4")),
     ],
 )
-async def test_a_short_value_counts_in_base64_or_as_a_word_like_a_password(
+async def test_a_short_secret_is_found_only_in_base64_or_as_a_password_like_word(
     value: str, log: str, is_found: bool
 ) -> None:
     observer = Observer(OperatorTest(never_run(), steps="wait 1s"), Record(0))
@@ -105,5 +105,5 @@ async def test_a_short_value_counts_in_base64_or_as_a_word_like_a_password(
         "66643778516d3261",
     ],
 )
-def test_a_secret_is_found_as_the_numbers_of_its_bytes(form):
+def test_a_secret_is_found_when_printed_as_a_list_of_byte_values(form):
     assert form in with_spellings({"fd7xQm2a": "password"}, f"map[password:[{form}]]")

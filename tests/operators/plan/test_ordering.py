@@ -57,7 +57,7 @@ def test_time_travel_across_a_recreation_comes_first() -> None:
     assert PlanQueue(plans, Record(0, changes), lambda run: 0).pop() == plans[1]
 
 
-def test_earlier_failures_come_first_and_earlier_passes_last() -> None:
+def test_runs_that_failed_in_earlier_searches_are_tried_before_runs_that_passed() -> None:
     plans = [plan("crash-after", "create"), plan("conflict", "patch"), Plan(3, (), "--seed 3")]
     turns = dict(zip(map(name_of, plans), (1, 0, -1), strict=True))
     queue = PlanQueue(plans, Record(0), turns.__getitem__)

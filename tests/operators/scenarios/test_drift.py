@@ -60,7 +60,7 @@ def exemptions(verdict: Verdict) -> set[str]:
     return {each.exemption.name for each in verdict.exemptions} & {"slow", "never-repaired"}
 
 
-def test_an_object_that_only_a_restart_repairs_is_a_finding() -> None:
+def test_drift_that_only_an_operator_restart_repairs_is_a_finding() -> None:
     verdict = search_drift("at a restart")
     (finding,) = verdict.findings
     assert (finding.invariant, finding.scenario) == ("drift", "drift-delete:configmaps")
@@ -114,16 +114,18 @@ POD = Key("", "pods", "n", "web-x7b2k")
         ([data(), (CONFIG, None)], []),
     ],
 )
-def test_one_lasting_object_of_each_resource_drifts(writes: Any, drifts: list[Drift]) -> None:
+def test_drift_scenarios_damage_one_surviving_object_of_each_resource(
+    writes: Any, drifts: list[Drift]
+) -> None:
     assert [scenario.drift for scenario in scenarios_of(*writes)] == drifts
 
 
-def test_the_users_objects_do_not_drift_and_the_oracle_can_be_turned_off() -> None:
+def test_drift_scenarios_spare_the_users_objects_and_can_be_turned_off() -> None:
     assert scenarios_of(data(), supplied=[CONFIG]) == []
     assert scenarios_of(data(), status(), without="drift") == []
 
 
-def test_drift_follows_the_deletions_and_soon_takes_turns_with_the_fields() -> None:
+def test_drift_scenarios_run_after_deletions_and_then_alternate_with_field_changes() -> None:
     drifts = [Scenario("drift", [], drift=Drift(CONFIG))] * 6
     queue = ScenarioQueue([Scenario("delete", []), change_scenario("a"), *drifts])
     order = [queue.pop().name for _ in range(len(queue))]

@@ -48,7 +48,7 @@ def early_faults(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("early_faults")
-def test_early_fault_is_not_blamed_for_a_race_that_the_schedules_then_show() -> None:
+def test_an_early_fault_is_not_blamed_for_a_race_that_fault_free_schedules_also_show() -> None:
     verdict = search_scenarios(databases(claim_twice, faults="api-delay"), budget=1)
     assert [(finding.invariant, finding.scenario) for finding in verdict.findings] == [
         ("race", "steps")
@@ -57,7 +57,7 @@ def test_early_fault_is_not_blamed_for_a_race_that_the_schedules_then_show() -> 
 
 
 @pytest.mark.usefixtures("early_faults")
-def test_early_failure_is_judged_after_the_schedules_even_if_the_time_is_up() -> None:
+def test_an_early_failure_is_judged_after_the_fault_free_runs_even_if_time_is_up() -> None:
     heard: list[tuple[int, int, int]] = []
 
     def progress(verdict: Verdict, planned: int) -> None:
@@ -69,7 +69,9 @@ def test_early_failure_is_judged_after_the_schedules_even_if_the_time_is_up() ->
 
 
 @pytest.mark.parametrize("run_search", [search, search_scenarios])
-def test_progress_hears_of_a_finding_before_the_other_fault_free_runs(run_search: Any) -> None:
+def test_progress_callback_gets_a_finding_before_the_remaining_fault_free_runs(
+    run_search: Any,
+) -> None:
     def progress(verdict: Verdict, planned: int) -> None:
         raise InterruptedError(f"{verdict.findings[0].invariant} in {verdict.fault_free_runs} run")
 

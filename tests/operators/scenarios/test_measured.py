@@ -60,7 +60,7 @@ def test_updates_are_checked_although_the_operator_drops_a_field(follows_updates
     assert "path-independence" in verdict.evidence.checked
 
 
-def test_specs_that_never_agree_are_not_measured():
+def test_path_independence_is_not_measured_if_the_final_specs_never_agree():
     colours = []
 
     def notes_the_first_size(spec, is_new):
@@ -73,7 +73,7 @@ def test_specs_that_never_agree_are_not_measured():
     assert "path-independence" not in verdict.evidence.checked
 
 
-def test_runs_without_any_work_are_not_measured():
+def test_path_independence_is_not_measured_if_the_operator_does_no_work():
     verdict = search_update(lambda spec, is_new: spec, works=False)
     assert "wrote nothing that could be compared" in verdict.not_measured[0]
     assert "path-independence" not in verdict.evidence.checked

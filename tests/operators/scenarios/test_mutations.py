@@ -116,7 +116,7 @@ def test_schemaless_spec_is_mutated_from_the_examples_fields() -> None:
 @pytest.mark.parametrize(
     "pattern", [r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$", r"^(\d+(ms|s))+$", r"^v\d+\.\d+$", r"^[^/]+/x$"]
 )
-def test_examples_match_their_pattern(pattern: str) -> None:
+def test_generated_example_strings_match_the_schema_pattern(pattern: str) -> None:
     examples = example_matches(pattern)
     assert len(examples) > 1
     assert all(re.search(pattern, example) for example in examples)

@@ -46,7 +46,7 @@ def test_the_scenarios_cover_prefixes_deletions_and_every_field() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_recreating_applies_the_examples_other_objects_again() -> None:
+def test_the_recreate_scenario_applies_the_examples_other_objects_again() -> None:
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}}
     scenarios = list_scenarios(widgets(example=[secret, widget(size=3)]))
     reapplied = [
@@ -134,7 +134,7 @@ def test_kopf_handler_with_a_late_or_obsolete_retry_is_not_a_finding(folder: Pat
     idle, warning = verdict.warnings
     assert "only bookkeeping" in idle.text
     assert (warning.scenario, warning.also) == ("rollback:spec.colour", ())
-    assert "it is not retried" in warning.text
+    assert "is not retried" in warning.text
 
 
 NEEDS_DATABASE = """
@@ -227,16 +227,16 @@ def test_update_blocked_by_an_unreachable_server_is_only_a_warning(folder):
     test = OperatorTest(program, setup=CRD, example=widget(size=3), schedules=1, settle_s=10)
     verdict = search_scenarios(test, scenarios="remove:*", with_faults=False)
     assert verdict.findings == []
-    assert "it may be waiting for its server" in verdict.warnings[-1].text
+    assert "the operator may be waiting for its server" in verdict.warnings[-1].text
 
 
 def test_an_example_needs_a_custom_resource() -> None:
     example = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}
-    with pytest.raises(InvalidTest, match="example: it has no custom resource"):
+    with pytest.raises(InvalidTest, match="example: the manifest has no custom resource"):
         list_scenarios(widgets(example=example, without="progress"))
 
 
-def test_time_that_ends_before_the_first_scenario_is_no_pass() -> None:
+def test_a_search_whose_time_ends_before_the_first_scenario_does_not_pass() -> None:
     verdict = search_scenarios(widgets(), with_faults=False, time_s=0)
     assert not verdict.passed
     assert "proves nothing: no scenario was run" in verdict.headline
