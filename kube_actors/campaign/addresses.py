@@ -1,4 +1,4 @@
-"""Finds the IP addresses in a test's input, to choose a pod network that suits them."""
+"""Finds the IP addresses in a test's input, to choose a pod network that suits those addresses."""
 
 import base64
 import os

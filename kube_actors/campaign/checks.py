@@ -35,7 +35,7 @@ _SUFFIXES = (*MANIFEST_SUFFIXES, ".py")
 
 
 class UnknownName(AssertionError):
-    """A check names a kind, resource or field that the cluster does not have, or not yet."""
+    """A check names a kind, resource or field that the cluster does not have, at least not yet."""
 
 
 class _Objects(dict[str, list[Object]]):

@@ -15,7 +15,7 @@ T = TypeVar("T")
 
 @define
 class _Way(Generic[T]):
-    """An input that reaches a state, its cost, and how often the state was reached or chosen."""
+    """An input that reaches a state, with its cost and the state's counts of visits and choices."""
 
     start: T
     cost: float

@@ -1,4 +1,4 @@
-"""Keeps Helm away from the user's clusters and settings."""
+"""Isolates Helm from the user's clusters and settings."""
 
 import os
 from collections.abc import Iterator

@@ -1,8 +1,8 @@
 """The recording of a run, from which reports are made.
 
 It has four lists: events on lanes (a member, client or actor), messages between lanes, fault
-windows, and violations. Any simulation can write one. It is stored as JSON lines; an invalid line
-is rejected with its number.
+windows, and violations. Any simulation can write a recording. It is stored as JSON lines; an
+invalid line is rejected with its number.
 """
 
 import json
@@ -46,9 +46,10 @@ class RecordedEvent:
     ``pause``, ``resume``, ``operation``, ``object``, ``note``. Others are shown as they are.
 
     A ``write`` has ``ended_s`` and a ``fate``: ``durable``, ``kept`` (by a power loss, without
-    ``on_durable``), ``lost``, ``wiped`` (durable until the disk was lost) or ``unsynced``. ``lost``
-    names the records that a crash or a wipe took; a crash's has the time of the oldest write,
-    ``since_s``, and the number of ``outputs`` since: messages and replies, each an ``unsynced``.
+    ``on_durable``), ``lost``, ``wiped`` (durable until the disk was lost) or ``unsynced``. A
+    ``lost`` event names the records that a crash or a wipe destroyed. After a crash it also has the
+    time of the oldest lost write (``since_s``), and the number of messages and replies sent since
+    (``outputs``), each of which has an ``unsynced`` event.
     """
 
     step: int
@@ -61,7 +62,7 @@ class RecordedEvent:
 
 @frozen
 class RecordedMessage:
-    """One message between two lanes; ``received_s`` is None for one that never arrived.
+    """One message between two lanes; ``received_s`` is None if the message never arrived.
 
     ``fate`` is ``delivered``, ``lost`` (chance), ``cut`` (a partition) or ``duplicate`` (a second
     delivery of what was already sent).
@@ -79,7 +80,7 @@ class RecordedMessage:
 
 @frozen
 class RecordedWindow:
-    """A time in which a fault was in force on some lanes; ``end_s`` None means to the end."""
+    """A period in which a fault was active on some lanes; an ``end_s`` of None means to the end."""
 
     lanes: tuple[str, ...]
     begin_s: float
@@ -127,7 +128,7 @@ class Recording:
         )
 
     def lane(self, *names: str) -> None:
-        """Fix the order of lanes before they have any events."""
+        """Declare a lane before it has any events, to fix the display order."""
         for name in names:
             self.lanes.setdefault(name)
 
@@ -203,7 +204,7 @@ class Recording:
         return max(times, default=0.0)
 
     def to_json_lines(self) -> str:
-        """Write a header line and then one line for each thing recorded."""
+        """Write a header line, and then a line for each event, message, fault and violation."""
         header = _Header(FORMAT, self.scenario, self.seed, tuple(self.lanes))
         lines = [_encode(_CONVERTER.write(header))]
         for record_type, records in self._records():

@@ -10,7 +10,7 @@ R = TypeVar("R")
 
 @frozen
 class Repetitions(Generic[R]):
-    """The reruns of a failed run, and which of them failed again."""
+    """The reruns of a failed run, and which reruns failed again."""
 
     runs: tuple[R, ...]
     failures: tuple[R, ...]
@@ -24,7 +24,7 @@ class Repetitions(Generic[R]):
 def repeat(
     reruns: Iterable[R], fails: Callable[[R], object], *, counts_all: bool = False
 ) -> Repetitions[R]:
-    """Take ``reruns`` until one ``fails``. With ``counts_all``, take all of them."""
+    """Make ``reruns`` until a rerun ``fails``. With ``counts_all``, make all reruns."""
     runs: list[R] = []
     failures: list[R] = []
     for run in reruns:

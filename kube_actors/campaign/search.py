@@ -34,7 +34,7 @@ class Budget:
         expired: Returns True once the time is up.
         interrupted: Returns True after a Ctrl-C that was caught instead of raised.
         keeps_started: Also check before each run, and keep the results of the runs in progress when
-            the time is up. Otherwise they are dropped, as if there were one worker.
+            the time is up. Otherwise those results are dropped, as if there were one worker.
         reached: The limit that the last check found, if any.
     """
 

@@ -1,8 +1,8 @@
 """The kinds, resources and fields that a check may name. Pure.
 
-A check that names something no object can have would pass without looking at anything, as soon as
-it says ``count: 0``, ``null`` or ``all(…)``. The known names are those of the built-in kinds and of
-the CustomResourceDefinitions in the cluster.
+A check with a misspelt name would pass without testing anything if it says ``count: 0``, ``null``
+or ``all(…)``. The known names come from the built-in kinds and the CustomResourceDefinitions in the
+cluster.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -45,7 +45,7 @@ def _with_root_fields(schema: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def suggestion(name: str, known: Iterable[str], builtin_field: str = "") -> str:
-    """Return "; did you mean …?" for a misspelled name, or "" if no ``known`` one is close.
+    """Return "; did you mean …?" for a misspelled name, or "" if no ``known`` name is close.
 
     If the name is that of a built-in kind, that kind's attribute ``builtin_field`` is suggested.
     """
@@ -67,7 +67,7 @@ def resource_problem(resource: object, objects: Objects) -> str:
 
 
 def pattern_problem(pattern: Object, objects: Objects) -> Problem | None:
-    """Find the first kind, field or value in a part of an object that no object can have."""
+    """Find the first kind, field or value in a partial manifest that no object can have."""
     name = pattern["kind"]
     version = str(pattern.get("apiVersion", "*"))
     kinds = list(_kinds(objects))

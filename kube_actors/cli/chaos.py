@@ -46,7 +46,7 @@ class _OptionsFirst(SectionedGroup):
     sections={
         "Test manifests in a new cluster": ("run",),
         "Break a running cluster": ("list", "inject", "end", "heal", "api"),
-        "Short forms of inject and end": [verb for verb in _VERBS if verb != "heal"],
+        "Shortcuts to inject and heal faults": [verb for verb in _VERBS if verb != "heal"],
     },
 )
 @kubeconfig_option

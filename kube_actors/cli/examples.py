@@ -50,7 +50,7 @@ def examples(names: tuple[str, ...], everything: bool, to: Path) -> None:
     chosen = [_resolve(name) for name in names]
     if not chosen and not everything:
         echo(*(f"{Path(name).stem:20}{about}" for name, about in EXAMPLES.items()))
-        echo("", "To copy one into ./examples: kube-actors examples NAME")
+        echo("", "To copy an example into ./examples: kube-actors examples NAME")
     for name in EXAMPLES if everything else chosen:
         try:
             written = [_copy(_source() / file, to / file) for file in _files(name)]

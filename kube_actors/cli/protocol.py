@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from kube_actors.consensus import Protocol
 
 PROTOCOL_HELP: Final = "Run the store on this lab protocol: a built-in name, or file.py:Class."
-OPTION_HELP: Final = "An option of that protocol; may be repeated."
+OPTION_HELP: Final = "An option of the --protocol; may be repeated."
 
 
 def protocol_of(options: Mapping[str, Any]) -> "Protocol | None":

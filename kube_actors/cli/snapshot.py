@@ -84,7 +84,7 @@ def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
             f"{file} ({_position(old)}) was not replaced, because the new snapshot "
             f"({_position(new)}) may not continue it, and {_BEHIND}; save it under another name"
         )
-    _keep_copy(file, data, old.sha256, "may have data that the new one lacks")
+    _keep_copy(file, data, old.sha256, "may have data that the new snapshot lacks")
 
 
 def _keep_copy(file: Path, data: bytes, digest: str, why: str) -> None:

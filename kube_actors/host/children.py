@@ -1,4 +1,4 @@
-"""Child processes whose result does not depend on what this process does with signals.
+"""Starts child processes whose results do not depend on this process's signal handling.
 
 If SIGCHLD is ignored, or other code calls ``waitpid(-1)``, a child's exit status is gone before we
 ask, and ``subprocess`` then reports 0. Ignored and blocked signals are also inherited across exec.

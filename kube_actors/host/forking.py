@@ -1,7 +1,7 @@
 """Fork safety: a child process keeps none of a cluster's ports, connections and locks.
 
-A child inherits every descriptor but only the forking thread. A copy that nobody serves would keep
-a port bound, a connection open or a directory locked after the parent has closed its own.
+A child inherits every descriptor but only the forking thread. An unused copy of a descriptor would
+keep a port bound, a connection open or a directory locked after the parent has closed its own.
 """
 
 import ctypes

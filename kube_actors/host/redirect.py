@@ -199,8 +199,8 @@ def _copy_options(old: socket.socket, new: socket.socket) -> None:
 def redirect_this_thread(holder: socket.socket, routes: Mapping[str, int]) -> None:
     """Redirect the connections of the calling thread and of its future threads and processes.
 
-    The supervisor is a child process, which exits after all of those. It cannot be a thread,
-    because C code may call ``connect`` while it holds the GIL. Raises OSError.
+    The supervisor is a child process, which exits after all the redirected processes. It cannot be
+    a thread, because C code may call ``connect`` while it holds the GIL. Raises OSError.
     """
     ours, theirs = socket.socketpair()
     with ours, theirs:

@@ -1,4 +1,4 @@
-"""The user and group IDs that this process may use: all, subordinate ones, or only its own."""
+"""The user and group IDs that this process may use: all, subordinate IDs, or only its own."""
 
 import os
 import shutil

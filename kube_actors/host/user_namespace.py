@@ -73,7 +73,7 @@ def enter_user_namespace(clean_up: Callable[[], object]) -> str:
 
 
 def as_real_user(argv: Sequence[str]) -> list[str]:
-    """Wrap a command line that must stay in the namespace, so that it sees the user's own IDs."""
+    """Wrap a command that must stay in the user namespace, so that it sees the user's own IDs."""
     if not _real_ids:
         return list(argv)
     maps = (f"{number} 0 1" for number in _real_ids)

@@ -2,7 +2,7 @@
 
 Throughout this package a node is a member of the protocol's group, not a Kubernetes Node.
 ``load_protocol`` finds a protocol, ``simulate`` runs one seed, and ``run_seeds`` runs many and
-shrinks the faults of the first that fails. The package imports nothing of Kubernetes.
+shrinks the faults of the first failing seed. The package imports nothing of Kubernetes.
 """
 
 from typing import TYPE_CHECKING

@@ -1,4 +1,4 @@
-"""Guards against protocols that escape a driver: endless handlers, and state that nodes share.
+"""Guards against protocols that evade the driver: endless handlers, and shared node state.
 
 Each guard surrounds a whole run or search, and costs nothing per step.
 """
@@ -154,7 +154,7 @@ class SharedState:
         """Reset the changed variables for the block; yield an error text, or "" if none changed.
 
         Unless ``from_start`` is set, a small value stays as it is now, so that a constant which
-        ``on_start`` computes is still there. A large one, such as a log, is too slow to copy.
+        ``on_start`` computes is still there. A large value, such as a log, is too slow to copy.
         """
         current = {variable: variable.get() for variable in self.changed()}
         self._resets = _copy_values(current) if not from_start else {}
@@ -190,7 +190,7 @@ def _methods(owner: type) -> Iterator[FunctionType]:
 
 
 def _variables(node: type[Node]) -> Iterator[_Variable]:
-    """Yield the variables of a protocol's modules, its class and bases, and the classes there."""
+    """Yield the variables of a protocol's modules, their classes, and the protocol's bases."""
     owners = list(node.__mro__[:-1])
     modules = {id(method.__globals__): method for method in _methods(node)}
     for method in modules.values():
@@ -229,7 +229,7 @@ def _snapshot(value: Any, depth: int = _DEPTH_MAX) -> object:
 
 
 def _locate_assignment(path: str, name: str, after: str = "") -> str:
-    """Locate the first assignment to a name, from the line that matches ``after``."""
+    """Locate the first assignment to a name, starting at the line that matches ``after``."""
     lines = list(enumerate(linecache.getlines(path), 1))
     first = next((number for number, line in lines if re.match(after, line)), 1)
     for number, line in lines[first - 1 :]:

@@ -103,11 +103,11 @@ class NodeActor(NodeDriver):
         await self._disk.save(None, entries)
 
     def reply(self, request_id: int, value: Any) -> None:
-        """Answer a client, at whichever node it waits."""
+        """Send a reply to a client, through the node at which the client waits."""
         self._complete(PeerOutcome(request_id, value, is_rejected=False))
 
     def reject(self, request_id: int) -> None:
-        """Fail the call of a client, at whichever node it waits."""
+        """Reject a client's request, through the node at which the client waits."""
         self._complete(PeerOutcome(request_id, None, is_rejected=True))
 
     def _complete(self, outcome: PeerOutcome) -> None:

@@ -200,7 +200,7 @@ def test_a_spread_constraint_is_not_advised_if_a_drain_would_undo_the_spread():
         result_of(found, changes, [drain, kill("b", 30, 150)], group="moved")
     )
     assert weakness.under == "drain node/a + kill node/b"
-    assert weakness.remedy.text.startswith("run it in more than 3 nodes")
+    assert weakness.remedy.text.startswith("run the pods in more than 3 nodes")
 
 
 def test_the_seed_determines_the_fault_times_of_the_sweep():

@@ -137,7 +137,9 @@ def chosen(read: Read, spec: str) -> set[str]:
         ("pods: {shop: [d, gone], default: [c]}, labelSelectors: {app: web}", "cd"),
     ],
 )
-def test_selector_chooses_its_pods(read: Read, selector: str, names: str) -> None:
+def test_a_chaos_mesh_selector_chooses_the_expected_pods(
+    read: Read, selector: str, names: str
+) -> None:
     assert chosen(read, f"mode: all, selector: {{{selector}}}") == {names}
 
 
@@ -159,7 +161,7 @@ def test_chaos_mesh_mode_samples_pods_across_namespaces(
 
 
 @pytest.mark.anyio
-async def test_faults_of_one_experiment_hit_the_same_pod_of_a_cluster(read: Read) -> None:
+async def test_faults_of_one_chaos_mesh_experiment_hit_the_same_pod(read: Read) -> None:
     netem = "action: netem, delay: {latency: 1s}, loss: {loss: '5'}, duration: 1s"
     chaos = f"networkChaos: {{mode: one, selector: {{nodeSelectors: {{zone: a}}}}, {netem}}}"
     entries = read("Schedule", f"schedule: '@every 5s', type: NetworkChaos, {chaos}")
@@ -194,7 +196,7 @@ def test_schedule_starts_experiments_when_due(read: Read, spec: str, times: list
     assert [entry.at_s for entry in read("Schedule", f"type: PodChaos, schedule: {spec}")] == times
 
 
-def test_recurring_fault_may_find_its_container_down(read: Read) -> None:
+def test_a_recurring_fault_is_skipped_if_its_container_is_already_down(read: Read) -> None:
     chaos = f"podChaos: {{{ONE}, action: container-kill, containerNames: [c]}}"
     entries = read("Schedule", f"schedule: '@every 2s', type: PodChaos, {chaos}")[:3]
     pod = "metadata: {name: a, labels: {app: web}}, spec: {containers: [{name: c, image: c}]}"
@@ -259,7 +261,9 @@ def test_unsupported_chaos_mesh_objects_are_rejected(
         read(kind, spec)
 
 
-def test_list_from_kubectl_is_read_without_its_paused_experiments(tmp_path: Path) -> None:
+def test_a_kubectl_list_of_chaos_mesh_objects_is_read_without_the_paused_experiments(
+    tmp_path: Path,
+) -> None:
     head = {"apiVersion": "chaos-mesh.org/v1alpha1", "kind": "PodChaos", "status": {}}
     paused = {"annotations": {"experiment.chaos-mesh.org/pause": "true"}}
     items = [

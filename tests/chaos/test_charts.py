@@ -119,7 +119,7 @@ def test_hooks_run_in_order_with_lookups_volumes_and_scripted_images(tmp_path):
         ("no-such-program", 2, "this machine lacks something that migrate-"),
     ],
 )
-def test_a_failed_hook_is_a_finding_unless_the_machine_is_at_fault(
+def test_a_failed_helm_hook_is_a_finding_unless_the_host_machine_caused_it(
     script, expected, text, tmp_path
 ):
     code, output = run_chart(tmp_path, [hook("migrate", script), *app("web")])

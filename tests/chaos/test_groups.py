@@ -123,7 +123,7 @@ def test_outage_limits_apply_only_to_faults_that_leave_a_majority(size):
     assert stopped == {1, max((size - 1) // 2, 1), size // 2 + 1, size}
 
 
-def test_short_faults_that_lose_data_come_first_and_some_partitions_outlast_two_minutes():
+def test_data_loss_faults_run_first_and_some_partitions_last_over_two_minutes():
     app, _, groups = group_of(3)
     experiments = sweep(REAL, app, (), POSSIBLE, 0, groups)
     titles = [each.title for each in experiments]
@@ -144,7 +144,7 @@ def dials(sources, destinations):
 
 @pytest.mark.parametrize("size", [2, 3])
 @pytest.mark.parametrize("elector", ["the API", "etcd", "watch"])
-def test_the_primary_is_cut_off_from_its_electors_but_not_from_its_clients(elector, size):
+def test_a_failover_partition_cuts_the_primary_from_its_electors_but_not_its_clients(elector, size):
     app = application(db=(size, "db"), etcd=(3, "etcd"), watch=(3, "watch"), web=(2, "web"))
     members, clients = pods("db", size), pods("web", 2)
     packets = talk(product(clients, members)) | talk(product(["db-0"], members[1:]), 50)
@@ -334,7 +334,7 @@ def test_a_split_brain_is_found_on_virtual_time(is_safe, invariants, tmp_path):
     assert {each.invariant for each in split.violations} == invariants
 
 
-def test_only_a_crash_loses_what_a_primary_with_a_lease_has_not_replicated(tmp_path):
+def test_a_leased_primary_loses_unreplicated_writes_only_in_a_crash(tmp_path):
     rows, lease = {"db-0": b"", "db-1": b""}, {"holder": "db-0", "renewed_s": math.inf}
 
     async def serve(container):

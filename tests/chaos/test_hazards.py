@@ -49,7 +49,7 @@ def warnings_of(result):
 
 
 @pytest.mark.parametrize("provisioner", [LOCAL_PROVISIONER, DISK_PROVISIONER])
-def test_a_claim_of_the_default_class_counts_as_a_network_disk_with_or_without_root(provisioner):
+def test_a_default_class_claim_counts_as_a_network_disk_with_or_without_root(provisioner):
     spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": "standard"}
     spec["claimRef"] = {"namespace": "default", "name": "data"}
     volume = {"metadata": {"annotations": {PROVISIONED_BY: provisioner}}, "spec": spec}
@@ -135,7 +135,9 @@ def test_the_load_balancer_drops_a_dead_node_after_its_health_checks():
         ("rancher.io/local-path", {}, "local"),
     ],
 )
-def test_the_kind_of_volume_follows_from_the_provisioner(provisioner, parameters, kind):
+def test_the_kind_of_a_substitute_volume_follows_from_the_classs_provisioner(
+    provisioner, parameters, kind
+):
     assert volume_kind({"provisioner": provisioner, "parameters": parameters}) == kind
 
 

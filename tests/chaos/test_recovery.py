@@ -115,7 +115,7 @@ def test_a_server_that_stops_crashing_has_recovered(lives_s, faults_s):
     assert (result.violation, "recovered-crash" in exemptions(result)) == (None, True)
 
 
-def test_the_wait_for_a_crash_does_not_dilute_the_share_of_failed_requests():
+def test_waiting_for_a_late_crash_does_not_lower_the_share_of_failed_requests():
     def traffic(annotations):
         manifests = app("web", container=PROBE, annotations=SLOW | annotations)
         result = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=web]")), 0)

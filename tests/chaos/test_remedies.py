@@ -22,7 +22,7 @@ def hook(script):
         ([hook("sleep 5"), {}], 30, "give each of its containers a preStop sleep"),
     ],
 )
-def test_a_pre_stop_sleep_is_not_advised_if_the_pod_already_has_one(containers, grace_s, advice):
+def test_a_pre_stop_sleep_is_not_advised_if_the_pod_already_sleeps(containers, grace_s, advice):
     pod = {"spec": {"containers": containers, "terminationGracePeriodSeconds": grace_s}}
     assert sleep_before_stop(Workload(pod)).text == advice
 

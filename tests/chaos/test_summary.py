@@ -44,7 +44,7 @@ def test_an_outage_that_breaks_no_limit_is_the_headline(tmp_path):
     assert not chaos.headline([quiet], [], is_complete=False)[1]
 
 
-def test_axes_have_round_numbers():
+def test_plot_axes_end_at_round_numbers():
     assert ticks(437) == [0, 100, 200, 300, 400]
     assert ticks(1) == [0, 0.2, 0.4, 0.6, 0.8, 1]
     assert [round_up(value) for value in (1, 3, 10, 2017)] == [1, 5, 10, 5000]

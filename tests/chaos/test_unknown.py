@@ -72,7 +72,7 @@ def test_a_probe_that_never_succeeds_fails_the_start():
     assert (result.violation.invariant, result.injected) == ("start", [])
 
 
-def test_a_request_that_waits_out_an_outage_counts_towards_it_but_does_not_fail():
+def test_a_request_that_waits_through_an_outage_counts_as_outage_time_but_not_as_failed():
     traffic = Traffic.of((), 9, 1, {3: Failure("timed out", 1), 4: Failure(WAITED, 1)})
     assert (traffic.outage_s, traffic.failed) == (2, 1)
 
@@ -107,7 +107,7 @@ def test_a_simulate_annotation_without_effect_gets_a_warning():
 
 @pytest.mark.system
 @pytest.mark.parametrize("seeds", [(10, 11), range(5)])
-def test_the_verdict_agrees_with_an_independent_record(seeds):
+def test_the_verdict_agrees_with_an_independent_record_of_pods_and_links(seeds):
     counts = judge(seeds)
     assert counts["cases over their limit"]
     assert counts["false passes"] == counts["understated outages"] == counts["false alarms"] == 0

@@ -137,7 +137,7 @@ def test_a_fault_on_a_pod_makes_the_loads_requests_fail(fault):
 
 
 @pytest.mark.system
-def test_counting_steady_requests_gives_the_same_figures_as_sending_them(monkeypatch):
+def test_computed_request_counts_equal_the_counts_of_really_sending_the_requests(monkeypatch):
     plan = plan_of(app("web", 2), faults.Kill("node/node-1"), 20.03)
     plan = evolve(plan, schedule=faults.Schedule([evolve(plan.schedule.entries[0], at_s=3.03)]))
     counted = chaos.run_once(plan, 0).traffic["service/default/web"]
@@ -199,7 +199,7 @@ def test_properties_that_pods_report_are_checked(bug, tmp_path):
 
 
 @pytest.mark.system("kubectl")
-def test_a_failure_of_the_sweep_replays_and_its_patch_cures_it(tmp_path, monkeypatch):
+def test_a_sweep_failure_can_be_replayed_and_its_suggested_patch_fixes_it(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(Path(KUBECTL).parent), prepend=os.pathsep)
     monkeypatch.chdir(tmp_path)
     Path("app.yaml").write_text(yaml.safe_dump_all(json.loads(json.dumps(app("web", 2)))))
@@ -246,7 +246,7 @@ def test_more_replicas_are_not_advised_for_a_service_that_selects_only_one_pod()
     found = verdict(plan_of(manifests, faults.RolloutRestart("statefulset/default/db")))[
         "db"
     ].weakness
-    assert (found.cause, found.remedy.text) == ("it selects 1 of 2 pods", "")
+    assert (found.cause, found.remedy.text) == ("the Service selects 1 of 2 pods", "")
 
 
 @pytest.mark.system
@@ -280,7 +280,7 @@ def test_a_deleted_bare_pod_fails_a_user_schedule_but_not_the_sweep():
     ],
     ids=["simulated", "sqlite", "seen-by-python"],
 )
-def test_behaviour_that_is_not_simulated_gives_a_warning(code, expected, tmp_path):
+def test_behaviour_that_the_simulation_lacks_gives_a_warning(code, expected, tmp_path):
     code = f"import os, socket, sqlite3, time; os.chdir('/data'); {code}; time.sleep(1e6)"
     container = {
         "command": ["python", "-c", code],

@@ -170,7 +170,7 @@ def chaos_run(tmp_path, manifests, fault, *options):
 
 
 @pytest.mark.system("nft")
-def test_a_site_is_down_with_its_database_over_http_and_https(tmp_path):
+def test_a_site_counts_as_down_while_its_database_is_down_over_http_and_https(tmp_path):
     needs_database = "200 if database_answers() else 500"
     manifests = [
         *real("db", DATABASE),

@@ -86,7 +86,7 @@ def test_lost_and_duplicated_writes_are_reported_but_late_or_unacknowledged_writ
     assert "of which 1 lost and 1 applied twice; 2 with an unknown outcome" in page
 
 
-def test_a_correct_store_passes_with_evidence(plan):
+def test_a_correct_store_passes_and_lists_what_was_checked(plan):
     result = chaos.run_once(plan(store := Store()), 0)
     assert (result.violation, result.writes.acknowledged) == (None, store.count)
     assert "acknowledged writes" in result.evidence.checked

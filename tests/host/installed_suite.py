@@ -15,7 +15,7 @@ from tests.examples.manual import Block, read_blocks
 
 IS_LINUX = sys.platform == "linux"
 README = [block for block in read_blocks() if block.page == "README.md" and block.runs]
-SIMULATED = "pods are simulated, because real ones need Linux"
+SIMULATED = "pods are simulated, because real pods need Linux"
 
 CLIENT = """
 import anyio

@@ -37,7 +37,7 @@ def test_run_child_raises_for_a_missing_program_or_a_timeout():
 
 @pytest.mark.anyio
 @pytest.mark.real_time
-async def test_a_failed_network_tool_raises():
+async def test_a_network_tool_that_fails_raises_an_error():
     with pytest.raises(OSError, match="nft: wrong"):
         await run_tool("nft", ["/bin/sh", "-c", "echo wrong >&2; exit 1"], ())
 

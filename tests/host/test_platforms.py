@@ -64,7 +64,9 @@ def output_of(command: list[str]) -> list[str]:
 
 @pytest.mark.system
 @pytest.mark.parametrize(("platform", "fully_synced"), [("macos", "yes"), ("windows", "None")])
-def test_a_cluster_keeps_its_pods_on_disk(platform: str, fully_synced: str, tmp_path: Path) -> None:
+def test_a_cluster_keeps_its_pods_on_disk_on_each_imitated_platform(
+    platform: str, fully_synced: str, tmp_path: Path
+) -> None:
     locked, phase, rejection, synced = output_of(on(platform, ON_DISK, tmp_path))
     assert (locked, phase, synced) == ("locked", "Running", fully_synced)
     assert "needs Linux" in rejection
@@ -72,7 +74,7 @@ def test_a_cluster_keeps_its_pods_on_disk(platform: str, fully_synced: str, tmp_
 
 
 @pytest.mark.system
-def test_up_serves_and_stops_without_the_loops_signal_handlers(tmp_path: Path) -> None:
+def test_up_serves_and_stops_on_a_platform_without_asyncio_signal_handlers(tmp_path: Path) -> None:
     options = ("--runtime=simulated", "--masters=1", "--nodes=1", "--listen=127.0.0.1:0")
     command = on("windows", COMMAND, "up", *options, f"--kubeconfig={tmp_path / 'config'}")
     with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as up:
@@ -85,7 +87,7 @@ def test_up_serves_and_stops_without_the_loops_signal_handlers(tmp_path: Path) -
 
 
 @pytest.mark.system
-def test_commands_name_the_platform_that_they_need_and_all_other_modules_import() -> None:
+def test_commands_name_the_platform_that_they_need_and_all_other_modules_can_be_imported() -> None:
     code = """
 import importlib, pathlib, sys
 from click.testing import CliRunner
@@ -116,7 +118,7 @@ def test_run_falls_back_to_simulated_pods_and_returns_the_exit_code() -> None:
     command = on("windows", COMMAND, "run", "--", "sh", "-c", 'test -f "$KUBECONFIG" && exit 7')
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 7, done.stderr
-    assert "pods are simulated, because real ones need Linux" in done.stderr
+    assert "pods are simulated, because real pods need Linux" in done.stderr
 
 
 @pytest.mark.system
@@ -126,12 +128,12 @@ def test_the_demo_passes_with_coroutine_pods(
     monkeypatch.setattr(scenario, "runs_processes", lambda: False)
     scenario.run_demo(backend="trio", manifest=None)
     output = capsys.readouterr().out
-    assert "Pods are coroutines, because real ones need Linux" in output
+    assert "Pods are coroutines, because real pods need Linux" in output
     assert "Every step passed" in output
 
 
 @pytest.mark.system
-def test_a_campaign_runs_and_writes_its_report(tmp_path: Path) -> None:
+def test_a_campaign_writes_its_report_on_each_imitated_platform(tmp_path: Path) -> None:
     options = ("--seeds=0..0", "--scenario=raft-3", f"--report={tmp_path}")
     done = subprocess.run(on("windows", COMMAND, "sim", "run", *options), cwd=ROOT, check=False)
     assert (done.returncode, (tmp_path / "campaign.html").exists()) == (0, True)
@@ -186,7 +188,7 @@ for attempt in (
 """
 
 
-def test_the_imitation_of_macos_lacks_what_only_linux_has() -> None:
+def test_the_imitation_of_macos_lacks_linux_only_features() -> None:
     assert output_of(on("macos", LACKS)) == ["darwin", *["missing"] * 7]
 
 

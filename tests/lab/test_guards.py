@@ -37,7 +37,9 @@ def campaign(directory: Path, statement: str) -> Summary:
         ("self.own = STORE", "2: handlers keep state in the global variable STORE"),
     ],
 )
-def test_shared_state_is_an_error(tmp_path: Path, statement: str, message: str) -> None:
+def test_state_shared_between_nodes_is_an_error(
+    tmp_path: Path, statement: str, message: str
+) -> None:
     with pytest.raises(LabError, match=f"mine.py:{message}"):
         campaign(tmp_path, statement)
 
@@ -106,7 +108,7 @@ def test_nodes_that_share_a_delivered_message_are_an_error(wrap, unwrap):
         run_two_nodes(type("Sharing", (SendsItsState,), methods))
 
 
-def test_receiver_may_change_a_message_that_its_sender_has_handed_over():
+def test_a_receiver_may_mutate_a_message_that_its_sender_no_longer_uses():
     class HandsOver(SendsItsState):
         def on_start(self, out, records):
             super().on_start(out, records)
@@ -117,7 +119,7 @@ def test_receiver_may_change_a_message_that_its_sender_has_handed_over():
     assert summary.completed
 
 
-def test_sharing_is_found_in_a_kind_of_message_that_only_some_seeds_send():
+def test_a_shared_message_is_detected_even_if_only_some_seeds_send_its_kind():
     class RarelyShares(Node):
         def on_start(self, out, records):
             self.ticks = []

@@ -300,7 +300,7 @@ def test_a_counterexample_of_the_search_replays_in_the_simulator(source, nodes, 
     assert ScriptedRun(trace.subject).violation_after(trace.steps[:-1]) is None
 
 
-def test_no_search_loses_repeats_reorders_or_revives_a_message_to_oneself():
+def test_no_search_drops_duplicates_or_reorders_a_nodes_message_to_itself():
     result = explore(Numberer, 1, bounds=ALL_FAULTS)
     assert (result.complete, explore(Numberer, 1, walks=60).violation) == (True, None)
 
@@ -328,7 +328,7 @@ def with_two_local_messages():
     return group
 
 
-def test_the_stepper_offers_only_the_oldest_local_message_and_a_crash_loses_all():
+def test_the_stepper_offers_only_the_oldest_self_message_and_a_crash_loses_them_all():
     group = with_two_local_messages()
     assert [step for step in group.enabled() if " 1 1" in step] == ["deliver 1 1"]
     group.restart(1)

@@ -29,7 +29,7 @@ async def request_with_retries(client, *request):
 
 
 @pytest.mark.parametrize("name", ["raft", "multi-paxos", "abd", "viewstamped"])
-async def test_a_write_is_read_back_and_a_durable_one_survives_a_restart(name, tmp_path):
+async def test_a_served_write_is_read_back_and_survives_a_restart_once_durable(name, tmp_path):
     peers = [f"127.0.0.1:{port}" for port in free_ports(3)]
     diskless = name == "viewstamped"
     for restarted in [False] if diskless else [False, True]:
@@ -187,7 +187,7 @@ def test_lab_serve_answers_lab_request(tmp_path):
 
 
 @pytest.mark.parametrize("effect", ["message", "record"])
-async def test_a_value_that_is_not_data_is_a_plain_error(tmp_path, effect):
+async def test_a_value_that_cannot_be_encoded_gives_a_plain_error_message(tmp_path, effect):
     def on_start(self, out, records):
         if effect == "message":
             out.send(2, object())

@@ -63,7 +63,7 @@ def test_a_safety_violation_after_coarse_clock_jumps_is_a_finding_only_if_it_rec
 
 @pytest.mark.parametrize(("is_forked", "jobs"), [(False, 2), (True, 4)])
 @pytest.mark.linux("operators as commands")
-def test_the_default_is_two_forked_command_runs_for_each_core(
+def test_forked_commands_get_more_parallel_jobs_by_default(
     monkeypatch: pytest.MonkeyPatch, is_forked: bool, jobs: int
 ) -> None:
     monkeypatch.delitem(sys.modules, "coverage", raising=False)

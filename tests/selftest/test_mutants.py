@@ -75,7 +75,7 @@ def test_surviving_mutant_fails_the_command_unless_it_is_harmless() -> None:
     result = sim("--seeds", "1", "ignores clock drift in leases", "commits its own tail")
     assert result.exit_code == 1
     assert "SURVIVES: 1 seeds of silenced" in result.stdout
-    assert "survives, as it must" in result.stdout
+    assert "is not found, as expected" in result.stdout
     assert result.stdout.endswith("0 of 1 found within 1 seeds each\n")
 
 

@@ -105,7 +105,7 @@ def _pack(chart: Path, dependency: dict[str, Any], charts: Path, parents: tuple[
 
 
 def _stop_ignoring_archives(chart: Path) -> None:
-    """Remove the rule ``*.tgz`` from a copy's .helmignore: it would hide a packed dependency."""
+    """Remove the rule ``*.tgz`` from a chart copy's .helmignore, which would hide a dependency."""
     path = chart / ".helmignore"
     if path.is_file():
         rules = [rule for rule in path.read_bytes().splitlines() if rule.strip() != b"*.tgz"]

@@ -31,6 +31,6 @@ def is_installed(obj: Object) -> bool:
 
 
 def _annotation(obj: Object, name: str) -> set[str]:
-    """Return the items of an annotation that Helm reads as a list, ignoring case."""
+    """Return the comma-separated items of a Helm annotation, ignoring case."""
     annotations = (obj.get("metadata") or {}).get("annotations") or {}
     return {item.strip().lower() for item in str(annotations.get(name) or "").split(",")} - {""}

@@ -43,7 +43,7 @@ class Rendered:
     """The rendered objects of one chart, kustomization or manifest file.
 
     Attributes:
-        chart: The chart, if the source is one, and ``release`` is its release name.
+        chart: The chart, if the source is a chart; ``release`` is its release name.
         options: Helm's options for the namespace and the values.
         hooks: The chart's install hooks that are Jobs or Pods, or that Helm deletes once they have
             succeeded. They are not among ``objects``.
@@ -213,7 +213,7 @@ def _find_folder(source: object, markers: Sequence[str]) -> Path | None:
 
 
 def defined_kinds(obj: Object) -> list[tuple[str, str]]:
-    """Return the API versions and the kind that a CRD serves; none for any other object."""
+    """Return the API versions and the kind that a CRD serves; nothing for any other object."""
     with suppress(KeyError, TypeError):
         if (obj["apiVersion"], obj["kind"]) == (
             "apiextensions.k8s.io/v1",

@@ -1,4 +1,4 @@
-"""Decides what an unquoted YAML scalar means as a Helm value: ``no`` may be false, or Norway."""
+"""Decides what an unquoted YAML scalar means as a Helm value: ``no`` may be false or a string."""
 
 import re
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Hands values files to Helm, which runs several times and cannot read our pipes."""
+"""Passes values files to Helm, copying pipes first because Helm runs several times."""
 
 import atexit
 import os

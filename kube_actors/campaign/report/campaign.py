@@ -19,7 +19,7 @@ _RESULTS: Final = StrictConverter()
 class SeedResult:
     """The result of one seed. ``property`` is empty if every invariant held.
 
-    ``href`` is the page of the run, relative to the campaign's; empty when none was written.
+    ``href`` is the page of the run, relative to the campaign's; empty if no page was written.
     """
 
     scenario: str

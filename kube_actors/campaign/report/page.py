@@ -81,7 +81,7 @@ class Log:
 
 @frozen
 class Table:
-    """A table, left out if it has no rows. A row of one cell among wider ones is a subheading."""
+    """A table, left out if it has no rows. A row with a single cell is a subheading."""
 
     head: Sequence[str]
     rows: Sequence[Sequence[str | int | Text]]
@@ -129,7 +129,7 @@ class Timeline:
 
 @frozen
 class Bar:
-    """A labelled bar of ``Swimlanes`` between two ticks, by index; an ``end`` of None is open."""
+    """A labelled bar of ``Swimlanes`` between two ticks, by index; ``end`` is None if open."""
 
     begin: int
     end: int | None
@@ -154,7 +154,7 @@ class Event:
     Attributes:
         changes: The (path, old, new) of each changed field; None stands for an absent value.
         mark: A remark that points at this row.
-        folded: Hide it, with its folded neighbours, until the reader asks.
+        folded: Hide the row, with its folded neighbours, until the reader clicks.
     """
 
     at_s: float
@@ -193,7 +193,7 @@ class Columns:
 
 @frozen
 class Section:
-    """Blocks under a title. ``#anchor`` links to it, and a ``folded`` one opens on a click."""
+    """Blocks under a title. ``#anchor`` links here, and a ``folded`` section opens on a click."""
 
     title: str
     blocks: Sequence[Block]

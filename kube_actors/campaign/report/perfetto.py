@@ -1,9 +1,9 @@
-"""A recording as a trace that ui.perfetto.dev and chrome://tracing open.
+"""Converts a recording to a trace that ui.perfetto.dev and chrome://tracing can open.
 
 The format is Chrome's trace-event JSON. Each lane is a thread with its roles as slices; a second
 thread beside it has a short slice for each message sent and received, tied by flow arrows; faults
-are asynchronous slices, commits counters, and violations instants across everything. Simulated
-microseconds are the trace's.
+are asynchronous slices, commits counters, and violations instants across everything. The trace's
+clock is the simulated time in microseconds.
 """
 
 import json

@@ -30,7 +30,7 @@ class Span:
 
 
 def lanes_in_order(recording: Recording) -> list[str]:
-    """Order the lanes for display: those with roles first, numbered siblings together."""
+    """Order the lanes for display: lanes with roles first, and numbered lanes together."""
     with_roles = {event.lane for event in recording.events if event.kind == "role"}
     groups: dict[str, int] = {}
     sort_keys: dict[str, tuple[bool, int, int]] = {}
@@ -43,7 +43,7 @@ def lanes_in_order(recording: Recording) -> list[str]:
 
 
 def in_time(recording: Recording) -> list[RecordedEvent]:
-    """Return the events sorted by time; simultaneous ones keep their recorded order."""
+    """Return the events sorted by time; simultaneous events keep their recorded order."""
     return sorted(recording.events, key=lambda event: event.time_s)
 
 

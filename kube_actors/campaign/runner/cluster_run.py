@@ -84,7 +84,7 @@ class ClusterRun(ABC, Generic[R]):
         """Return the outcome, also after ``stop``. It is called before the cluster shuts down."""
 
     async def go_on(self) -> bool:
-        """After the recovery, return True for further faults and another recovery."""
+        """After the recovery, return True to continue with further faults and another recovery."""
         return False
 
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
@@ -121,7 +121,7 @@ class ClusterRun(ABC, Generic[R]):
 
     @property
     def now_s(self) -> float:
-        """The seconds since the set-up ended; during the set-up, since it began."""
+        """The seconds since the set-up ended; during the set-up, the seconds since it began."""
         return anyio.current_time() - self._began_s
 
     def execute(self) -> R:

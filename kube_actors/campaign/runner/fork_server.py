@@ -45,7 +45,7 @@ class ForkServer:
         signal.signal(signal.SIGTERM, lambda *_: self.exit())
 
     def serves(self, point: int) -> bool:
-        """Return whether this process is still to pause at ``point``."""
+        """Return whether this process has yet to pause at ``point``."""
         return point in self._controls
 
     def pause(self, point: int) -> Any:
@@ -136,7 +136,7 @@ class ForkServer:
 
 
 def ask(control: socket.socket, request: object) -> Any:
-    """Have a server fork for ``request``, and return the reply, or None if none comes."""
+    """Ask a server to fork for ``request``, and return the reply, or None if no reply comes."""
     client_end, server_end = blocking_socket_pair()
     with client_end, suppress(OSError, EOFError, pickle.UnpicklingError):
         with server_end:

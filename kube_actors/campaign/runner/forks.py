@@ -1,7 +1,7 @@
 """Forks runs from a checkpoint, so that their common beginning is executed only once.
 
 One process makes a run, and leaves a paused copy of itself at each checkpoint. A fork is only an
-optimization: whatever goes wrong with it, the caller makes the run from boot instead.
+optimization: if a fork fails, the caller makes the run from boot instead.
 """
 
 import os

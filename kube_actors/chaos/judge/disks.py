@@ -32,7 +32,7 @@ def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:
 
 
 def spared_by_power_cuts(plan: Plan, record: Record) -> list[SparedVolume]:
-    """Return the volumes that kept their unsynced writes, making the power cuts mere restarts.
+    """Return the volumes that kept unsynced writes, so that power cuts acted as mere restarts.
 
     If the application has a disk volume elsewhere, an ``emptyDir`` counts as scratch space and is
     not returned.

@@ -33,7 +33,7 @@ class ManyErrors:
 
 @frozen
 class CutShort:
-    """A Service or workload was still down when the run ended, so its outage has no length."""
+    """A Service or workload was still down when the run ended, so its outage length is unknown."""
 
 
 @frozen
@@ -52,7 +52,7 @@ class StuckRollout:
 
 @frozen
 class WrongWrites:
-    """Acknowledged writes were lost or applied twice, on the ``wrong`` replicas only.
+    """Acknowledged writes were lost or applied twice; ``wrong`` names the affected replicas.
 
     Attributes:
         were_read: How many of the lost values had been read during the faults.
@@ -93,7 +93,7 @@ class HistoryAudit:
         unknown: The number of operations whose outcome is unknown.
         overlapping: How many answered operations overlapped with another on the same key.
         anomaly: The smallest anomaly, if the history is invalid.
-        doubt: Why the history is neither valid nor invalid, if that is so.
+        doubt: Why the checker could not decide, if it could not.
         duplicates: The number of elements that a queue delivered more than once.
     """
 
@@ -172,7 +172,7 @@ class Unstartable:
 
 @frozen
 class Limited:
-    """The application did not start, perhaps because the machine lacks the feature ``lack``."""
+    """The application did not start, perhaps because the machine lacks a feature (``lack``)."""
 
     stop: Stop
     lack: str
@@ -197,12 +197,12 @@ class RunVerdict:
         trouble: A problem of the host machine that may have hidden a finding, or caused all
             findings.
         exempted: The observed failures that an exemption covers.
-        checked: The names of the checks that had something to apply to.
+        checked: The names of the checks that had something to check.
         crashes: The containers that ended although no fault and no deletion ended them.
-        writes: What became of the writes, if that could be found out.
+        writes: Which writes were kept, lost or duplicated, if known.
         starved: The outages that waits for a processor have lengthened.
         is_history_undecided: True if the pods logged a history that could not be judged.
-        reads: What the reads during the faults showed, if one succeeded.
+        reads: What the reads during the faults showed, if any read succeeded.
         diagnoses: The harms that the run did, whether or not they are findings, and their causes.
         history: The checker's result for the operations of the client file's workload.
         spared: The volumes that kept their unsynced writes, so that power cuts were only restarts.

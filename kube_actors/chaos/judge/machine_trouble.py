@@ -1,6 +1,7 @@
 """Distinguishes problems of the host machine from failures of the application under test.
 
-Such a problem can turn a pass or a finding into a set-up error, but never a finding into a pass.
+A problem of the machine can turn a pass or a finding into a set-up error, but never a finding into
+a pass.
 """
 
 import re
@@ -95,7 +96,7 @@ def _is_starved(found: Starvation) -> bool:
 
 
 def _starved_past(finding: RunFinding, record: Record) -> Starvation | None:
-    """Return the CPU starvation that pushed an outage over its limit, if any."""
+    """Return the wait for a CPU that pushed an outage over its limit, if any."""
     if not isinstance(outage := finding.detail, LongOutage):
         return None
     found = _starvation(finding.object, *record.traffic[finding.object].worst, record)

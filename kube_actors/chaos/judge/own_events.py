@@ -17,7 +17,7 @@ _PROBE_FAULTS: Final = ("unready", "pod-failure", "slow-start")
 
 
 def without_own_events(record: Record) -> Objects:
-    """Return a run's objects with only those Events that say something about the application."""
+    """Return a run's objects, without the Events that kube_actors or a fault caused."""
     nodes = {p.name: p.node for each in record.pods.values() for _, pods in each for p in pods}
 
     def is_ours(event: Object) -> bool:
@@ -46,7 +46,7 @@ def _is_of_probe(event: Object) -> bool:
 
 
 def _is_within(event: Object, hits: Sequence[Hit], epoch_s: float) -> bool:
-    """Check whether an Event's first and last occurrence in this run each fell within a fault."""
+    """Check whether an Event's first and last occurrence in this run were both during faults."""
     created = event["metadata"]["creationTimestamp"]
     stamps = (event.get(key) or created for key in ("firstTimestamp", "lastTimestamp"))
     first_s, last_s = (datetime.fromisoformat(stamp).timestamp() - epoch_s for stamp in stamps)

@@ -33,7 +33,7 @@ from kube_actors.invariants import Violation
 def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdict:
     """Return the verdict on one run.
 
-    With ``may_miss``, a fault of ``plan.schedule`` may find no target, as a generated one may.
+    With ``may_miss``, a fault of ``plan.schedule`` may find no target, like a generated fault.
 
     Raises:
         ValueError: The run did not test what the plan asks for: a fault was not injected, or the
@@ -98,9 +98,9 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
 def is_damaged(record: Record, verdict: RunVerdict) -> bool:
     """Check whether the application must be reinstalled before it can take another fault.
 
-    Lost or duplicated writes require that only if the replicas disagree. A damaged disk always
-    does, even if its member recovered: the next fault could destroy the only other copy of some
-    data.
+    Lost or duplicated writes require a reinstall only if the replicas disagree. A damaged disk
+    always does, even if its member recovered: the next fault could destroy the only other copy of
+    some data.
     """
     passing = (LongOutage, ManyErrors, FewRequests, Silence, Holdup, StaleReads)
     details = [finding.detail for finding in verdict.findings]

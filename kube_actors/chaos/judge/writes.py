@@ -69,7 +69,7 @@ def _audit(check: WriteCheck, history: WriteHistory, counts: _Counts | None) -> 
 
 
 def _failed_read(history: WriteHistory) -> Read | None:
-    """Return a failed read of the last round, unless as many reads failed before the faults."""
+    """Return a failed read of the last round, unless as many failed before the faults."""
     failed = [read for read in history.rounds[-1] if read.counts is None]
     standbys = sum(read.counts is None for read in history.before)
     is_explained = len(failed) <= standbys and len(failed) < len(history.rounds[-1])

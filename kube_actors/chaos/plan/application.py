@@ -20,7 +20,7 @@ HEALTH_CHECK_S: Final = 10.0
 
 
 class PodState(NamedTuple):
-    """A pod at one moment. ``state`` is a constant of this module, or why a container waits."""
+    """A pod at one moment. ``state`` is a constant of this module, or a container's wait reason."""
 
     name: str
     node: str
@@ -164,7 +164,7 @@ class Application:
         return cls(workloads, services, zones, names, specs, webhooks, provisioners)
 
     def spec_of(self, subject: str) -> Object:
-        """Return the spec of a Service or of a probe's Service. For a workload, it is empty."""
+        """Return the spec of a Service or of a probe's Service; an empty spec for a workload."""
         return self.specs.get(subject.partition(":")[0], {})
 
     @property
@@ -196,7 +196,7 @@ def short_name(subject: str, subjects: Sequence[str]) -> str:
 
 
 def is_node_local(spec: Object) -> bool:
-    """Check whether a Service's load balancer sends only to nodes that have one of its pods."""
+    """Check whether a Service's load balancer sends only to nodes that run the Service's pods."""
     return (spec.get("type"), spec.get("externalTrafficPolicy")) == ("LoadBalancer", "Local")
 
 
@@ -263,7 +263,7 @@ def _as_pod(workload: Workload) -> Object:
 
 
 def claims_of(pod: Object) -> list[str]:
-    """Return the names of the claims that a pod may write to, as ``name_of`` gives them."""
+    """Return the claims that a pod may write to, named as by ``name_of``."""
     sources = (volume.get("persistentVolumeClaim") for volume in pod["spec"].get("volumes", ()))
     prefix = f"persistentvolumeclaim/{pod['metadata']['namespace']}/"
     return [prefix + each["claimName"] for each in sources if each and not each.get("readOnly")]

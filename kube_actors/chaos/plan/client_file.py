@@ -128,7 +128,7 @@ def _wait_s(value: ast.expr | None, where: str) -> float:
 
 
 def _interpreter(source: bytes, path: Path) -> str:
-    """Return the interpreter that the file's ``#!`` line names by path, or else our own."""
+    """Return the interpreter that the file's ``#!`` line names by path, or else this Python."""
     first = os.fsdecode(source.partition(b"\n")[0])
     words = first[2:].split() if first.startswith("#!") else []
     if not words or Path(words[0]).name == "env":

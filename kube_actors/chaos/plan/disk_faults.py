@@ -68,7 +68,7 @@ def disk_experiments(
 
 
 def _stores(app: Application, groups: Sequence[Group]) -> list[Group]:
-    """Return the stores: each smallest group with claims, and each other workload with a claim."""
+    """Return the stores: the smallest replica groups with claims, and workloads with claims."""
     stores = [group for group in groups if app.provisioners.keys() >= set(group.workloads)]
     stores = [a for a in stores if not any(set(b.workloads) < set(a.workloads) for b in stores)]
     grouped = {name for store in stores for name in store.workloads}

@@ -24,7 +24,7 @@ class Experiment(NamedTuple):
 
 
 def is_wanted(name: str, wanted: Collection[str]) -> bool:
-    """Check whether ``wanted`` names a fault or its group. If it is empty, all are wanted."""
+    """Check whether ``wanted`` names a fault or its group. An empty ``wanted`` selects all."""
     return not wanted or name in wanted or CATALOGUE[name].group in wanted
 
 

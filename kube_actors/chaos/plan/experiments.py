@@ -43,7 +43,7 @@ _DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdow
 
 
 def _zones(app: Application) -> list[str]:
-    """Return a selector for each zone that has pods, unless the whole cluster is in one."""
+    """Return a selector for each zone that has pods, unless the cluster has a single zone."""
     used = {app.zones[node] for node in app.hosts} - {""}
     return [f"node[{ZONE}={zone}]" for zone in sorted(used) if {zone} != set(app.zones.values())]
 
@@ -53,7 +53,7 @@ def _runs_program(workload: Workload, scripted: Collection[str]) -> bool:
 
 
 def _scalable(app: Application, wanted: Collection[str]) -> list[str]:
-    """Return the workloads to scale down. That is opt-in, since few systems promise to cope."""
+    """Return the workloads to scale down. Scaling is opt-in, since few systems tolerate it."""
     return [
         name
         for name, workload in app.workloads.items()
@@ -302,7 +302,7 @@ def combination(
 ) -> Schedule:
     """Generate overlapping faults, of which most hit the application and some the cluster.
 
-    Unless ``plan.faults`` excludes it, at least one of them takes out a pod.
+    Unless ``plan.faults`` excludes it, at least one fault takes out a pod.
 
     Raises:
         UnsupportedFault: One of ``plan.faults`` cannot be generated for this application.

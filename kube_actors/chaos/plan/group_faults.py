@@ -69,7 +69,7 @@ def _all_faults(group: Group, app: Application) -> list[GroupFault]:
 
 
 def _targets(size: int) -> Iterator[tuple[str, int, int]]:
-    """Yield (name, first rank, last rank) of each subset of members to hit.
+    """Yield (name, first rank, last rank) of each subset of members that a fault should hit.
 
     Subsets with several members include the primary.
     """

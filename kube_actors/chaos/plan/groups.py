@@ -44,9 +44,9 @@ def ranked(
 ) -> tuple[str, ...]:
     """Order pods by how many packets each exchanged with the others.
 
-    A primary comes first: it talks to each replica, which talks mostly to the primary. If none
+    A primary comes first: it talks to each replica, which talks mostly to the primary. If no pod
     stands out, as in a pair or when replication is batched, the packets of clients count too. If
-    they do not decide either, the ``leaders``, which hold a Lease, come first.
+    those packets do not decide either, the ``leaders``, which hold a Lease, come first.
     """
     counts = _scores(pods, packets, leaders)
     return tuple(sorted(pods, key=lambda pod: (-counts[pod], pod)))

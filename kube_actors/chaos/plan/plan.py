@@ -1,4 +1,4 @@
-"""What a chaos test runs, and the limits by which it judges."""
+"""The configuration of a chaos test: what it runs, and the limits that it checks."""
 
 import re
 import sys
@@ -125,8 +125,8 @@ class Chart:
     Attributes:
         path: Its directory or archive, with all dependencies.
         options: Helm's options for the namespace and the values.
-        span: Where its rendered objects are in the plan's manifests. They stand in for it wherever
-            Helm does not run.
+        span: Where its rendered objects are in the plan's manifests. These objects replace the
+            chart wherever Helm does not run.
         hooks: Its install hooks that are Jobs or Pods, or that Helm deletes again, as rendered.
     """
 
@@ -157,7 +157,7 @@ class Limits:
 
     @property
     def on_requests(self) -> str:
-        """The name of a limit on outages or errors that is set, or "" if there is none."""
+        """The name of an outage or error limit that is set; "" if neither is set."""
         if self.outage_s is not None:
             return "max-outage"
         return "" if (self.errors, self.error_share) == (None, None) else "max-errors"
@@ -183,7 +183,7 @@ class Plan:
         skip_idle: With ``real_time``, jump over the time in which the cluster and all pods wait.
         requests: The writes to send as load, and the read that checks them after recovery.
         repeats: How often a failing run is repeated; by default twice on skipped time, else never.
-            ``confirm`` has another default.
+            ``confirm`` uses its own default.
         excluded: The Services that get no load and no verdict, as ``[NAMESPACE/]NAME``.
         jumps: If False, use the same set-up as ``skip_idle``, but wait in real time.
         client: A file of functions to use in place of ``requests``; it needs real pods.
@@ -229,7 +229,7 @@ class Plan:
 
     @property
     def write_check(self) -> WriteCheck | None:
-        """The client whose acknowledged writes are checked, if there is one."""
+        """The client whose acknowledged writes are checked, if the plan has such a client."""
         return self.client or self.requests
 
     @property

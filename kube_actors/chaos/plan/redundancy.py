@@ -36,7 +36,7 @@ def fullest(pods: Sequence[PodState], zones: Mapping[str, str]) -> Iterator[Doma
 
 
 def first_share(workload: Workload, zones: Mapping[str, str], *, is_zone: bool) -> int:
-    """Return the most pods that one node, or one zone, had before the faults."""
+    """Return the largest number of pods on a single node or zone before the faults."""
     domains = fullest([state_of(pod) for pod in workload.pods], zones)
     return max((found.pods for found in domains if found.is_zone == is_zone), default=0)
 
@@ -92,7 +92,7 @@ def why_together(workload: Workload, *, is_zone: bool, has_moved: bool) -> str:
     key, spec = ZONE if is_zone else HOSTNAME, workload.template["spec"]
     if constraint := spread_constraint(workload, is_zone=is_zone):
         if not counts_own_pods(workload, constraint):
-            return "the labelSelector of its spread constraint does not match its pods"
+            return "the labelSelector of the spread constraint does not match the workload's pods"
         if constraint["whenUnsatisfiable"] == "ScheduleAnyway":
             return "whenUnsatisfiable: ScheduleAnyway is only a preference"
         if constraint["maxSkew"] > 1:
@@ -102,11 +102,11 @@ def why_together(workload: Workload, *, is_zone: bool, has_moved: bool) -> str:
     for strength in ("required", "preferred"):
         for term in (t for t in _anti_affinity(workload, strength) if t["topologyKey"] == key):
             if not counts_own_pods(workload, term):
-                return "the labelSelector of its podAntiAffinity does not match its pods"
+                return "the labelSelector of the podAntiAffinity does not match the workload's pods"
             if strength == "preferred":
                 return "its podAntiAffinity is only preferred"
     pinned = spec.get("nodeSelector", {}).get(key)
     if "nodeName" in spec or pinned:
-        return f"nodeSelector pins them to {pinned}" if pinned else "nodeName pins them"
+        return f"nodeSelector pins the pods to {pinned}" if pinned else "nodeName pins the pods"
     has_affinity = "podAffinity" in spec.get("affinity", {})
-    return "its podAffinity draws them together" if has_affinity else ""
+    return "a podAffinity draws the pods together" if has_affinity else ""

@@ -65,7 +65,9 @@ def _parse(value: object, namespace: str) -> Requests:
     file = _FILES.read(_File, value)
     write, read = _request("write", file.write, namespace), _request("read", file.read, namespace)
     if not write.has_value:
-        raise Malformed("write", f"put {VALUE} into its url, headers or body, for the unique value")
+        raise Malformed(
+            "write", f"put {VALUE} into the write's url, headers or body, for the unique value"
+        )
     statuses = file.write.status
     if statuses is not None and not (statuses and all(200 <= code < 400 for code in statuses)):
         raise Malformed("write.status", f"expected codes from 200 to 399, got {shown(statuses)}")

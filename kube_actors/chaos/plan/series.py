@@ -1,4 +1,4 @@
-"""The order of the faults that one running application takes in turn, and when each ends. Pure."""
+"""The order and the end of the faults that are injected into one running application. Pure."""
 
 from collections import Counter
 from collections.abc import Collection

@@ -26,9 +26,9 @@ class Page(NamedTuple):
     """An HTTP GET.
 
     Attributes:
-        usual_statuses: The statuses that it got before the faults.
+        usual_statuses: The statuses that the page got before the faults.
         usual_path: The path, without a query, at which its redirects ended then.
-        is_readiness: True if a pod's readiness probe gets it.
+        is_readiness: True if a pod's readiness probe requests the page.
         must_succeed: True if only a status of 2xx or 3xx is a success, as for ``--probe``.
         is_shallow: True if its redirects are not followed and a chunked body is not awaited,
             because that fails on the healthy application too. The body may be an endless stream.
@@ -43,7 +43,7 @@ class Page(NamedTuple):
     usual_path: str = ""
 
     def change(self, status: int, path: str) -> str:
-        """Describe how a successful response differs from those before the faults, or return ""."""
+        """Describe how a successful response differs from the usual responses, or return ""."""
         if status < 400 <= min(self.usual_statuses, default=0):
             return ""  # The site was still warming up.
         if status // 100 not in {usual // 100 for usual in self.usual_statuses}:

@@ -1,7 +1,7 @@
 """The record of a run: frozen, typed observations.
 
-The run writes it, and the judge and the report read it. It holds all that the run saw, whether or
-not that is a failure.
+The run writes the record, and the judge and the report read it. It holds all observations, not only
+failures.
 """
 
 from kube_actors.chaos.record.events import (

@@ -15,7 +15,7 @@ from kube_actors.invariants import Violation
 
 
 class Hit(NamedTuple):
-    """An injected fault, and the names of what it hit."""
+    """An injected fault, and the names of its targets."""
 
     begin_s: float
     end_s: float
@@ -24,7 +24,7 @@ class Hit(NamedTuple):
 
     @property
     def has_two_sides(self) -> bool:
-        """True for a fault between two sets of pods or nodes, which all others can still reach."""
+        """True for a fault between two sets of pods or nodes that all others can still reach."""
         is_split = isinstance(self.fault, Partition) and len(self.fault.targets) > 1
         return is_split or bool(getattr(self.fault, "peers", ()))
 
@@ -182,7 +182,7 @@ class WriteHistory:
 
 @frozen
 class Silence:
-    """A Service whose requests fail before any fault: why, and how many endpoints do answer."""
+    """A Service whose requests fail before any fault, with the reason and the working endpoints."""
 
     reason: str
     answering: int
@@ -201,7 +201,7 @@ class NotReady:
 
 @frozen
 class RequestsFail:
-    """Requests to a Service fail. Without a ``reason``, it is requests to the API that fail."""
+    """Requests to a Service fail. If ``reason`` is empty, the failing requests are to the API."""
 
     reason: str = ""
 
@@ -269,7 +269,7 @@ class Notice:
 
 @frozen
 class Unloaded:
-    """A Service that gets no load: it is external, or selects the podless workload ``standby``."""
+    """A Service without load, because it is external or its workload ``standby`` has no pods."""
 
     service: str
     standby: str = ""

@@ -1,4 +1,4 @@
-"""All that one run of a chaos test observed."""
+"""The record of all observations of one chaos test run."""
 
 from collections.abc import Mapping, Sequence
 
@@ -138,7 +138,7 @@ class Record:
 
     @property
     def sole_fault(self) -> Hit | None:
-        """The fault that the run tests, if there is just one. Earlier faults may only move pods."""
+        """The run's single fault, if any; earlier faults that only move pods do not count."""
         is_sole = len(self.injections) == 1 or (self.injections and self.group)
         return self.hits[-1] if is_sole and not self.is_preparation else None
 

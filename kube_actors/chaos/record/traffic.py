@@ -1,4 +1,4 @@
-"""The figures of the requests to one Service: failures by reason, and outages. Pure."""
+"""Statistics of the requests to one Service: failures by reason, and outages. Pure."""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -40,12 +40,12 @@ class Traffic:
     """The requests of one run to a Service, a probe or a workload.
 
     Attributes:
-        workloads: The names of the workloads that serve them.
+        workloads: The names of the workloads that serve the requests.
         reasons: The number of failed requests by reason.
         outages: The begin and end of each period in which requests to every endpoint failed.
         failures: The number of failed requests in each second that has any.
         outage_reasons: The part of ``reasons`` that falls in the longest outage.
-        endpoints: The number of pods that served them before the faults.
+        endpoints: The number of pods that served the requests before the faults.
         doubt_s: The longest time in which all requests failed, but were too few to try each pod.
         is_cut_short: True if requests were still failing when the run ended.
         declined: The number of requests in which only the page of a pod's probe failed, and no

@@ -1,4 +1,4 @@
-"""Finds the Services that go down with another, although no fault hit their own pods. Pure."""
+"""Finds the Services that go down with another Service, although no fault hit their pods. Pure."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -17,7 +17,7 @@ _SHARE_MIN: Final = 0.5
 
 
 class Dependency(NamedTuple):
-    """``subject`` was also down in ``shared`` of the ``outages`` of the Service ``needs``."""
+    """``subject`` was down in ``shared`` of the ``outages`` of the Service that it ``needs``."""
 
     subject: str
     needs: str
@@ -34,7 +34,7 @@ class Dependency(NamedTuple):
 
 
 def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
-    """Return the pairs of which one Service was down with the other in some run."""
+    """Return the pairs of Services in which the first was down with the second in some run."""
     return [pair for pair in _compare_outages(results) if pair.shared]
 
 
@@ -59,7 +59,7 @@ def untested_stores(results: Sequence[Result]) -> list[Dependency]:
 
 
 def _compare_outages(results: Sequence[Result]) -> list[Dependency]:
-    """Compare the outages of the runs that had one fault.
+    """Compare the outages of different Services in the runs that had a single fault.
 
     A shared outage counts only if the fault hit no other workload, which could be its cause too.
     """

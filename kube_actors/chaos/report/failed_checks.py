@@ -41,7 +41,7 @@ class FailedCheck(NamedTuple):
 
 
 def failed_checks(results: Sequence[Result], rows: Sequence[Row]) -> list[FailedCheck]:
-    """Return the failed checks: wrong data, other failures, exceeded limits, single replicas."""
+    """Return the failed checks in order: wrong data, other failures, limits, single replicas."""
     grouped: dict[tuple[str, str], list[tuple[Violation, Result]]] = {}
     for result in results:
         for violation in result.violations:

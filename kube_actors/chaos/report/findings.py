@@ -42,10 +42,10 @@ class FindingText(NamedTuple):
 
     Attributes:
         title: What happened, and under which fault.
-        run: The run that shows it best, if one does.
+        run: The run that shows the finding best, if any.
         lines: Its cause and its remedy.
         log_lines: The decisive lines of the logs, as (container, line).
-        check: The failed check, if the finding is one.
+        check: The failed check, if the finding is about a check.
         rows: The rows of the verdict that it describes.
         drawing: The lines of an anomaly, which follow the first of the ``lines``.
     """
@@ -165,7 +165,7 @@ def _of_rows(group: Sequence[Row]) -> FindingText:
 def _with_dependencies(
     findings: Sequence[FindingText], dependencies: Sequence[Dependency]
 ) -> Iterator[FindingText]:
-    """Add each dependency to the finding that it caused, or else make it a finding of its own."""
+    """Add each dependency to the finding that it caused, or else report it as its own finding."""
     left = list(dependencies)
     for finding in findings:
         needy = {row.weakness.subject for row in finding.rows if row.weakness.kind == "dependency"}

@@ -60,7 +60,7 @@ def _missing_objects(app: Application, objects: Objects) -> Iterator[Hazard]:
     for name, pod in pods.items():
         if missing := missing_references(pod, present):
             cause = f"Kubernetes would not start its pods: {'; '.join(missing)}"
-            yield Hazard(name, cause, "add what is missing, or mark it optional")
+            yield Hazard(name, cause, "add the missing object, or mark the reference optional")
 
 
 def _refused(refusals: Sequence[Refusal], objects: Objects) -> Iterator[Hazard]:
@@ -143,7 +143,7 @@ def _routing(service: Object, workloads: Sequence[Workload], nodes: int) -> Iter
     spec, name = service["spec"], name_of(service)
     if spec.get("publishNotReadyAddresses") and spec.get("clusterIP") != "None":
         cause = "publishNotReadyAddresses sends requests to pods that start, stop or have failed"
-        yield Hazard(name, cause, "keep it on a headless Service only")
+        yield Hazard(name, cause, "use that setting only on a headless Service")
     if is_node_local(spec) and min(map(_stop_s, workloads)) <= HEALTH_CHECK_S:
         cause = (
             "with externalTrafficPolicy: Local, the load balancer sends to a node for about "

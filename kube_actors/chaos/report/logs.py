@@ -42,7 +42,7 @@ def log_file(result: Result) -> str:
 
 
 def log_block(result: Result, href: str) -> Log:
-    """Return the lines around the first fault, and the link to all of them."""
+    """Return the log lines around the first fault, and a link to the whole log."""
     lines, count = _lines(result), _LINES_MAX[result.violation is not None]
     fault_s = min((begin_s for begin_s, _, _ in result.injected), default=result.end_s)
     anchor = bisect_left(lines, fault_s, key=lambda line: line.at_s)

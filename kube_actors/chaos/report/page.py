@@ -211,7 +211,7 @@ def _lines_near(finding: FindingText) -> list[tuple[str, str]]:
 
 
 def _remaining_runs(error: str, *, is_out_of_time: bool) -> junit.Case:
-    """Return a JUnit case for the runs that were not made, consistent with the exit code."""
+    """Return a JUnit case for the runs that were not made, which agrees with the exit code."""
     name = "the remaining runs"
     if error:
         return junit.Case(name, error=error)

@@ -45,7 +45,7 @@ def last_lines(crash: Exit) -> str:
 def event_lines(events: Iterable[Object], epoch_s: float) -> list[tuple[float, str, str]]:
     """Return (time, object, text) of each Warning, and of each Event since ``epoch_s``.
 
-    If they are too many, Warnings are kept first, and then the earliest.
+    If there are too many lines, Warnings are kept first, and then the earliest.
     """
     found = []
     for event in events:

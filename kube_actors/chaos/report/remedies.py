@@ -72,9 +72,9 @@ def _patch_pods(workload: Workload, spec: dict[str, Any]) -> Object:
 def add_replica(workload: Workload, service_ports: Iterable[int] = ()) -> Remedy:
     """Suggest a second replica, unless the pod's volumes, ports or image show that it has data."""
     if workload.kind == "Pod":
-        return Remedy("run it in a Deployment")
+        return Remedy("run the pod in a Deployment")
     if workload.kind == "DaemonSet":
-        return Remedy("let it run on more nodes")
+        return Remedy("let the pods run on more nodes")
     if path := _data_path(workload):
         return Remedy(f"replicate its data in {path}; a second pod would not share it")
     if sign := _sign_of_store(workload, service_ports):
@@ -204,7 +204,7 @@ def allow_disruption(budget: Object) -> Remedy:
 
 
 def unless_followed(remedy: Remedy, app: Application) -> Remedy:
-    """Return the remedy, or an empty remedy if its patch would change nothing."""
+    """Return the remedy, or an empty remedy if the manifests already follow it."""
     if (patch := remedy.patch) is None:
         return remedy
     for workload in app.workloads.values():

@@ -17,7 +17,7 @@ from kube_actors.node.runtimes import Property
 
 
 class Hazard(NamedTuple):
-    """A harm that a real cluster may do to a Service or a workload, with its remedy."""
+    """A harm that this run did not show, but that a real cluster may do; with its remedy."""
 
     subject: str
     cause: str
@@ -51,7 +51,7 @@ class Result:
         scripted: The images that did not run.
         warnings: What the run could not reach, measure or decide.
         real_pod_faults: The names of the faults inside a pod that reach its real pods.
-        writes: What became of the writes of the plan's client, if they were checked.
+        writes: Which of the client's writes were kept, lost or duplicated, if they were checked.
         repeats: How often the run was repeated because it failed.
         recurrences: How many of those repeats violated the same invariant.
         unmeasured: Why each Service that has no ``traffic`` could not be measured.
@@ -65,9 +65,9 @@ class Result:
         groups: The pods that replicated among themselves before the faults, the primary first.
         addresses: The name of the pod or Service that had each IP address.
         log_gaps: The lines that are not in ``pod_logs``.
-        reads: What the reads during the faults showed, if one succeeded.
+        reads: What the reads during the faults showed, if any read succeeded.
         sent: The run's own writes.
-        outdated_images: For each image of which Docker or Podman may have a newer build, why.
+        outdated_images: Why Docker or Podman may have a newer build, by image.
         has_skipped: True if the clock could jump over idle time.
         visits: What the load sent to each Service that runs a program, and has no probe or writes.
         starvation: The longest wait of its pods for a processor, and the warning about it.
@@ -75,7 +75,7 @@ class Result:
         diagnoses: The harms that the run did, and their causes.
         history: The checker's result for the operations of the client file's workload.
         history_file: Those operations as Jepsen's EDN, compressed with zlib.
-        losses: What its faults took away from files, the most relevant first.
+        losses: The data that the run's faults destroyed in files, the most relevant first.
         refused_starts: The pods that refused to start on a damaged disk.
         not_measured: Why the run could not check for data loss, although it was meant to.
         record: All that the run observed, for saving with the report.

@@ -93,7 +93,7 @@ def _harm(row: Row) -> tuple[int, int, int]:
 
 
 def twins(result: Result) -> dict[str, str]:
-    """Map each headless Service to a normal Service with the same pods and no shorter outage."""
+    """Map each headless Service to a normal Service with the same pods and at least its outage."""
     app, found = result.application, dict[str, str]()
     services = {name: each for name, each in result.traffic.items() if app.spec_of(name)}
     headless = {name for name in services if app.spec_of(name).get("clusterIP") == "None"}
@@ -108,7 +108,7 @@ def twins(result: Result) -> dict[str, str]:
 
 
 def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
-    """Yield a row for each hazard, under the first Service of its workload if there is one."""
+    """Yield a warning row for each hazard, listed under the workload's first Service if any."""
     first = {hazard: result for result in reversed(results) for hazard in result.hazards}
     for (name, cause, remedy), result in sorted(first.items(), key=lambda item: item[0]):
         served = (found for found, behind in result.application.services.items() if name in behind)
@@ -157,9 +157,9 @@ def compared(row: Row, reruns: Sequence[Result]) -> Row:
     elif before.kind in ("drain", "rollout", "margin"):
         weaknesses = (found for run in reruns for found in weaknesses_of(run))
         helps = (before.subject, before.kind) not in {(w.subject, w.kind) for w in weaknesses}
-        after = "it finishes" if helps else "it does not finish"
+        after = "it finishes" if helps else "the rollout does not finish"
         if before.kind == "margin":
-            after = "enough pods stay" if helps else "too few pods stay"
+            after = "enough pods stay ready" if helps else "too few pods stay ready"
     else:
         failed = max(found.failed for found in traffic)
         helps, after = failed <= before.failed / 2, f"{failed:,} fail" if failed else "none fail"

@@ -28,7 +28,7 @@ CrashKey = tuple[str, str, int]
 
 
 class Crashes(NamedTuple):
-    """The crashes of one container with one exit code, represented by the first and its run."""
+    """Repeated crashes of a container with one exit code, represented by the first crash."""
 
     first: Exit
     run: Result
@@ -36,7 +36,7 @@ class Crashes(NamedTuple):
 
 
 def crash_key(crash: Exit) -> CrashKey:
-    """Return what the repeats of a crash share: the workload, the container and the exit code."""
+    """Return the key that groups repeated crashes: workload, container and exit code."""
     return crash.workload, crash.container, crash.code
 
 
@@ -101,7 +101,7 @@ def _members(group: Group) -> str:
 def headline(
     results: Sequence[Result], rows: Sequence[Row], *, is_complete: bool = True
 ) -> tuple[str, bool]:
-    """Return the verdict's headline, and True if nothing in it needs attention.
+    """Return the verdict's headline, and True if the headline reports nothing to fix.
 
     Wrong data and failed checks come first, and the outages of single replicas after all others.
     """
@@ -205,7 +205,7 @@ def _wrong_data(results: Sequence[Result]) -> Iterator[str]:
 
 
 def folded(rows: Sequence[Row]) -> list[list[Row]]:
-    """Group three or more rows with the same cause and remedy, at the position of the first."""
+    """Merge three or more rows with the same cause and remedy into the first such row's place."""
 
     def key(row: Row) -> tuple[object, ...]:
         found = row.weakness

@@ -42,7 +42,7 @@ _SCREEN_COLUMNS: Final = 100
 
 
 class RunLog:
-    """Formats each run as it ends. A failure that was already printed gets only a reference."""
+    """Formats each run as it ends. A repeated failure only refers to its first occurrence."""
 
     def __init__(self) -> None:
         self._first_runs: dict[tuple[str, ...], str] = {}
@@ -136,7 +136,7 @@ def closing_notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
 
 
 def worst_failed_run(results: Sequence[Result], rows: Sequence[Row]) -> Result | None:
-    """Return the run with the first failure of the verdict, if a run failed."""
+    """Return the run that shows the verdict's first failure, if any run failed."""
     return next((check.runs[0] for check in failed_checks(results, rows)), None)
 
 

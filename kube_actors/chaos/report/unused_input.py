@@ -38,10 +38,10 @@ def _field(obj: Object, key: str) -> Object:
 
 
 def unused_faults(wanted: Collection[str], results: Sequence[Result]) -> list[str]:
-    """Return a warning for each fault or group of ``--fault`` that no run injected."""
+    """Return a warning for each fault or fault group in ``--fault`` that no run injected."""
     names = {hit.fault.name for result in results for hit in result.hits}
     used = names | {CATALOGUE[name].group for name in names}
-    return [f"--fault {word}: no run injected it" for word in wanted if word not in used]
+    return [f"--fault {word}: no run injected this fault" for word in wanted if word not in used]
 
 
 def require_checked(limits: Limits, results: Sequence[Result]) -> None:

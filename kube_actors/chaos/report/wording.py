@@ -80,7 +80,7 @@ from kube_actors.serialization import printable
 _UNDECIDED: Final = (
     "a history was not judged: the checker gave up, or no operation or no read completed"
 )
-_LESS_BUSY: Final = "run it on a machine that is less busy"
+_LESS_BUSY: Final = "run the test on a machine that is less busy"
 _HOOK_LINES: Final = 10
 _REAL_VOLUMES: Final = {
     "disk": "disk volumes, each on the node of its first pod",
@@ -268,7 +268,7 @@ def _failed_hook(problem: HookFails, record: Record) -> str:
 
 
 def _cannot_start(record: Record, verdict: RunVerdict) -> Iterator[str]:
-    """Quote the last crash in each workload that has a pod which is not ready at the end."""
+    """Quote the last crash of each workload that ends with an unready pod."""
     pods = map(state_of, record.objects.get("pods", ()))
     waiting = {pod.name for pod in pods if pod.state != READY}
     last = {crash.workload: crash for crash in verdict.crashes if crash.pod in waiting}
@@ -289,7 +289,7 @@ def _wrong_writes(found: WrongWrites) -> str:
     fates = ((audit.lost, "lost"), (audit.duplicated, "applied twice or more"))
     text = "; ".join(describe(writes, fate) for writes, fate in fates if writes)
     if found.page_size:
-        page = f"it has exactly {found.page_size:,} values, as a full page would"
+        page = f"the response has exactly {found.page_size:,} values, as a full page would"
         return (
             f"{text}. The read may be paginated: {page}. Use a --client file that reads all pages"
         )
@@ -302,7 +302,9 @@ def _wrong_writes(found: WrongWrites) -> str:
         advice = "check that the read returns the written values, and does not remove them"
         return f"{text}. Since all are missing, {advice}"
     if len(audit.duplicated) == audit.acknowledged:
-        advice = "return it once from read(), or set `read.occurrences` in the requests file"
+        advice = (
+            "return each value once from read(), or set `read.occurrences` in the requests file"
+        )
         return f"{text}. If the read always repeats each value, {advice}"
     return text
 
@@ -361,7 +363,7 @@ def describe_trouble(trouble: Stall | Starvation | Unstartable) -> str:
         case Starvation():
             return f"{_starvation(trouble)}: {_LESS_BUSY}"
         case Unstartable(name, "unsupported", message):
-            advice = "--skip-idle runs it as a real process"
+            advice = "--skip-idle runs the program as a real process"
             return f"{name} cannot run on virtual time: {message}; {advice}"
         case Unstartable(name, "not created", message):
             return f"this machine cannot start {name}: {message}"

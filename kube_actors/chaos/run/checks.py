@@ -15,7 +15,7 @@ def changed_object(before: Objects, after: Objects) -> str:
 
 
 def offender(checks: Sequence[Check], objects: Objects) -> str:
-    """Name an object on which a check's failure depends, or "the cluster" if one is missing."""
+    """Name an object that makes a check fail, or "the cluster" if an object is missing."""
     check = next(check for check in checks if check_failure([check], objects))
     failure = check_failure([check], objects)
     for plural, some in objects.items():

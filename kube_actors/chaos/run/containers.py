@@ -29,7 +29,7 @@ _SAMPLE_S: Final = 5.0
 class Containers:
     """The containers of one run. Their logs are read at the node, where no fault hides them.
 
-    Each result takes ``origin_s``, the event loop's time at the run's time 0.
+    Each method with a result takes ``origin_s``, the event loop's time at the run's time 0.
 
     Attributes:
         addresses: The pod that last had each IP address.

@@ -25,7 +25,7 @@ class Damage:
                 self._damaged_pods |= dict.fromkeys(claims_of(pod), name_of(pod))
 
     def end_faults(self, objects: Objects) -> None:
-        """Count failed starts only from now on, since the disk was still failing before."""
+        """Count failed starts only from now on, since the disk faults were still active before."""
         self._restarts = {
             (pod["metadata"]["uid"], status["name"]): status["restartCount"]
             for pod in objects.get("pods", ())

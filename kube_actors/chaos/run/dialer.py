@@ -97,7 +97,7 @@ class Dialer:
         return (machine := self._machines.get(node)) is not None and machine.runtime is not None
 
     def backend(self, pod: Object, port: int) -> Backend:
-        """Describe a pod's port. It belongs to the container that declares it, or to the first."""
+        """Describe a pod's port. An undeclared port belongs to the first container."""
         spec, name, ip = pod["spec"], name_of(pod), pod["status"].get("podIP", "")
         container = max(
             spec["containers"],
@@ -113,7 +113,7 @@ class Dialer:
         return backend.kind != SCRIPTED if probe else backend.kind == REAL and backend.port > 0
 
     def decide(self, backend: Backend) -> tuple[str, float]:
-        """Return why a connection would fail now, or "", and how long that would take."""
+        """Return why a connection would fail now, or "", and the duration of the attempt."""
         reason = self._obstacle(backend)
         if reason in (NODE_DOWN, TIMED_OUT, NO_LOCAL_POD):
             return reason, REQUEST_S

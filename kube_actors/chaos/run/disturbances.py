@@ -35,5 +35,5 @@ class Disturbances:
         return any(handle.active and node in handle.targets for handle in self._shutdowns)
 
     def may_lack_dependency(self, workloads: Collection[str]) -> bool:
-        """Check whether anything but the stop of these workloads' own pods has happened."""
+        """Check whether anything has happened besides the stopping of these workloads' own pods."""
         return self._has_other_fault or not self._workloads.issubset(workloads)

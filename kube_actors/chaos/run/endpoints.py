@@ -30,7 +30,7 @@ class Route:
 
     Attributes:
         first_count: The number of the Service's pods when the route was made.
-        updates: The backends that are not in force yet, with the time from which they are.
+        updates: The pending backends, each with the time at which it takes effect.
     """
 
     workloads: tuple[str, ...]
@@ -51,7 +51,7 @@ class Route:
 
 
 class Endpoints:
-    """Makes routes, and passes the changes of pods and EndpointSlices on to them.
+    """Creates routes, and updates them when pods and EndpointSlices change.
 
     Attributes:
         pods: Every pod so far, by UID. A deleted pod may still be an endpoint.

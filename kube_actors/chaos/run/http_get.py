@@ -1,4 +1,4 @@
-"""One HTTP GET of the load, on a connection of its own."""
+"""One HTTP GET of the load, on its own connection."""
 
 import re
 import ssl
@@ -131,7 +131,7 @@ def _header(head: str, name: str) -> str:
 
 @cache
 def _any_certificate() -> ssl.SSLContext:
-    """Like a kubelet's probe, the load does not verify the pod's certificate."""
+    """Return a TLS context that accepts any certificate, as a kubelet's probe does."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE

@@ -70,10 +70,10 @@ def require_port(probe: Probe, service: Object, origin: str = "probe") -> None:
 
 
 class Load:
-    """Sends ``rate`` requests a second to each target, without waiting for earlier ones.
+    """Sends ``rate`` requests a second to each target, without waiting for earlier responses.
 
     Attributes:
-        stalls: The begin and end of each period in which the machine did not let it run.
+        stalls: The begin and end of each period in which the machine did not let the load run.
         standbys: Tracks the writes that standby replicas refuse even without faults.
     """
 
@@ -122,7 +122,7 @@ class Load:
         self._targets[f"{name}:writes"] = target
 
     def replicas(self, probe: Probe) -> list[Backend]:
-        """Return an endpoint of each ready pod of a routed Service; none if a proxy chooses."""
+        """Return an endpoint for each ready pod of a Service; none if a real proxy chooses."""
         target = self._routes[probe]
         target.route.catch_up(anyio.current_time())
         backends = () if self._needs_proxy(target) else target.route.backends
@@ -190,7 +190,7 @@ class Load:
     async def explore(
         self, name: str, app: Application, objects: Objects, patience_s: float
     ) -> Visit | None:
-        """Find out what a Service's pods answer. Returns None if they run no program."""
+        """Find the pages that a Service's pods serve. Returns None if the pods run no program."""
         backends = self._target(name, None, app, objects).route.backends
         pods = {each: self._endpoints.pods[each.uid] for each in backends if each.kind != SCRIPTED}
         if not pods:
@@ -213,7 +213,7 @@ class Load:
         partial: Collection[str],
         visits: Mapping[str, Visit],
     ) -> None:
-        """Choose the targets. ``partial`` names Services with endpoints that never answered."""
+        """Choose the load's targets. In ``partial`` Services, some endpoints never answered."""
         probed = [(probe.service_name, probe) for probe in probes]
         loaded = {
             *dict(probed),
@@ -289,11 +289,11 @@ class Load:
                 await self._fast_forward(began_s, outcomes)
 
     def stop(self) -> None:
-        """Begin no further request."""
+        """Stop sending new requests."""
         self._is_stopped = True
 
     def close_count(self) -> None:
-        """Stop counting requests after the last failure, so that waiting dilutes no error rate."""
+        """Stop counting after the last failure, so that waiting does not lower the error rate."""
         # A steady load adds to ``_sent`` only when it wakes up, so the clock gives the number.
         self._counted = math.ceil((anyio.current_time() - self._began_s) * self._rate) + 1
 
@@ -305,7 +305,7 @@ class Load:
             target.responses = target.responses.for_next_run()
 
     def expect_silence(self, workload: str) -> None:
-        """From now on, let a Service of this workload recover with only some of its endpoints."""
+        """From now on, let this workload's Services count as recovered with some endpoints."""
         for target in self._targets.values():
             target.responses.is_partial |= workload in target.route.workloads
 
@@ -481,7 +481,7 @@ class Load:
         return None
 
     def traffic(self) -> dict[str, Traffic]:
-        """Return the figures of each target so far; none before the first request."""
+        """Return the statistics of each target so far; none before the first request."""
         return {
             name: evolve(
                 Traffic.of(

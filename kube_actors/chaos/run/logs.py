@@ -20,7 +20,7 @@ _LAST_LINES: Final = 3
 
 
 class _Part:
-    """The beginning of a log, up to the limit, and its last lines."""
+    """The part of a log that is kept: its beginning, up to the limit, and its last lines."""
 
     def __init__(self) -> None:
         self.head: list[Line] = []
@@ -42,7 +42,7 @@ class Logs:
         self._last: dict[str, deque[str]] = {}
 
     async def follow(self, key: str, name: str, chunks: AsyncIterable[bytes]) -> None:
-        """Add what a stream has, until it ends."""
+        """Add the lines of a stream until the stream ends."""
         async for chunk in chunks:
             self.add(key, name, chunk.decode(errors="replace"))
 
@@ -74,7 +74,7 @@ class Logs:
         return tuple((at_s - origin_s, name, text) for at_s, name, text in lines)
 
     def gaps(self, origin_s: float) -> Iterator[LogGap]:
-        """Yield where lines were left out."""
+        """Yield the places at which log lines were dropped."""
         for part in (*self._before, *self._parts.values()):
             if count := part.count - len(part.head) - len(part.tail):
                 begin_s, end_s = part.head[-1][0] - origin_s, part.tail[0][0] - origin_s

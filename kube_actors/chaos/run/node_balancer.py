@@ -1,7 +1,8 @@
 """The cloud load balancer in front of a Service with ``externalTrafficPolicy: Local``. Pure.
 
-It sends to the nodes that have a ready endpoint, and each node only to its own pods. It learns of a
-change from health checks, so for a while it still sends to a node whose last pod has gone.
+The load balancer sends to the nodes that have a ready endpoint, and each node only to its own pods.
+It learns of a change from health checks, so for a while it still sends to a node whose last pod has
+gone.
 """
 
 from collections import deque
@@ -34,7 +35,7 @@ class NodeBalancer:
             self._healthy.append((due_s + HEALTH_CHECK_S, {each.node: each for each in ready}))
 
     def backends(self, now_s: float) -> tuple[Backend, ...]:
-        """Return where requests go now. A node that drops them is a backend without a UID."""
+        """Return the backends that get requests now. A node that drops requests has no UID."""
         for changes in (self._routes, self._healthy):
             while len(changes) > 1 and changes[1][0] <= now_s:
                 changes.popleft()

@@ -85,7 +85,7 @@ class Rehearsal(ClusterRun[Slots]):
         """Inject no fault."""
 
     async def recover(self) -> None:
-        """Wait for nothing."""
+        """Do nothing, since a rehearsal has no faults to recover from."""
 
     def outcome(self) -> Slots:
         """Return the placement."""

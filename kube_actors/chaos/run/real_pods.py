@@ -101,7 +101,7 @@ def disks_of(plan: Plan) -> str | NoDisks | None:
 async def use_disks(
     client: Client, manifests: Sequence[Object], provisioner: str
 ) -> NoDisks | None:
-    """Make the default StorageClass provide disk volumes. Returns why it cannot, or None."""
+    """Make the default StorageClass provide disk volumes. Returns None, or the obstacle."""
     names = {(obj.get("kind"), (obj.get("metadata") or {}).get("name")) for obj in manifests}
     if ("StorageClass", DEFAULT_CLASS) in names:
         return NoDisks("own class")

@@ -1,4 +1,4 @@
-"""A series of runs on one application, which takes fault after fault without a new start."""
+"""A series of runs that inject one fault after another into the same running application."""
 
 import math
 from collections.abc import Awaitable, Callable

@@ -53,11 +53,11 @@ class Standbys:
             self._streak = math.ceil(math.log(_CHANCE) / math.log(1 - share))
 
     def usual_streak(self, reason: str) -> int:
-        """Return how many writes in a row the healthy system may fail for a reason."""
+        """Return how many writes in a row may fail with the given reason in the healthy system."""
         return self._streak if reason in self._reasons else 0
 
     def doubt(self) -> None:
-        """Note a fault, after which the share must be measured again."""
+        """Note a fault, after which the share of refused writes must be measured again."""
         self._due_s = -math.inf
 
     async def shortfall(self) -> str:

@@ -103,8 +103,8 @@ class Storage:
     """Makes the claims of ``objects`` bind. Call ``prepare`` before they are applied.
 
     Simulated pods get simulated volumes. For real pods, an admission function replaces a class's
-    provisioner by a built-in one. A rehearsal has simulated pods, but places their volumes as it
-    would for real pods.
+    provisioner by a built-in provisioner. A rehearsal has simulated pods, but places their volumes
+    as it would for real pods.
 
     Attributes:
         notes: What has been substituted.

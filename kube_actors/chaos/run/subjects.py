@@ -78,8 +78,8 @@ def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
 def patience_s(plan: Plan, probe: Probe | None, silence: Silence) -> float:
     """Return how long to wait for a Service's first answer.
 
-    Waiting for a running program is slow, so it gets all of ``--recover`` only if a check needs the
-    answer.
+    Waiting for a running program is slow, so the Service gets all of ``--recover`` only if a check
+    needs the answer.
     """
     if probe or silence.is_scripted:
         return plan.recover_s

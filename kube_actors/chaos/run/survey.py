@@ -73,7 +73,7 @@ class Survey:
         return packets
 
     def written_to(self, app: Application) -> str:
-        """Return the Service or workload whose pods sent most replies during the last burst."""
+        """Return the Service or workload whose pods sent the most replies during the last burst."""
 
         def answers(name: str) -> int:
             pods = map(name_of, app.workloads[name].pods)

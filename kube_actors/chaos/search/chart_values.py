@@ -1,7 +1,7 @@
 """Finds the Helm values that have the effect of a remedy's patch, by rendering the chart with them.
 
-A value's name only makes it a candidate. It is offered if Helm then renders the patched object, and
-no other workload changes.
+A value's name only makes it a candidate. A value is offered if Helm then renders the patched
+object, and no other workload changes.
 """
 
 import json
@@ -159,7 +159,7 @@ def _copy(chart: Path, directory: Path) -> Path:
 
 
 def _fields(patch: Object) -> Iterator[tuple[str, Any, Object]]:
-    """Yield each field that a patch sets, its value, and a patch of only that field."""
+    """Yield each field that a patch sets, with its value and a patch of only that field."""
 
     def only(spec: Object) -> Object:
         return {**patch, "spec": spec}
@@ -212,7 +212,7 @@ def _without_nulls(value: object) -> object:
 
 
 def _pods_of(obj: Object) -> object:
-    """Return the fields that control a workload's pods. Others may be random, such as passwords."""
+    """Return the fields that control a workload's pods; other fields may hold random passwords."""
     spec = obj.get("spec") or {}
     pod = (spec.get("template") or {}).get("spec") or {}
     hooks = [

@@ -70,7 +70,7 @@ def kills_after_moves(
     """Return experiments that move pods again, and then kill the node or zone that has too many.
 
     A run is deterministic, so the pods move as before. When a remedy is tried, ``groups`` requests
-    these experiments, and one is returned even if no node or zone has too many pods.
+    these experiments, and an experiment is returned even if no node or zone has too many pods.
     """
     if not is_wanted("kill", plan.faults):
         return []

@@ -20,7 +20,7 @@ _REPEATS: Final = 2
 
 
 class Interrupted(KeyboardInterrupt):
-    """Ctrl-C came while a failure was repeated or minimized. ``result`` is the failing run."""
+    """The user pressed Ctrl-C while a failure was repeated or minimized; ``result`` is that run."""
 
     def __init__(self, result: Result) -> None:
         super().__init__()

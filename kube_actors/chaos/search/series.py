@@ -1,4 +1,4 @@
-"""Serves the sweep's experiments on one running application, and starts it anew after damage."""
+"""Runs the sweep's experiments on one running application, and reinstalls it after damage."""
 
 from collections import Counter
 
@@ -20,7 +20,7 @@ from kube_actors.host import real_time_only
 
 
 def serve_series(plan: Plan, seed: int, channel: Channel[Experiment, Result]) -> None:
-    """Run each experiment that a worker gets, until there are no more."""
+    """Run each experiment that this worker process receives, until there are no more."""
     _Series(plan, seed, channel).serve()
 
 

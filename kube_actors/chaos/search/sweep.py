@@ -45,7 +45,7 @@ def run_sweep(
     budget: Budget | None = None,
     planned: Callable[[int], object] = lambda count: None,
 ) -> Runs:
-    """Yield a run without faults and, if it passes, one for each experiment of the sweep.
+    """Yield a run without faults and, if it passes, a run for each experiment of the sweep.
 
     ``groups`` limits the experiments. If no pod runs a process, all runs are forked from one
     cluster. On skipped time, each job starts the application once and runs experiments on it in

@@ -30,7 +30,7 @@ class ProcessPods:
 class CoroutinePods:
     """A cluster whose web servers are coroutines, reached over the simulated network."""
 
-    traffic = "simulated traffic. Pods are coroutines, because real ones need Linux"
+    traffic = "simulated traffic. Pods are coroutines, because real pods need Linux"
     noun = "coroutine"
 
     def __init__(self) -> None:

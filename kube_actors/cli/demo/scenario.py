@@ -112,7 +112,7 @@ class _Scenario:
             code = container["lastState"]["terminated"]["exitCode"]
             await self.pods.get(again["status"]["podIP"], PORT)
             return (
-                f"{name(pod)}: its {self.pods.noun} died ({code}), a new one serves; "
+                f"{name(pod)}: its {self.pods.noun} died ({code}), a new {self.pods.noun} serves; "
                 f"restartCount {container['restartCount']}"
             )
 

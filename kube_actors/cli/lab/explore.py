@@ -49,7 +49,9 @@ def _bound(name: str, default: int | None, text: str) -> Callable[[F], F]:
     multiple=True,
     help="A kind of request to send; by default read and write, and in walks also cas.",
 )
-@click.option("--symmetry", is_flag=True, help="Count states that differ only in node IDs as one.")
+@click.option(
+    "--symmetry", is_flag=True, help="Treat states that differ only in node IDs as equal."
+)
 @click.option("--exact", is_flag=True, help="Compare whole states instead of fingerprints.")
 @click.option("--max-states", type=click.IntRange(min=1), help="Give up after this many states.")
 @click.option("--max-depth", type=click.IntRange(min=1), help="Give up after this many steps.")
@@ -150,7 +152,7 @@ def _print_coverage(result: "Exploration", deepen: bool) -> None:
     if deepen and result.bounds and not result.incomplete:
         echo(f"complete only within {_describe(result.bounds)}: {found}")
         if all(bounds.timeouts < 2 for bounds in result.completed):
-            echo("note: no completed bounds have two timeouts, which a change of leader may need")
+            echo("note: no complete search allowed two timeouts, which a change of leader may need")
     elif not result.incomplete:
         echo(f"complete: {found}")
     elif result.states or not result.passed:

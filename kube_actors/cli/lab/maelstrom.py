@@ -31,15 +31,26 @@ _ATTEMPTS_MIN = 20
     help="The workload: lin-kv, echo, broadcast, g-set, g-counter, pn-counter, unique-ids, "
     "kafka, lock, txn-list-append[/LEVEL], or file.py:Class.",
 )
-@click.option("--seed", default=0, show_default=True, help="Decides the faults and the requests.")
+@click.option(
+    "--seed",
+    default=0,
+    show_default=True,
+    help="The seed that decides the faults and the requests.",
+)
 @click.option("--nodes", default=3, show_default=True, help="The number of nodes.")
 @click.option(
-    "--first-node", type=click.IntRange(0, 1), help="Name the nodes from n0, the default, or n1."
+    "--first-node",
+    type=click.IntRange(0, 1),
+    help="The number in the first node's name: 0 for n0 (default), or 1 for n1.",
 )
 @click.option("--clients", default=5, show_default=True, help="Concurrent clients.")
 @click.option("--keys", default=5, show_default=True, help="The number of keys.")
 @click.option(
-    "--duration", default=30.0, type=Number("s"), show_default=True, help="Seconds of real time."
+    "--duration",
+    default=30.0,
+    type=Number("s"),
+    show_default=True,
+    help="The duration of the run, in seconds of real time.",
 )
 @click.option(
     "--faults", "--fault", multiple=True, help="Faults or groups to generate, with commas; or none."

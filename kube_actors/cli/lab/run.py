@@ -73,8 +73,8 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
         is_default = not (campaign.seeds_given or campaign.time_s or campaign.interrupted)
         if is_default and not problem and summary.seeds < len(campaign.seeds):
             echo(
-                f"note: it stopped at {_DEFAULT_CPU_S:g} s of CPU time, which goes further on a "
-                f"fast or idle machine; --runs {len(campaign.seeds)} runs all seeds on any"
+                f"note: the search stopped at {_DEFAULT_CPU_S:g} s of CPU time, in which a faster "
+                f"machine runs more seeds; --runs {len(campaign.seeds)} always runs all seeds"
             )
         if campaign.interrupted and not problem:
             problem = f"stopped early, after {summary.seeds:,} seeds without a violation"
@@ -189,27 +189,29 @@ def _print_finding(finding: "Counterexample") -> None:
 
     entries = faults_of(finding.schedule)
     before = len(faults_of(finding.original))
-    count = f"Its faults, shrunk from {before} to {len(entries)}:"
+    count = f"The run's faults, shrunk from {before} to {len(entries)}:"
     if before == len(entries):
         count = "Its faults:"
-    echo("", count if entries else "It needs no fault.")
+    echo("", count if entries else "The violation needs no fault.")
     shown = entries
     if len(entries) > _LINES_MAX + 1:
         shown = [entry for entry in entries if entry.at_s <= finding.violation.time_s][-_LINES_MAX:]
     setup = [entry for entry in finding.schedule.entries if entry.fault.name == "setup"]
     echo(*(f"  {entry}" for entry in (*setup, *shown)))
     if len(shown) < len(entries):
-        echo(f"  These are the last {len(shown)} before the violation; its schedule has all.")
+        echo(f"  These are the last {len(shown)} faults; the schedule has all.")
     _print_losses(finding)
     echo("")
     if finding.is_variant:
         echo(f"This is a variant of seed {finding.seed}, so it repeats only with its schedule.")
     if len(finding.replay.outcome.statuses) == 4:
-        echo("If the protocol needs an odd number of nodes, reject others in its `validate`.")
+        echo("If the protocol needs an odd number of nodes, reject even numbers in its `validate`.")
     if finding.violation.invariant == "catch-up":
         echo("If a replica may stay behind, set `catches_up = False` on the protocol's class.")
     elif any(entry.fault.name == "residual-cut" for entry in entries):
-        echo('If the protocol assumes that cuts heal, add "residual-cut" to its `excluded_faults`.')
+        echo(
+            'If the protocol assumes that partitions heal, add "residual-cut" to its `excluded_faults`.'
+        )
     elif finding.violation.invariant == "progress" and entries:
         echo("If the protocol need not recover from this, set `recovers = False` on its class.")
     if any(entry.fault.spec.group == "clock" for entry in entries):

@@ -24,7 +24,7 @@ _SHRINK_STEPS: Final = 200_000
 @click.argument("protocol", required=False)
 @subject_options
 @click.option("--trace", type=Path, help="A trace to open, such as a finding of run or explore.")
-@click.option("--port", default=0, help="The page's port on 127.0.0.1; by default a free one.")
+@click.option("--port", default=0, help="The page's port on 127.0.0.1; by default any free port.")
 @click.option(
     "--print", "prints", is_flag=True, help="Print the steps and the last state instead of serving."
 )
@@ -91,7 +91,7 @@ def _shrink(trace: "Trace", limit_s: float) -> "Trace":
         more = "; `lab step --shrink` continues" if time.monotonic() > deadline_s else ""
         before, after = len(trace.steps), len(shorter.steps)
         if after < before:
-            echo(f"Its steps were shrunk from {before:,} to {after:,}{more}.")
+            echo(f"The run's steps were shrunk from {before:,} to {after:,}{more}.")
         else:
             echo(f"None of its {before:,} steps could be removed{more}.")
     return shorter

@@ -44,10 +44,10 @@ _AS_TYPED = ("env", "set", _ARGUMENTS)
 _TO_COMPLETE = (
     "example: FILE         # a custom resource that the operator acts on",
     "step: [FILE]          # or any other objects",
-    "setup: [FILE]         # the CRDs, Secrets and other objects that it needs",
+    "setup: [FILE]         # the CRDs, Secrets and other objects that the operator needs",
     "env: {NAME: VALUE}    # its variables",
-    "runtime: oci          # real images for the pods that it calls",
-    "stand-ins: FILE       # the servers that it calls; --save-stand-ins FILE drafts this",
+    "runtime: oci          # real images for the pods that the operator calls",
+    "stand-ins: FILE       # scripted servers; --save-stand-ins FILE drafts the file",
 )
 _SIMULATED = (
     "an image is missing, so all pods but the operator's are simulated, as without --runtime"
@@ -396,7 +396,7 @@ def _file_text(ctx: click.Context) -> str:
                 options[name] = int(number) if number % 1 == 0 else number
         elif name not in _ONE_RUN:
             options[name] = [*options.get(name, ()), value] if is_list else value
-    heading = "# The options of `kube-actors test`. Paths are relative to where it runs.\n"
+    heading = "# The options of `kube-actors test`. Paths are relative to the working directory.\n"
     return heading + dump_yaml(options)
 
 

@@ -62,7 +62,7 @@ def _fetch(name: str, policy: str | None) -> str | ValueError:
         fetched = dict(fetch_images([pod], {}).fetched)
     except ValueError as error:
         # No entry stands in for the operator itself.
-        return ValueError(str(error).replace("give it an entry in --images", "name another image"))
+        return ValueError(str(error).replace("list the image in --images", "name another image"))
     return fetched.get(name) or ValueError(
         f"{name!r} is not the name of an image: set it with --set"
     )

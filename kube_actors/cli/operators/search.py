@@ -33,10 +33,10 @@ _SEEDS = 20
         "Finding and saving the options": "--discover --dry-run --save-config --config",
         "Running the operator": "--operator-image --build --env --copy --interpreter --workdir "
         "--sandbox --account",
-        "Installing it, with --from": "--values --set --namespace --deployment --certificate "
+        "Installation, with --from": "--values --set --namespace --deployment --certificate "
         "--no-args --host-network",
         "Scenarios": "--step --record --scenario --list-scenarios",
-        "Its pods and services": "--runtime --images --stand-ins --save-stand-ins",
+        "The operator's pods and servers": "--runtime --images --stand-ins --save-stand-ins",
         "Checks": "--expect --always --ignore --without --strict --accepted --update-accepted",
         "The search": "--fault --list --point --inject --schedules --budget --findings --seed "
         "--runs --seeds --jobs --no-cache",

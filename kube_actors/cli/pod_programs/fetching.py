@@ -120,8 +120,8 @@ def _fetch(
 def _advice(error: str, policies: set[str]) -> str:
     if is_disk_full(error):
         return "free disk space, or set KUBE_ACTORS_IMAGES to a directory on another disk"
-    middle = "load it" if "Never" in policies else "log in to its registry"
-    return f"build it, {middle}, or give it an entry in --images"
+    middle = "load it" if "Never" in policies else "log in to the image's registry"
+    return f"build the image, {middle}, or list the image in --images"
 
 
 def _collect(store: ImageStore) -> None:

@@ -50,8 +50,10 @@ class Suggester:
         entry = derive_entry(stage, self._context(file, stage), self._origin)
         remarks = [f"from {os.path.relpath(file)}"]
         if stage.has_steps:
-            remarks.append("install what its RUN steps do")
-        remarks += [f"build what it copies to {path}" for path in dict.fromkeys(stage.built)]
+            remarks.append("install what the Dockerfile's RUN steps install")
+        remarks += [
+            f"build what the Dockerfile copies to {path}" for path in dict.fromkeys(stage.built)
+        ]
         if not (stage.entrypoint or stage.command or "base" in entry or usage.has_commands):
             remarks += [f"add the entrypoint of {stage.base}"]
         return _line(name, entry, "; ".join(remarks))

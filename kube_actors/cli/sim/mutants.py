@@ -79,7 +79,7 @@ def _list(chosen: "Sequence[selftest.Mutant]", *, as_json: bool) -> None:
 
 def _line(one: "selftest.Caught") -> str:
     if one.finding is None:
-        what = "survives, as it must" if one.mutant.harmless else "SURVIVES"
+        what = "is not found, as expected" if one.mutant.harmless else "SURVIVES"
         return f"{one.mutant.name:<44} {what}: {one.seeds} seeds of {one.mutant.scenario.name}"
     return (
         f"{one.mutant.name:<44} found by {one.mutant.scenario.name} seed {one.finding.seed}: "

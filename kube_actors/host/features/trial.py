@@ -1,6 +1,6 @@
 """A script that enters new namespaces and uses them. It prints "works", or else what failed.
 
-Entering is not enough: AppArmor lets that succeed, and then denies every capability.
+Entering a namespace proves too little: AppArmor allows it, and then denies every capability.
 """
 
 import _socket  # ``socket`` is slow to import.

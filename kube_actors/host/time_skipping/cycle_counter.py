@@ -229,7 +229,7 @@ class CycleCounters:
         registers.store()
 
     def _free_unreadable(self, pid: int) -> None:
-        """Give the machine's counter to a new program whose memory the tracer cannot use.
+        """Let a new program read the machine's counter if the tracer cannot access its memory.
 
         The tracer runs ``prctl`` in place of the program's first system call, and then repeats that
         call. Until then only the dynamic loader reads the counter, with RDTSC.

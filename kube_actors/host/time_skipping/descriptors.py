@@ -50,7 +50,7 @@ class _Socket:
 
     @property
     def awaits_kernel(self) -> bool:
-        """True if the socket has a TCP timer in the kernel that must be followed."""
+        """True if the socket has a TCP timer in the kernel that the tracer must track."""
         timers = self.connection
         return timers is not None and (timers.holds or timers.due_ns != NEVER)
 
@@ -132,7 +132,7 @@ class Descriptors:
         return WORKS if self._has_backlog() else self._busy_ring()
 
     def _is_deferred(self) -> bool:
-        """Check for a connection that its listener accepts only after a timer of the kernel."""
+        """Check for a connection that ``TCP_DEFER_ACCEPT`` holds until a kernel timer fires."""
         if self._may_be_deferred:
             for name, known in self._sockets.items():
                 if known.is_listener:

@@ -32,7 +32,7 @@ _NAMED_MAX: Final = 100_000
 
 
 class FileTimes:
-    """The history of jumps, and the times that programs have given to files themselves."""
+    """The history of clock jumps, and the timestamps that programs have set on files explicitly."""
 
     def __init__(self) -> None:
         self._jumped_ns: list[int] = []
@@ -40,7 +40,7 @@ class FileTimes:
         self._named: dict[int, None] = {}
 
     def jumped(self, skipped_ns: int) -> None:
-        """Record a jump that is being made, while all threads sleep."""
+        """Record a clock jump, which happens while all threads sleep."""
         now_ns, step_ns = time.time_ns(), skipped_ns - self._skipped_ns[-1]
         self._jumped_ns.append(now_ns)
         self._skipped_ns.append(skipped_ns)

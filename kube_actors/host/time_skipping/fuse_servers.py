@@ -1,4 +1,4 @@
-"""The servers of FUSE file systems. They are the tracer's children, and are not traced.
+"""Manages the FUSE servers, which are the tracer's children and are not traced.
 
 The tracer may wait for a file system, and would deadlock if that file system's server were in a
 ptrace stop.

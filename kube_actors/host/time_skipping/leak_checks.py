@@ -2,8 +2,8 @@
 
 LeakSanitizer starts a helper process that shares the program's memory. The helper stops each thread
 with ptrace and reads its registers. A thread can have only one tracer, so our tracer emulates the
-helper's requests. It does so only among processes that share their memory, which gives the helper
-no new rights.
+helper's requests. The tracer does so only among processes that share their memory, which gives the
+helper no new rights.
 """
 
 import ctypes

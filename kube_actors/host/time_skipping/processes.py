@@ -99,7 +99,7 @@ class Process:
             self.clocks.adjust(kept)
 
     def adjust(self, offset_s: float, rate: float) -> float:
-        """Set the process's clock skew and drift; return the factor by which its waits stretch."""
+        """Set the process's clock skew and drift; return the factor by which its waits lengthen."""
         before = self.adjustment
         changed = before.changed(self.shared.skipped_ns, offset_s, rate)
         if self.shares_memory:
@@ -122,7 +122,7 @@ class Process:
         return self.clocks.adjustment if self.is_shifted else Adjustment()
 
     def reading(self, clock: int, *, is_wall: bool) -> int:
-        """Return what the process reads from a clock now."""
+        """Return the time that the process would read from a clock now."""
         shared_ns = time.clock_gettime_ns(clock) + self.shared.skipped_ns
         return self.adjustment.read(shared_ns, is_wall=is_wall)
 

@@ -1,4 +1,4 @@
-"""System calls that read the kernel's clock, which must give the process's own time instead."""
+"""Emulates the system calls that read the kernel's clock, to give the process its own time."""
 
 import ctypes
 from typing import Final

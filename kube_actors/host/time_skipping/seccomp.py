@@ -1,7 +1,7 @@
 """The seccomp filter that stops a process at the few system calls that the tracer must see.
 
 All other calls run at full speed. A filter is inherited and cannot be removed, so only descendants
-get it, and never the process that asked for skipped time.
+get the filter, never the process that asked for skipped time.
 """
 
 import errno
@@ -66,7 +66,7 @@ _Line = tuple[int, str, str, int]
 
 
 def _testing(call: int, index: int, tests: list[_Line]) -> list[_Line]:
-    """Return the instructions that apply ``tests`` to the low half of an argument of ``call``."""
+    """Return the filter instructions that test the low 32 bits of an argument of ``call``."""
     load = (_LOAD, "", "", _FIRST_ARGUMENT + 8 * index)
     return [(_IF_EQUAL, "", f"skip {1 + len(tests)}", call), load, *tests]
 

@@ -32,7 +32,7 @@ for name, path in {list(zip(_PACKAGES, map(str, Path(__file__).parents), strict=
 
 
 class Status(NamedTuple):
-    """The totals of a session of skipped time: its jumps, and what held the clock.
+    """The totals of a session of skipped time: its jumps, and what prevented jumps.
 
     Attributes:
         skipped_s: The sum of all jumps.
@@ -209,7 +209,7 @@ def real_time_only(reason: str = "") -> Iterator[None]:
 
 @contextmanager
 def coarse_jumps(stride_s: float) -> Iterator[None]:
-    """Jump by at least ``stride_s`` inside the block, so a wait may end that much too late."""
+    """Make each clock jump in the block at least ``stride_s``; waits may end that much late."""
     _tell("stride", stride_s)
     try:
         yield

@@ -1,8 +1,8 @@
 """Corrects the start time in ``/proc/PID/stat``, which the kernel takes from the machine's clock.
 
-Supervisors such as Patroni compare it with the time in a PID file, and disown a server for which
-the two differ. Reads are not traced, but Python and stdio call ``fstat`` on a file that they have
-opened. The descriptor is then replaced by that of a corrected copy.
+Supervisors such as Patroni compare the start time with the time in a PID file, and disown a server
+for which the two differ. Reads are not traced, but Python and stdio call ``fstat`` on a file that
+they have opened. The descriptor is then replaced by a descriptor of a corrected copy.
 """
 
 import os

@@ -175,7 +175,7 @@ class Connection:
         return connection.getsockopt(_TCP, _USER_TIMEOUT) * 10**6
 
     def _replace(self, connection: socket.SocketType, option: int) -> None:
-        """Set a TCP timeout to its lowest value, so that the kernel acts at its next chance."""
+        """Set a TCP timeout to its lowest value, so that the kernel's timer fires soon."""
         if option not in self._replaced:
             self._replaced[option] = connection.getsockopt(_TCP, option)
             connection.setsockopt(_TCP, option, 1)

@@ -57,7 +57,7 @@ class _State(Enum):
 
 
 class _JobControl(Enum):
-    """The job-control state of a thread. SIGSTOP and SIGCONT may interrupt a wait for good."""
+    """The job-control state of a thread. SIGSTOP and SIGCONT may end a wait permanently."""
 
     NONE = auto()
     SIGNALLED = auto()
@@ -118,7 +118,7 @@ class Thread:
             self._job_control = _JobControl.SIGNALLED
 
     def open(self) -> None:
-        """Open the thread's files in /proc now: a later change of its user could prevent that."""
+        """Open the thread's files in /proc now, before a change of user can deny access."""
         for name in ("syscall", "schedstat", "status")[len(self._files) :]:
             self._files.append(os.open(f"{self._directory}/{name}", os.O_RDONLY))
 
@@ -147,7 +147,7 @@ class Thread:
 
     @property
     def is_known(self) -> bool:
-        """True if ``wait`` stays right for as long as the thread does not run."""
+        """True if ``wait`` remains valid for as long as the thread does not run."""
         return self._state is _State.ASLEEP and self.wait is self._last.wait and not self.wait.hold
 
     def read(self) -> Wait:

@@ -55,7 +55,7 @@ class _Timer:
 
 
 class _Signal:
-    """The signal of a POSIX timer. Only one is queued at a time; further expirations are overruns.
+    """The signal of a POSIX timer. It is queued only once; further expirations are overruns.
 
     Attributes:
         overruns: The overrun count of the queued signal, or None if no signal is queued.

@@ -1,4 +1,4 @@
-"""The tracer, a process of its own: it moves the shared clock whenever every traced thread waits.
+"""The tracer process, which advances the shared clock whenever every traced thread waits.
 
 The tracer is a child of the root, the process that it traces, and reads the root's requests from a
 socket.

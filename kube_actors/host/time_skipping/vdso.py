@@ -2,8 +2,8 @@
 
 Programs read the time through the vDSO, a small library that the kernel maps into each process. A
 write through /proc/PID/mem gives the process a private copy of a page. In that copy, the three
-functions that read the time jump to a stub. It makes the system call, adds the skipped time, and
-applies the process's own skew and drift.
+functions that read the time jump to a stub. The stub makes the system call, adds the skipped time,
+and applies the process's own skew and drift.
 """
 
 import ctypes
@@ -60,7 +60,7 @@ _ONE: Final = 1 << 32
 
 
 class Adjustment(NamedTuple):
-    """How the clocks of one process differ from the shared ones, in nanoseconds.
+    """How the clocks of one process differ from the shared clocks, in nanoseconds.
 
     Each clock reads ``shared + offset + (shared - base) * drift / 2**32``.
     """
@@ -73,7 +73,7 @@ class Adjustment(NamedTuple):
 
     @property
     def rate(self) -> float:
-        """The process's seconds per shared second."""
+        """The seconds on the process's clock per second on the shared clock."""
         return 1 + self.drift / _ONE
 
     def read(self, shared_ns: int, *, is_wall: bool) -> int:
@@ -122,7 +122,7 @@ def _layout() -> _Layout:
 
 
 def shifting_obstacle() -> str:
-    """Return why this machine cannot shift the clocks of a process; "" if it may."""
+    """Return why this machine cannot shift the clocks of a process; "" if it probably can."""
     if sys.platform != "linux" or os.uname().machine != "x86_64" or sys.maxsize < _ONE:
         return "it needs Linux on x86-64"
     try:
@@ -133,7 +133,7 @@ def shifting_obstacle() -> str:
 
 
 def can_shift_now(pid: int) -> bool:
-    """Check that no thread of a process runs, or has stopped inside the vDSO. Raises OSError."""
+    """Check that no thread of a process is running or stopped inside the vDSO. Raises OSError."""
     mapping = _mapping(pid)
     for thread in os.listdir(f"/proc/{pid}/task"):
         with open(f"/proc/{pid}/task/{thread}/syscall", "rb") as file:

@@ -1,8 +1,9 @@
 """Exhaustive search: every order of deliveries, timeouts, requests and faults, within bounds.
 
-``explore`` searches breadth-first, so a counterexample is a shortest one, and it is replayed
-before it is reported. A search that a limit ends says so. It can widen its bounds until its
-time is used, and take random walks beyond them. Liveness is judged by walks without faults.
+``explore`` searches breadth-first, so a counterexample is as short as possible; it is replayed
+before it is reported. The result says if a limit ended the search. A search can widen its bounds
+until its time is used, and take random walks beyond them. Liveness is judged by walks without
+faults.
 
 States are stored as fingerprints, and reduced by symmetry.
 """

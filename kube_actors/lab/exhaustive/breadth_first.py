@@ -23,7 +23,7 @@ POLL_STATES: Final = 256
 
 @frozen
 class Limits:
-    """When to give up; the search is then incomplete. None means no limit.
+    """The limits at which a search gives up and is incomplete. None means no limit.
 
     Attributes:
         states: The number of states after which no more are expanded.
@@ -47,7 +47,7 @@ class Limits:
 
 @frozen
 class Progress:
-    """The states found, those not yet expanded, the depth so far, and the memory added."""
+    """The progress of a search: states found, states not yet expanded, depth and added memory."""
 
     states: int
     queued: int
@@ -66,8 +66,8 @@ def resident_bytes() -> int:
 class BreadthFirst:
     """A breadth-first search. States are numbered as they are found, so depth never decreases.
 
-    Of an expanded state only the fingerprint, the parent's number and the position among the
-    parent's steps are kept. ``path`` follows these positions from the first state again.
+    For an expanded state, the search keeps only its fingerprint, its parent's number and its
+    position among the parent's steps. ``path`` follows these positions from the first state again.
 
     Attributes:
         depth: The depth of the deepest state found.
@@ -141,7 +141,7 @@ class BreadthFirst:
                 return f"the limit of {depth_max:,} steps was reached"
 
     def path(self, number: int) -> list[int]:
-        """Return the position of each step on a shortest way to a state."""
+        """Return the position of each step on a shortest path to a state."""
         positions = []
         while number:
             positions.append(self._positions[number])

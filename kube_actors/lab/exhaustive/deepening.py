@@ -26,7 +26,7 @@ STALE_READ: Final = Bounds(timeouts=0, requests=2, ordered=True, clients=1)
 
 
 def excluded_bounds(node: type[Node]) -> set[str]:
-    """Return the fields of ``Bounds`` whose faults a protocol assumes not to happen."""
+    """Return the fields of ``Bounds`` for the faults that a protocol assumes never happen."""
     return {name for name, faults in _FAULTS.items() if faults & {*node.excluded_faults}}
 
 
@@ -128,7 +128,7 @@ class Deepening:
         self._failover_credit += -states if bounds in self._failovers else states
 
     def _cost(self, bounds: Bounds) -> int:
-        """Return the budget of states, doubled for each event that the bounds allow."""
+        """Estimate the cost of bounds: the state budget, doubled for each allowed event."""
         events = sum(int(getattr(bounds, name)) for name in _COUNTS)
         return self._budgets[bounds] << events
 

@@ -30,23 +30,23 @@ class Exploration:
 
     Attributes:
         states: The number of different states found.
-        depth: The number of steps to the farthest of them.
+        depth: The number of steps to the deepest state.
         incomplete: Why the search gave up; empty if it ended by itself.
         violation: The violation that ended the search.
-        counterexample: A trace to the violation; from a search, a shortest one within ``bounds``.
+        counterexample: A trace to the violation; from a search, a shortest trace within ``bounds``.
         counterexample_notes: A description of each of its steps.
         examples: For each sometimes property, a shortest trace to it; None if none was found.
-        bounds: The bounds of a protocol; None for a plain model. After deepening, those of the
+        bounds: The bounds of a protocol; None for a plain model. After deepening, the bounds of the
             violation or of the largest complete search, which ``states`` and ``depth`` describe.
         exact: True if whole states were compared, and False for 64-bit fingerprints.
         caveats: Behaviour of the protocol that the search did not vary.
         memory_bytes: By how much the process had grown at the end.
         completed: The widest bounds that were searched completely, with their numbers of states.
         walks: The number of random walks.
-        walk_steps: Their steps in all.
+        walk_steps: The total steps of all walks.
         unanswered: The kinds of request that never got a reply; empty with fixed, explicit bounds.
         eventually: The names of the eventually properties that were checked.
-        has_replies: False if clients sent requests, and none of them ever completed.
+        has_replies: False if clients sent requests, and no request ever completed.
         found_by_walk: A random walk found the violation, so a shorter counterexample may exist.
     """
 
@@ -114,12 +114,12 @@ def explore(
         bounds: The runs of a protocol to cover. A plain model bounds itself. The default is
             ``Bounds()``, followed by up to 20,000 states with two requests, for stale reads.
         limits: When to give up.
-        symmetry: Count states that differ only by a renaming of the nodes as one.
+        symmetry: Count states that differ only by a renaming of the nodes as one state.
         exact: Compare whole states instead of fingerprints, which takes more memory.
         mutant: The name of a mutant of Raft's rules to inject.
-        slow_disks: Finishing a write is a step, and a crash loses unfinished writes. Deepening
-            and walks without ``bounds`` try that by themselves.
-        poll: Called now and then. If it returns a reason, the search gives up.
+        slow_disks: Finishing a write is a step, and a crash loses unfinished writes. Deepening and
+            walks without ``bounds`` also try slow disks.
+        poll: Called periodically. If it returns a reason, the search gives up.
         deepen: Widen a protocol's bounds for two thirds of ``limits.time_s``, which is then a
             minute by default, and take random walks in between for the rest.
         walks: Take this many random walks instead of searching; with ``deepen``, after it.

@@ -40,7 +40,7 @@ class UndecidedError(Exception):
 
 
 class Liveness:
-    """The checker of one state space, which remembers the states that are known to recover."""
+    """Checks liveness in one state space, and remembers the states that are known to recover."""
 
     def __init__(self, model: Model) -> None:
         self._space = model if isinstance(model, Space) else None

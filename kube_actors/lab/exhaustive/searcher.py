@@ -84,7 +84,7 @@ class Searcher:
         )
 
     def search(self, bounds: Bounds | None, budget: int | None = None) -> str:
-        """Search breadth-first; return the reason if a limit or the budget of states ends it."""
+        """Search breadth-first; return the reason if a limit or the state budget ends it."""
         model = self._model(bounds)
         key: Callable[[Any], Any] | None = None
         if self._symmetry:
@@ -118,7 +118,7 @@ class Searcher:
     def deepen(
         self, first: Bounds, fixed: Collection[str], between: Callable[[], None] = lambda: None
     ) -> str:
-        """Search ever wider bounds; return the limit that ended it, if one did."""
+        """Search ever wider bounds; return the limit that ended the search, if any."""
         deepening = Deepening(first, fixed)
         limit = ""
         while not (self.violation or self.stopped) and (attempt := deepening.next()):
@@ -137,7 +137,7 @@ class Searcher:
         return self.stopped or limit
 
     def walk_a_share(self, bounds: Sequence[Bounds], seed: int) -> None:
-        """Take random walks until they have had their share of the time used so far.
+        """Take random walks until the walks have used their share of the elapsed time.
 
         No walks precede the first searches, since those searches find the shortest counterexamples.
         """
@@ -147,7 +147,7 @@ class Searcher:
             pass
 
     def walk(self, bounds: Sequence[Bounds | None], walks: int, seed: int) -> None:
-        """Take random walks, cycling through ``bounds``, and shrink the first that fails."""
+        """Take random walks, cycling through ``bounds``, and shrink the first failing walk."""
         self.search_share = 1.0
         self.stopped = ""
         while self.walks < walks and self._walk(bounds, seed):
@@ -185,7 +185,7 @@ class Searcher:
                 raise LabError(problem)
 
     def _walk_protocol(self, space: Space, liveness: Liveness, random: Random) -> None:
-        """Take one random walk, checking safety in each state and liveness in the last one."""
+        """Take one random walk, checking safety in each state and liveness in the last state."""
         transitions = space.transitions
         driver = transitions.driver
         is_audited = self.walks <= _AUDITED_WALKS
@@ -212,7 +212,7 @@ class Searcher:
                 self._record_violation(space, labels(), stall)
 
     def _walk_model(self, model: Model, liveness: Liveness, random: Random) -> None:
-        """Take one random walk, checking invariants in each state and liveness in the last one."""
+        """Take one random walk, checking invariants in each state and liveness at the end."""
         initial = model.initial()
         steps: list[Any] = []
         path = islice(walk(model, initial, random), self.limits.depth or WALK_STEPS)

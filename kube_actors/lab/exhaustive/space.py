@@ -89,7 +89,7 @@ class Bounds:
 
 @frozen
 class _Event:
-    """The effect of a step on the shared state: the bound it uses and what checkers see."""
+    """The effect of a step on the shared state: the bound that it uses, and the checkers' input."""
 
     bound: str
     node: int = 0
@@ -120,8 +120,8 @@ class _Inbox:
 class Space(Model):
     """The state space of a protocol within ``Bounds``, as a ``Model`` that can be searched.
 
-    A step's label is an action and the index of its input. A step that only consumes a message or
-    part of a bound is pruned if it makes no new behaviour possible.
+    A step's label is an action and the index of its input. A step is pruned if it only consumes a
+    message or part of a bound, and enables no new behaviour.
     """
 
     def __init__(self, transitions: Transitions, bounds: Bounds) -> None:
@@ -201,7 +201,7 @@ class Space(Model):
                     yield ("local", input_id), self._successor(list(state), node, move)
 
     def labels(self, state: State) -> list[Label]:
-        """List the labels of ``steps``, and those of pruned steps, without running a handler."""
+        """List the labels of ``steps`` and of pruned steps, without running a handler."""
         context = self._contexts.values[state[0]]
         labels: list[Label] = []
         remaining = context.remaining
@@ -215,7 +215,7 @@ class Space(Model):
         return labels
 
     def apply(self, state: State, label: Label) -> State | None:
-        """Return the state after one of ``labels``, or None if that step is pruned."""
+        """Return the state after the step with a given label, or None if that step is pruned."""
         action, input_id = label
         node = self.transitions.inputs.values[input_id][0]
         bound = {"duplicate": "duplicates", "drop": "losses"}.get(action)
@@ -245,7 +245,7 @@ class Space(Model):
         return space
 
     def adopt(self, state: State) -> State:
-        """Convert a state of the space from which ``without_faults`` made this one."""
+        """Convert a state of the original space to this space, which ``without_faults`` made."""
         return (0, *state[1:])
 
     def encode(
@@ -303,7 +303,7 @@ class Space(Model):
         return number
 
     def _is_idle_restart(self, state: State, node: int, move: Move) -> bool:
-        """Return True for a restart that changes nothing: the node, its output or its inbox."""
+        """Return True for a restart that changes neither the node, its output nor its inbox."""
         process, sends, event_id = move
         slot = self.nodes + node
         if process != state[node] or sends != ((slot, _CRASH),):
@@ -352,7 +352,7 @@ class Space(Model):
         return self.bounds.ordered or is_local(source, target)
 
     def _queue_of(self, input_id: int) -> tuple[int, int]:
-        """Return a key that is equal for the messages of an inbox that arrive in the order sent."""
+        """Return a key that is equal for an inbox's messages that must arrive in send order."""
         return (self._source(input_id), 0) if self._is_in_order(input_id) else (0, input_id)
 
     def _heads(self, inbox: _Inbox) -> list[_Head]:
@@ -388,7 +388,7 @@ class Space(Model):
         return inputs
 
     def _requests(self, context: _Context) -> list[list[int]]:
-        """List the next request's inputs by node. Its value is its ID, so that each is unique."""
+        """List the next request's input for each node. A request's unique ID is also its value."""
         if context.requests is not None:
             return context.requests
         history = context.observer.history

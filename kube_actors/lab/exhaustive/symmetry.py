@@ -42,7 +42,7 @@ class Symmetry:
             self._record(starts, f"node {node} starts")
 
     def representative(self, state: State) -> Hashable:
-        """Return the least of a state's renamings."""
+        """Return the canonical form of a state: the smallest of its node renamings."""
         nodes = self._space.nodes
         inboxes = self._inboxes
         # A number of a process or an inbox implies its node, so sorting them loses nothing.
@@ -76,7 +76,7 @@ class Symmetry:
         )
 
     def _record(self, images: list[Transition], situation: str) -> None:
-        """Record what each renaming turns ``images[0]`` into. Raises LabError on an asymmetry."""
+        """Record the image of ``images[0]`` under each renaming. Raises LabError if asymmetric."""
         first = images[0]
         inputs = self._transitions.inputs.values
         if first.output.error:

@@ -116,7 +116,7 @@ class Transitions:
         return self.driver.apply(process, given)
 
     def repeat(self, reset: Callable[[], None]) -> bool:
-        """Rerun the earliest handlers, each after ``reset``; return True if no result differs."""
+        """Rerun the earliest handlers, each after ``reset``; True if all results are equal."""
         for key, transition in islice(self._cache.items(), _REPEATED_AT_END):
             reset()
             if self._run(*key) != transition:

@@ -1,4 +1,4 @@
-"""The set of visited states: exact while it is small, and fingerprints after that."""
+"""The set of visited states: exact while the set is small, and then fingerprints."""
 
 from array import array
 from collections.abc import Callable, Hashable, Iterable
@@ -47,7 +47,7 @@ class Visited:
         return 16 * len(self._table) if self._free <= states else 0
 
     def add(self, steps: Iterable[tuple[Any, Any]]) -> list[tuple[int, Any]]:
-        """Add the states of (label, state) pairs; return the new ones as (position, state)."""
+        """Add the states of (label, state) pairs; return the new states as (position, state)."""
         new = []
         key = self._key
         if (states := self._states) is not None:
@@ -95,7 +95,7 @@ class Visited:
             self._fill(fingerprints, 4 << len(states).bit_length())
 
     def _fill(self, fingerprints: Iterable[int], size: int) -> "array[int]":
-        """Replace the table with one of ``size`` slots, which grows again when it is half full."""
+        """Replace the table with a table of ``size`` slots, which grows again when half full."""
         table = array("q", [0]) * size
         mask = size - 1
         free = size // 2

@@ -114,7 +114,7 @@ class Walk:
 
     @property
     def remaining(self) -> Bounds:
-        """The bounds without the crashes and losses that the walk has used."""
+        """The bounds, less the crashes and losses that the walk has used."""
         return evolve(self._bounds, crashes=self._left("crashes"), losses=self._left("losses"))
 
     def __iter__(self) -> Iterator[None]:
@@ -204,7 +204,7 @@ class Walk:
         return []
 
     def _crash(self, node: int) -> _Step:
-        """Take the messages that a node's crash loses out of the network, and draw its restart."""
+        """Drop the messages that a node's crash loses, and draw the node's restart."""
         self._prompt = [each for each in self._prompt if not is_lost_in_crash(node, *each.link)]
         counts = surviving_counts(len(self.processes[node - 1].writes))
         kept = self._random.choice(counts) if self._happens("power loss") else 0
@@ -215,7 +215,7 @@ class Walk:
         return bool(self._functions) and waiting < (self._bounds.clients or waiting + 1)
 
     def _new_request(self) -> Request:
-        """Draw a request whose value is its ID; a ``cas`` expects one of the last values."""
+        """Draw a request whose value is its ID; a ``cas`` expects a recently written value."""
         function = self._random.choice(self._functions)
         number = len(self._requests) + 1
         expected = None

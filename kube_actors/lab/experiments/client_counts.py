@@ -1,4 +1,4 @@
-"""Counts what became of each client's requests, and describes the failures."""
+"""Counts the outcomes of each client's requests, and describes the failures."""
 
 import math
 from collections import Counter
@@ -25,7 +25,7 @@ class Attempt:
 
 @frozen
 class Span:
-    """The measured time of a run, divided into the windows of the availability."""
+    """The measured time of a run, divided into the windows by which availability is counted."""
 
     begin_s: float
     end_s: float
@@ -48,7 +48,7 @@ class Span:
 
 @frozen
 class ClientCounts:
-    """What became of one client's requests after the warm-up, summed over runs.
+    """The outcomes of one client's requests after the warm-up, summed over runs.
 
     Attributes:
         answered: The requests that got a reply.

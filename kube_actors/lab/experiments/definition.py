@@ -119,7 +119,7 @@ class Experiment:
     def read(cls, source: str | Path, protocols: Sequence[str] = ()) -> "Experiment":
         """Read a YAML or JSON file, or a built-in experiment by name.
 
-        ``protocols`` replace its own, as the axis ``protocol`` of the sweep.
+        ``protocols`` replace the experiment's protocols, as the axis ``protocol`` of the sweep.
 
         Raises:
             LabError: The experiment is invalid; the message has the file and the line.
@@ -252,7 +252,7 @@ def _flatten_settings(settings: Any, path: str) -> Given:
 
 
 def _axis(name: str, values: Any) -> list[tuple[str, Given]]:
-    """Return the label and the settings of each value of a setting, an option or named cases."""
+    """Return the label and settings of each value on a sweep axis: a setting, option or case."""
     path = f"sweep.{name}"
     if isinstance(values, dict) and values:
         return [

@@ -36,7 +36,7 @@ def number(value: Any, path: str, least: float = 0, most: float = 1e9, unit: str
 
 
 def distribution(value: Any, path: str) -> Distribution:
-    """Parse milliseconds: ``5``, ``30..40``, or such as ``{normal: [35, 5]}``. Raises Malformed."""
+    """Parse milliseconds such as ``5``, ``30..40`` or ``{normal: [35, 5]}``. Raises Malformed."""
     if isinstance(value, str) and (match := _RANGE.fullmatch(value.strip())):
         low, low_unit, high, high_unit = match.groups()
         unit = high_unit or "ms"
@@ -68,10 +68,11 @@ def _is_named(value: Any) -> bool:
 def latencies(
     value: Any, path: str, regions: Collection[str]
 ) -> dict[tuple[str, str], Distribution]:
-    """Parse one distribution or a matrix of them into the latency between each pair of regions.
+    """Parse a distribution, or a matrix of distributions, into latencies between regions.
 
     A matrix is ``{FROM: {TO: DISTRIBUTION}}``. An entry also serves the opposite direction unless
-    that has its own. Within a region the latency is 0 unless it is given. Raises Malformed.
+    that direction has its own entry. Within a region the latency is 0 unless it is given. Raises
+    Malformed.
     """
     pairs = [(source, target) for source in regions for target in regions]
     is_matrix = isinstance(value, dict) and any(isinstance(row, dict) for row in value.values())

@@ -1,4 +1,4 @@
-"""Estimates with 95 % confidence intervals. Seeds are independent; samples of one seed are not."""
+"""Estimates with 95 % confidence intervals, for which only whole seeds count as independent."""
 
 import math
 from collections.abc import Sequence

@@ -46,7 +46,7 @@ def axis_label(name: str) -> str:
 
 
 def _number(axis: str, label: str) -> float:
-    """Read a label such as ``5`` or ``1s`` in the unit of its axis; NaN if it is no number."""
+    """Read a label such as ``5`` or ``1s`` in the unit of its axis; NaN if it is not a number."""
     unit = "share" if axis in ("reads", "cas") else axis.rpartition("_")[2]
     try:
         return float(label)
@@ -58,7 +58,7 @@ def _number(axis: str, label: str) -> float:
 
 
 def numeric_axis(axes: Sequence[str], labels: Sequence[Sequence[str]]) -> int | None:
-    """Return the index of the numeric axis with the most values, if any has at least two."""
+    """Return the index of the numeric axis with the most values, if it has at least two."""
     sizes = {}
     for index, axis in enumerate(axes):
         numbers = {_number(axis, label[index]) for label in labels}
@@ -74,7 +74,7 @@ def draw_lines(
     labels: Sequence[Sequence[str]],
     metrics: Mapping[str, Sequence[Noted]],
 ) -> dict[str, Any]:
-    """Draw a line along the numeric axis for each combination of the others; return the legend."""
+    """Draw a line along the numeric axis for each setting of the other axes; return the legend."""
     y_name, _, x_name = name.partition(VERSUS)
     along = numeric_axis(axes, labels)
     numbers = [0 if along is None else _number(axes[along], label[along]) for label in labels]

@@ -179,8 +179,8 @@ class _Meter(Watcher):
     def on_faults(self) -> None:
         """Pass the active nodes and the broken links to the election timer.
 
-        It also runs when a node's role, term or leader changes. With ``until_elected``, it ends the
-        run once an election has been timed.
+        This method also runs when a node's role, term or leader changes. With ``until_elected``,
+        the method ends the run once an election has been timed.
         """
         simulation = self._simulation
         links = simulation.network.links.items()

@@ -34,8 +34,8 @@ class Sample:
         availability: The percentage of windows that were available, averaged over the clients.
         downtime_ms: The longest time in which no request got a reply.
         messages: The messages between nodes.
-        bytes: Their size.
-        clients: What became of each client's requests.
+        bytes: The total size of those messages.
+        clients: The outcomes of each client's requests.
         cluster: The ``CLUSTER_METRICS``; infinite if a value could not be measured.
         withheld: The number of scheduled faults that found no target.
     """
@@ -96,9 +96,9 @@ def summarize(
 def _waits(
     gaps: Iterable[tuple[float, float]], attempts: Iterable[Attempt]
 ) -> Iterator[tuple[float, float]]:
-    """Shorten each gap between replies to the part after a client has asked for service.
+    """Shorten each gap between replies to the part in which a request was waiting.
 
-    Under an open-loop load a group may be idle, which is no outage.
+    Under an open-loop load a group may be idle, which is not an outage.
     """
     pending = sorted(attempts, key=lambda attempt: attempt.sent_s, reverse=True)
     for earlier_s, later_s in gaps:
@@ -223,7 +223,7 @@ def explain_gap(name: str, samples: Sequence[Sample], is_open_loop: bool) -> str
 
 
 def find_metric(name: object) -> Metric:
-    """Return the metric with a name. Raises ValueError."""
+    """Return the metric with the given name. Raises ValueError."""
     if isinstance(name, str) and name in _METRICS:
         return _METRICS[name]
     if isinstance(name, str) and (match := _PERCENTILE.fullmatch(name)):

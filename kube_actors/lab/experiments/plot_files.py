@@ -40,7 +40,7 @@ _METRES_PER_IN: Final = 0.0254
 
 
 def replaceable_plot(path: Path) -> FileKind:
-    """Return the kind of file that a plot may replace at this path. Needs matplotlib."""
+    """Return the kind of existing file that a plot may overwrite here. Needs matplotlib."""
     if (path.suffix[1:].lower() or "png") not in METADATA:
         return ANY_FILE
     old = _content(path)

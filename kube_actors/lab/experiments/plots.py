@@ -142,7 +142,7 @@ def _bars(
 
 
 def _mark_missing(panel: Any, y: float, height: float, colour: str, note: str) -> None:
-    """Draw a hatched full-width bar for a failed series, which would look best if left empty."""
+    """Draw a hatched full-width bar for a failed series, since an empty bar would look best."""
     if note != "no election":
         style = {"fill": False, "hatch": "////", "edgecolor": colour, "linewidth": 0}
         panel.axhspan(y - height / 2, y + height / 2, **style)

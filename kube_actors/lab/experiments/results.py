@@ -25,10 +25,10 @@ class Row:
         labels: The point's value on each axis of the sweep.
         metrics: The estimate of each metric.
         samples: All values of ``election_cdf`` and ``latency_cdf``, sorted, in milliseconds.
-        violations: The violation of each seed that had one.
+        violations: The violation of each failing seed.
         notes: Why a metric or a distribution lacks data, such as ``never elected``.
         store: On a cluster, ``default store`` or ``lab protocol NAME``; otherwise empty.
-        clients: What became of each client's requests, over all runs without a violation.
+        clients: The outcomes of each client's requests, over all runs without a violation.
         failed_requests: A summary of the clients' failures; empty if they are negligible.
         withheld_faults: Says in how many runs a scheduled fault found no target, if in any.
     """
@@ -170,7 +170,7 @@ def _cell(estimate: Estimate, missing: str) -> str:
 
 
 def _escape_formula(text: str) -> str:
-    """Keep a spreadsheet from reading text as a formula, wherever it may split the line."""
+    """Escape text so that a spreadsheet never reads it as a formula, with any delimiter."""
     if re.fullmatch(r"[+-]?[0-9.]+(e[+-]?[0-9]+)?", text):
         return text
     return re.sub(r"""(^|[;\t\r\n])(?=[\s"]*[=+@-])""", r"\1'", text)

@@ -1,4 +1,4 @@
-"""The log files for the nodes' stderr. Each file holds the output of a single run.
+"""Creates the log files for the nodes' stderr. Each file holds the output of a single run.
 
 A hidden file in the same directory stores the checksum of each log, so that a later run overwrites
 only logs that an earlier run wrote.

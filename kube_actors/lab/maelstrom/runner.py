@@ -78,10 +78,11 @@ def run_maelstrom(
         logs: An existing directory, which gets each node's stderr as ``nN.log``, or as
             ``nN.kube-actors.log`` if another program's file has that name.
         first_node: The number in the name of ``node/1``. By default it is 0, as in Maelstrom; but
-            if a node sends to the name after the last, the run warns and begins again with 1.
+            if a node sends to a number above the last node's, the run warns and starts again with
+            1.
 
     Returns:
-        The outcome, whose violation can only be one of the workload's checker.
+        The outcome, whose violation can only come from the workload's checker.
 
     Raises:
         LabError: A fault is unsupported, or a node cannot start, exits or breaks the protocol.
@@ -239,7 +240,7 @@ class _Bridge(Watcher):
                 self.simulation.after(delay_s, self._serve, node, destination, body)
 
     def _reply_to_client(self, out: Effects, node: int, client: str, body: dict[str, Any]) -> None:
-        """Complete the request that a reply names, if any. A malformed result ends the run."""
+        """Complete the request that a reply refers to, if any. A malformed result ends the run."""
         request_id = body.get("in_reply_to")
         if not isinstance(request_id, int):
             return

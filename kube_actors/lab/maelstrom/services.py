@@ -98,7 +98,7 @@ class _SequentialStore(_Store):
         self._seen: dict[str, int] = {}
 
     def _serve(self, client: str, key: str, body: Mapping[str, Any]) -> dict[str, Any]:
-        """Execute a request on a random recent version, no older than the client last saw.
+        """Execute a request on a random recent version, no older than the client's last read.
 
         If it would change the value, execute it on the latest version instead.
         """
@@ -124,7 +124,7 @@ class _EventualStore(_Store):
         self._replicas: dict[str, list[tuple[float, str | None]]] = {}
 
     def _serve(self, client: str, key: str, body: Mapping[str, Any]) -> dict[str, Any]:
-        """Let a key's replicas converge by chance, then execute the request on a random one."""
+        """Let a key's replicas converge by chance, then execute the request on a random replica."""
         replicas = self._replicas.setdefault(key, [(0, None)] * _REPLICAS)
         if self._random.random() < _GOSSIP_PROBABILITY:
             replicas[:] = [max(replicas, key=lambda pair: pair[0])] * _REPLICAS

@@ -1,4 +1,4 @@
-"""Maelstrom's workloads in terms of the lab's."""
+"""Maps Maelstrom's workloads to the lab's workloads."""
 
 import math
 from collections.abc import Sequence
@@ -45,7 +45,7 @@ _NAMED: Final = {
 
 
 def maelstrom_workload(source: str | type | None) -> type[Workload]:
-    """Find a workload by Maelstrom's name for it, or as the lab does. Raises LabError."""
+    """Find a workload by its name in Maelstrom or in the lab. Raises LabError."""
     source = source or "lin-kv"
     if not isinstance(source, str) or ":" in source or source in WORKLOADS:
         return find_workload(source)

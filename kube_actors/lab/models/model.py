@@ -32,15 +32,15 @@ class Model:
         raise NotImplementedError(f"{type(self).__name__} must define initial()")
 
     def steps(self, state: Any) -> Iterable[tuple[Any, Hashable]]:
-        """Yield the label and the resulting state of each possible step, always in one order.
+        """Yield the label and the resulting state of each possible step, in a fixed order.
 
         A label is a string, or a tuple of words and numbers such as ``("prepare", 2)``.
         """
         raise NotImplementedError(f"{type(self).__name__} must define steps(state)")
 
     def representative(self, state: Any) -> Hashable:
-        """Return one value for all states that differ only by a renaming of the nodes.
+        """Return a canonical value that is equal for states that differ only in node names.
 
-        Only a search with symmetry calls it.
+        Only a search with symmetry calls this method.
         """
         raise NotImplementedError("symmetry needs a method representative(state) in the model")

@@ -1,9 +1,8 @@
 """The abstract states of a run: the coverage that guides the search.
 
-Abstract states are built only from what any protocol's nodes expose: its ``Status``, its kinds of
-message, its writes and its replies. They hold no node ID and no number that only grows, so that
-different runs share them. The families follow Mallory (kinds of event) and ModelFuzz (states of the
-whole group).
+Abstract states are built only from what any protocol's nodes expose: ``Status``, kinds of message,
+writes and replies. The states hold no node ID and no number that only grows, so that different runs
+share them. The families follow Mallory (kinds of event) and ModelFuzz (states of the whole group).
 """
 
 from collections.abc import Hashable
@@ -88,7 +87,7 @@ class Abstraction:
         self.states: dict[State, tuple[int, float]] = {}
 
     def observe(self, node: int, handler: Any, cause: object, out: Effects) -> Step | None:
-        """Return the kind of a step; None if the step has no visible effect or is out of period."""
+        """Classify a step; None if it has no visible effect or is outside the observed period."""
         simulation = self._simulation
         now_s = simulation.now_s
         status = simulation.hosts[node].status
@@ -141,7 +140,7 @@ class Abstraction:
         history.is_recovering = not self._simulation.protocol.node.recovers
 
     def is_recovering(self) -> bool:
-        """Return True while a node has not recovered, so that a further crash could be too much."""
+        """Return True while a node is recovering, when another crash could be one too many."""
         return any(history.is_recovering for history in self._histories.values())
 
     def forgotten(self) -> list[Packet]:

@@ -78,7 +78,7 @@ class Adversary:
             self._simulation.after(pause_s, self._release_in_time)
 
     def on_step(self, node: int, step: Step, out: Effects) -> None:
-        """React to a step if the policy selects it, or if a variant leaves its parent run here."""
+        """React to a step that the policy selects, or at which a variant branches off."""
         random = self._random
         if self._acts_at_once:
             self._acts_at_once = False
@@ -239,7 +239,7 @@ class Adversary:
         ]
 
     def _draw_cuts(self, subject: int, shape: str) -> list[faults.Fault]:
-        """Draw a new network topology. Each link that it omits drops or holds its messages."""
+        """Draw a new network topology. Every link outside it drops or holds its messages."""
         random, ids = self._random, self._ids
         shape = shape or random.choice(self._policy.shapes)
         holds = random.random() < self._policy.holds
@@ -270,7 +270,7 @@ class Adversary:
         return cuts
 
     def _draw_change(self) -> faults.Fault:
-        """Draw a membership change that leaves a voter, even if all changes so far are accepted."""
+        """Draw a membership change that leaves at least one voter, even if all changes succeed."""
         random = self._random
         members = sorted({selector([node]) for node in self._ids} - self._removed)
         adds = bool(self._removed) and (len(members) <= 1 or random.random() < 0.2)

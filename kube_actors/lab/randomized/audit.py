@@ -68,7 +68,7 @@ def _describe_change(sender: object, text: str) -> str:
 
 
 class _Audit(Watcher):
-    """Compares effects with those of an earlier run, and each message with what was sent."""
+    """Compares a run's effects with an earlier run's, and checks that sent messages are intact."""
 
     def __init__(
         self, seed: int, expected: list[str] | None, reset: SharedState | None = None

@@ -39,7 +39,8 @@ class Profile:
         left_out: A sentence for each size that a probe ruled out, and for each violation that a
             probe saw.
         announcements: Without a leader, the kinds that often go out with a reply to a client,
-            such as a commit. While those are late, other nodes must reach the same decision anew.
+            such as a commit. While such messages are late, other nodes must reach the same decision
+            anew.
         writes: The protocol writes records to disk.
         failures: The schedules of the probes whose violations are findings, with ``PROBE_SEED``.
     """
@@ -146,7 +147,7 @@ class _Probe(Watcher):
 
     @property
     def timer_s(self) -> float:
-        """The median duration of all timers, or of the timers that were reset, if longer."""
+        """The median duration of all timers, or of the timers that were reset if that is longer."""
         return max(median(self._watchdogs_s or [0]), median(self.timers_s or [_TIMERLESS_S]))
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:

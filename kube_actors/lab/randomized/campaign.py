@@ -59,9 +59,10 @@ _EXCUSED_CUTS_MAX: Final = 3
 class Counterexample:
     """A violation that ``run_seeds`` found, and what is needed to reproduce it.
 
-    ``schedule`` holds the faults that cause it under ``seed``, shrunk from ``original``. ``replay``
-    is the recording of that run, and ``trace`` its steps for the ``Stepper``. If ``is_variant``,
-    the seed's own faults do not cause the violation, so it can be replayed only from a schedule.
+    ``schedule`` holds the faults that cause the violation under ``seed``, shrunk from ``original``.
+    ``replay`` is the recording of that run, and ``trace`` its steps for the ``Stepper``. If
+    ``is_variant``, the seed's own faults do not cause the violation, so it can be replayed only
+    from a schedule.
     """
 
     seed: int
@@ -88,7 +89,7 @@ class Summary:
         unanswered: The kinds of request that were sent often, and got no reply in any seed. That
             is a finding too, as is a campaign without any reply.
         cpu_s: The CPU time of the runs, in all processes.
-        variants: The number of runs that branched off an earlier one, besides the ``seeds``.
+        variants: The number of runs that branched off an earlier run, besides the ``seeds``.
         states: The number of abstract states that the runs reached.
         unchecked: A sentence for each size that the search left out, and each liveness check that
             the protocol turned out not to promise.
@@ -123,21 +124,22 @@ def run_seeds(
     on_violation: Callable[[int, Violation], None] = lambda seed, violation: None,
     shrink_s: float = SHRINK_S,
 ) -> Summary:
-    """Run seeds in order, and variants of their runs, up to the first violation; shrink that.
+    """Run seeds and variants of their runs until the first violation, and shrink the failing run.
 
     Args:
         protocol: The protocol to run.
         seeds: The seeds; the first also runs twice, to check that the protocol is deterministic.
         setup: The nodes, latencies and workload; each seed draws the latencies, pauses,
             timeout and share of reads that are left at their defaults.
-        schedule: The faults of every seed, instead of generated ones. Nothing is drawn then.
+        schedule: The faults of every seed, instead of generated faults. The seeds then draw no
+            settings either.
         faults: The names or groups of the faults to generate, or ``none``.
         jobs: The number of processes. It does not change the result.
         on_seed: Called after each seed, and after a variant that ends the campaign.
         expired: Asked after each run; True ends the campaign.
         vary: Which of ``nodes``, ``clients``, ``keys`` and ``duration_s`` each seed draws too. By
-            default all without a ``setup``, and none with one.
-        seek_new: From the 25th seed on, add variants: runs that repeat an earlier one up to a
+            default all are drawn, but none if ``setup`` is given.
+        seek_new: From the 25th seed on, add variants: runs that repeat an earlier run up to a
             rare state, and go on with other faults. They take up to three quarters of the work.
         on_violation: Called with the seed and its violation, before shrinking begins.
         shrink_s: The CPU time for shrinking.
@@ -180,7 +182,7 @@ def run_seeds(
 
 @contextmanager
 def _rare_collections() -> Iterator[None]:
-    """Put off garbage collection: most objects of a run live until its end."""
+    """Postpone garbage collection, since most objects of a run live until the run ends."""
     thresholds = gc.get_threshold()
     gc.set_threshold(thresholds[0] and 100_000)
     try:
@@ -261,7 +263,7 @@ class _Campaign:
         self._first: tuple[_Task, Schedule] | None = None
 
     def rounds(self, has_variants: bool) -> Iterator[list[_Task]]:
-        """Yield rounds until each seed is recorded. They grow, to keep many workers busy."""
+        """Yield rounds of runs until all seeds are done. Rounds grow, to keep many workers busy."""
         swarm = self._swarm
         if failures := self._profile.failures:
             yield [_Task(PROBE_SEED, None, failures[0])]
@@ -330,9 +332,9 @@ class _Campaign:
         )
 
     def _audit(self, task: _Task, trial: Trial) -> None:
-        """Check the first run for determinism and shared state, and each run that does more.
+        """Check determinism and shared state in the first run, and in each run with new behaviour.
 
-        A run does more if it changes another global or class variable, or if a node handles
+        A run has new behaviour if it changes another global or class variable, or if a node handles
         another kind of message, such as a snapshot that only some faults call for.
         """
         steps = (step for _, step in trial.states if isinstance(step, Step))
@@ -390,7 +392,7 @@ class _Campaign:
         return self._recorded(task, outcome.violation, original, shrunk)
 
     def lack_of_replies(self) -> Counterexample | None:
-        """Return a finding, illustrated by the first run, if the runs lacked replies to check."""
+        """Return a finding that shows the first run, if the runs had too few replies to check."""
         summary = self.summary
         is_silent = self._setup.clients and not summary.completed
         if self._first is None or not (is_silent or summary.unanswered):

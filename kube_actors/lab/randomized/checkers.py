@@ -1,4 +1,4 @@
-"""The check of agreement after each step of a run."""
+"""Checks after each step of a run that the nodes agree on their committed entries."""
 
 from collections.abc import Hashable
 from itertools import islice
@@ -24,7 +24,7 @@ class _Progress:
 
 
 class Agreement:
-    """Checks that all nodes commit the same entry at each index and keep it, also in restarts."""
+    """Checks that all nodes commit the same entry at each index, and keep it across restarts."""
 
     def __init__(self) -> None:
         self._log: dict[int, tuple[Hashable, int]] = {}

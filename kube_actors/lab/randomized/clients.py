@@ -98,7 +98,7 @@ class Clients:
 
     @property
     def checked(self) -> str:
-        """The name of what ``check`` checks, for the run's evidence."""
+        """The name of the property that ``check`` checks, for the run's evidence."""
         name = self._workload.name or type(self._workload).__name__
         is_partial = not self._final and _guarded(self._workload.final_reads)
         if self._final and self._is_undrained():
@@ -285,7 +285,7 @@ class Clients:
 
 
 def _mix(setup: Setup, node: type[Node]) -> Mix:
-    """Return the share of each kind of request, redistributing those of unsupported kinds."""
+    """Return the share of each kind of request, spreading the shares of unsupported kinds."""
     reads, cas = setup.reads, setup.cas if "cas" in node.functions else 0.0
     listed = {*node.functions} & {"read", "write", "cas"}
     if listed and is_register(node, setup.workload):

@@ -1,4 +1,4 @@
-"""A disk that stores a copy of each record, so a protocol cannot change a record once written."""
+"""A disk that stores a copy of each record, so a protocol cannot change a written record."""
 
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -9,7 +9,7 @@ from kube_actors.simulation.protocol import Disk
 
 
 class _Mutable(NamedTuple):
-    """A mutable record that the node still holds, and a copy from the time of the write."""
+    """A mutable record that the node still holds, with a copy from the time of the write."""
 
     original: Any
     written: Any

@@ -1,8 +1,8 @@
-"""Holds one node's sync while a bare quorum goes on, and crashes the node before the sync ends.
+"""Delays one node's sync while a bare quorum goes on, and crashes the node before the sync.
 
-A correct protocol decides nothing that needs the held write. So the node is crashed right after a
-reply, a commit or an election that happens during the hold. The restarted node then forms a quorum
-with the nodes that were cut off, and no member of that quorum has the write.
+A correct protocol decides nothing that needs the delayed write. So the node is crashed right after
+a reply, a commit or an election that happens during the delay. The restarted node then forms a
+quorum with the nodes that were cut off, and no member of that quorum has the write.
 """
 
 from random import Random
@@ -39,7 +39,7 @@ class SyncHolder(Rotator):
         self._hold_begins_s = self._rests_until_s = 0.0
 
     def on_step(self, node: int, step: Step, rarity: float, tells: bool) -> None:
-        """Perhaps hold the sync of a step's writes, or crash the held node after a decision."""
+        """Sometimes delay a step's sync, or crash the delayed node after a decision."""
         now_s, random = self._simulation.now_s, self._random
         if node in self._minority:
             return
@@ -67,7 +67,7 @@ class SyncHolder(Rotator):
             self._end_hold(hold, crashes=crashes)
 
     def _end_hold(self, hold: int, *, crashes: bool) -> None:
-        """End the hold. Optionally crash the node, and partition off a minority of other nodes."""
+        """End the delayed sync. Optionally crash the node, and cut off some other nodes."""
         timeline, random, node = self._timeline, self._random, self._held_node
         at_s, remaining_s = timeline.next_slot()
         if remaining_s <= timeline.slot_s:

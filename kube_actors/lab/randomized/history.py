@@ -45,10 +45,10 @@ def snapshot(value: Any) -> Any:
 
 
 def check_history(workload: Workload, order: Sequence[Operation]) -> Violation | None:
-    """Return the violation in a history, or in its shortest prefix that has one.
+    """Return the violation in a history, from the shortest prefix that shows it.
 
     Args:
-        workload: Has the checker.
+        workload: Provides the checker.
         order: Each operation once for its invocation and once more for its outcome.
 
     Raises:
@@ -72,7 +72,7 @@ def check_history(workload: Workload, order: Sequence[Operation]) -> Violation |
 
 
 def is_violated(workload: Workload, order: Sequence[Operation]) -> bool:
-    """Return the verdict of ``check_history`` alone. Raises LabError."""
+    """Return only whether ``check_history`` would find a violation. Raises LabError."""
     try:
         return workload.is_violated(_calls(order))
     except HistoryError:

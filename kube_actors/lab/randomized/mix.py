@@ -30,7 +30,7 @@ class Rule:
 
 @frozen
 class Rotation:
-    """Keeps a minority cut off, and moves the cut at critical moments.
+    """Keeps a minority of nodes partitioned off, and moves the partition at critical moments.
 
     Each decision then rests on a bare quorum that shares one node with the next, so whatever that
     node forgets or gets wrong has consequences.

@@ -1,4 +1,4 @@
-"""The nemesis: watches a run, and aims the faults of a mix at its leaders, sends and writes.
+"""The nemesis: watches a run, and injects the faults of a ``Mix`` at elections, sends and writes.
 
 Each fault becomes a schedule entry with a fixed time and fixed targets. So the schedule repeats the
 run exactly without the nemesis, and can be read, edited and shrunk like any other.
@@ -59,7 +59,7 @@ def run_mix(protocol: Protocol, seed: int, mix: Mix, setup: Setup) -> Trial:
 
 
 class _Nemesis(Watcher):
-    """Injects the faults of the rules, and shows each step to the abstraction and the adversary."""
+    """Injects a mix's faults, and passes each step to the abstraction and the adversary."""
 
     def __init__(
         self, simulation: Simulation, timeline: Timeline, mix: Mix, random: Random
@@ -112,7 +112,7 @@ class _Nemesis(Watcher):
             self._fire("broadcast", node)
 
     def on_stopped(self, node: int) -> None:
-        """Note a crash."""
+        """Record that a node has crashed."""
         self.abstraction.on_stopped(node)
 
     def on_status(self, node: int, status: Status) -> None:

@@ -1,4 +1,4 @@
-"""The ``setup`` entry of a schedule, with which a schedule and a seed describe a whole run."""
+"""The ``setup`` entry of a schedule, which lets a schedule and a seed describe a whole run."""
 
 from typing import Any, Final
 
@@ -25,7 +25,7 @@ def faults_of(schedule: Schedule) -> list[Entry]:
 
 
 def with_overrides(schedule: Schedule, **changes: Any) -> Schedule:
-    """Return a schedule in whose ``setup`` entry some fields are replaced."""
+    """Return a schedule with some fields of its ``setup`` entry replaced."""
     return Schedule([Entry(0, evolve(overrides_of(schedule), **changes)), *faults_of(schedule)])
 
 

@@ -13,7 +13,7 @@ _SHAPES: Final = ("subject", "leader", "rotate", "split", "any", "links", "heal"
 
 
 def draw_policy(random: Random, swarm: Swarm, members_share: float) -> Policy:
-    """Draw a general policy, or one that changes members, restarts nodes or lets links flap.
+    """Draw a general policy, or a policy focused on membership, restarts or flapping links.
 
     Args:
         random: The source of all choices.

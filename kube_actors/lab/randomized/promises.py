@@ -1,4 +1,4 @@
-"""Control runs, which distinguish a liveness bug from a guarantee that a protocol never gave.
+"""Control runs that tell a liveness bug from a guarantee that the protocol never gave.
 
 Chain replication needs all its network links, and a simple Paxos never fills a follower's gaps.
 Neither is a bug. So a violation counts only if the protocol passes the easiest test of the same
@@ -83,7 +83,7 @@ class _Absence(Watcher):
         return violation.invariant if violation else ""
 
     def on_status(self, node: int, status: Status) -> None:
-        """Begin the fault after the first few commits, and end it after a few more."""
+        """Begin the fault after the first few commits, and end it after a few more commits."""
         simulation = self._simulation
         now_s = simulation.now_s
         remaining_s = 0.9 * simulation.setup.duration_s - now_s

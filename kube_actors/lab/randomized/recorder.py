@@ -69,7 +69,7 @@ def replay(
 
 
 class _RecordedRandom(Random):
-    """A random generator that continues another's sequence and records each number drawn."""
+    """A random generator that continues another generator's sequence and records each draw."""
 
     def __init__(self, source: Random) -> None:
         super().__init__(0)
@@ -237,7 +237,7 @@ class _Recorder(Watcher):
         return tuple(step for group in steps for step in group)
 
     def _record_fate(self, packet: Packet, fate: str) -> str:
-        """Record the end of a message, and return the placeholder that ``trace`` fills in."""
+        """Record that a message arrived or was lost; return a placeholder for ``trace``."""
         self._packets.append((len(self.steps), packet.original or packet, True))
         if not is_local(packet.source, packet.target):
             ends = (f"node/{packet.source}", f"node/{packet.target}")

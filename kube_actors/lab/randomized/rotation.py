@@ -1,4 +1,4 @@
-"""Carries out a ``Rotation``: a minority is always partitioned off, and steps change which."""
+"""Carries out a ``Rotation``: a minority is always cut off, and steps change its members."""
 
 from random import Random
 from typing import Final
@@ -42,7 +42,7 @@ class Rotator:
         simulation.after(rotation.dwell_s * random.random(), self._expire, 0)
 
     def on_step(self, node: int, step: Step, rarity: float, tells: bool) -> None:
-        """Perhaps move the partition after a step of a node in the quorum.
+        """Sometimes move the partition after a step of a node in the quorum.
 
         ``tells`` is True if the step sent a message to another node.
         """

@@ -1,4 +1,4 @@
-"""Random schedules that are written before a run, for programs that the nemesis cannot watch."""
+"""Random fault schedules, fixed before the run, for programs that the nemesis cannot watch."""
 
 import json
 from collections.abc import Collection
@@ -23,7 +23,8 @@ _FAULTY_SHARE: Final = 0.75
 def random_schedule(seed: int, setup: Setup, faults: Collection[str] = ()) -> Schedule:
     """Generate the faults of a seed, all of which end before the last quarter of the run.
 
-    They do not depend on a protocol. ``run_seeds`` aims its own, which find far more bugs.
+    These faults do not depend on a protocol. ``run_seeds`` aims faults at the protocol's steps,
+    which finds far more bugs.
 
     Args:
         seed: Decides the schedule.

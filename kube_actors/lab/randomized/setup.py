@@ -14,21 +14,23 @@ NODES_MAX: Final = 64
 
 
 def _long_tailed(random: Random, *_: int) -> float:
-    """Draw a latency of which one in ten is far longer, since bugs hide behind stragglers."""
+    """Draw a latency that is far longer in 1 of 10 cases, since late messages reveal bugs."""
     return random.uniform(0.001, 0.1 if random.random() < 0.1 else 0.01)
 
 
 @checked_as(LabError)
 @frozen
 class Setup:
-    """Everything about a run but its protocol, seed and faults. The defaults suit finding bugs.
+    """All settings of a run except its protocol, seed and faults. The defaults suit finding bugs.
 
     Attributes:
         nodes: The number of nodes, which have the IDs 1, 2 and so on.
-        clients: The number of clients, from 0 on. In a closed loop each has one open request.
+        clients: The number of clients, 0 or more. In a closed loop each client has one open
+            request.
         duration_s: The simulated time.
         link_s: Draws the latency of a message from one node to another.
-        disk_s: Draws the time of one sync on a node. Writes that arrive meanwhile share the next.
+        disk_s: Draws the time of one sync on a node. Writes that arrive meanwhile share the next
+            sync.
         client_link_s: Draws the one-way latency between a client and a node.
         think_s: Draws a client's pause between requests.
         cpu_s: The time for which a message or a request occupies the node that receives it.

@@ -50,7 +50,7 @@ def shrink(
 
 
 class Shrinker:
-    """The smallest failing run so far, and the budget that is left. Raises as ``shrink`` does."""
+    """Holds the smallest failing run so far and the remaining budget. Raises like ``shrink``."""
 
     def __init__(
         self,
@@ -122,7 +122,7 @@ class Shrinker:
         return Schedule([Entry(0, overrides_of(self._schedule)), *entries])
 
     def _duration_s(self) -> float:
-        """Return the time that the run needs: up to its violation, or else to its last fault."""
+        """Return the duration that the run needs: until its violation, or else its last fault."""
         duration_s = apply_overrides(self._setup, overrides_of(self._schedule)).duration_s
         needed_s = self._violation.time_s
         if needed_s > duration_s:

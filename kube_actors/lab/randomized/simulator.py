@@ -1,4 +1,4 @@
-"""A user's protocol in the protocol simulator, with clients and a check after every handler."""
+"""Simulates a user's protocol with clients, and checks it after every handler."""
 
 import math
 from collections import Counter
@@ -306,7 +306,7 @@ class Simulation(Runner):
         return None
 
     def _sources_of_commits(self) -> Sequence[int]:
-        """Return the current leader, or all running nodes if there is none.
+        """Return the current leader, or all running nodes if there is no leader.
 
         Paxos ballots of one round have the same term; of two such leaders, the leader with the
         lower commit index was preempted.

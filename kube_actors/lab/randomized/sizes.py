@@ -1,4 +1,4 @@
-"""Probes a protocol with other numbers of nodes and keys, before seeds draw those sizes.
+"""Probes a protocol with other numbers of nodes and keys, before any seed uses those sizes.
 
 Many protocols are written for three nodes and one key, so their seeds keep those sizes. But a
 protocol that fails with four nodes and works with five, or the reverse, has a bug.
@@ -26,7 +26,7 @@ _SALTS: Final = 4
 
 @frozen
 class _Run:
-    """The result of a probe. ``problem`` says what went wrong, if anything did."""
+    """The result of a probe run. ``problem`` says what went wrong, if anything."""
 
     schedule: Schedule
     served: tuple[Request, ...] = ()
@@ -109,7 +109,7 @@ class Sizes:
         return True
 
     def _assumes_three(self, runs: dict[int, _Run], unsafe: Collection[int]) -> bool:
-        """Return True if neither larger size works, or if a write always needs just two nodes."""
+        """Return True if four and five nodes both fail, or a write always needs two nodes."""
         if len(runs) == 2 and all(count in unsafe or self._is_broken(count) for count in runs):
             return True
         if 5 not in runs:
@@ -129,7 +129,7 @@ class Sizes:
         )
 
     def _working_groups(self, problems: dict[int, str]) -> set[int]:
-        """Return the group sizes that work, and warn about the others.
+        """Return the group sizes that work, and warn about the sizes that do not.
 
         Four nodes are used only if five nodes work too.
         """

@@ -86,7 +86,7 @@ def _expand(words: Collection[str], problem: str) -> tuple[str, ...]:
 
 
 def recovery_s(node: type[Node], profile: Profile) -> float:
-    """Return the time in which a group must serve again after its faults; 0 if it need not."""
+    """Return the time within which a group must serve again after faults; 0 for no such limit."""
     return rounded(_RECOVERY_TIMEOUTS * max(profile.timeout_s, 0.1)) if node.recovers else 0.0
 
 
@@ -115,7 +115,7 @@ class Swarm:
 
     @property
     def scale_s(self) -> float:
-        """The unit of a run's duration."""
+        """The time unit of which a run's duration is a multiple."""
         profile = self.profile
         # Without elections the timeout is one timer, and a recovery takes several.
         return max(profile.timeout_s * (1 if profile.elects else 2), profile.response_s)
@@ -176,7 +176,7 @@ class Swarm:
         return Mix(overrides, (), (), None, self.profile.timeout_s, end_s, ends_with_cut=has_cut)
 
     def draw_slow_kind(self, random: Random) -> str:
-        """In half of the runs, choose a kind of announcement message to delay; else return ""."""
+        """In half of the runs, choose a kind of commit announcement to delay; else return ""."""
         kinds = self.profile.announcements if "straggler" in self.names else ()
         return random.choice(kinds) if kinds and random.randrange(2) else ""
 
@@ -197,7 +197,7 @@ class Swarm:
         return len(self.names) == 1 or (is_fit and random.random() < _LASTING_CUT_SHARE)
 
     def draw_overrides(self, random: Random) -> faults.RunSetup:
-        """Draw the settings that the user has left open."""
+        """Draw values for the settings that the user has not fixed."""
         node, setup, default = self.node, self.setup, Setup()
         settings = {}
         for name, value in _draw_settings(random, self.profile).items():
@@ -238,9 +238,9 @@ def _draw_recurring(random: Random, profile: Profile, names: Collection[str]) ->
 def _draw_rotation(
     random: Random, profile: Profile, names: Collection[str], can_cut: bool
 ) -> Rotation:
-    """Draw a rotation: a partitioned minority that moves, or only the restarts of a rotation.
+    """Draw a ``Rotation``: a minority partition that moves, or only the restarts.
 
-    The pace allows for an election taking more steps than a round of replication.
+    The pace takes into account that an election needs more steps than a round of replication.
     """
     pick = random.choice
     restart_faults = tuple(name for name in ("kill", "power-loss") if name in names)
@@ -262,7 +262,7 @@ def _draw_rotation(
 def _draw_held_syncs(
     random: Random, profile: Profile, names: Collection[str], can_cut: bool
 ) -> Rotation:
-    """Draw a rotation that holds syncs, for a few round trips or for about a timeout."""
+    """Draw a ``Rotation`` that delays syncs, for a few round trips or about one timeout."""
     return evolve(
         _draw_rotation(random, profile, names, can_cut),
         pace=random.choice((0.2, 0.5)),

@@ -18,7 +18,7 @@ def selector(nodes: Iterable[int]) -> str:
 
 
 def is_postponement(fault: Fault) -> bool:
-    """Return True for messages that are postponed on their own, and not as part of a cut."""
+    """Return True for a delay of single messages, as opposed to a partition that holds them."""
     return isinstance(fault, Postpone) and fault.direction == "out"
 
 
@@ -50,12 +50,12 @@ class Timeline:
         return at_s, round(self.end_s - at_s, self.digits)
 
     def open_at(self, time_s: float) -> list[int]:
-        """Return the positions of the ``CONTROLLED`` faults that go on after a time."""
+        """Return the indexes of the ``CONTROLLED`` faults that are still active after a time."""
         entries = enumerate(self.entries)
         return [at for at, e in entries if e.fault.name in CONTROLLED and e.end_s > time_s]
 
     def minority(self, positions: Iterable[int]) -> list[int]:
-        """Return the smaller side of the last cut among some faults, if there is one."""
+        """Return the smaller side of the last partition among some faults, if any."""
         for position in sorted(positions, reverse=True):
             fault = self.entries[position].fault
             if isinstance(fault, TargetedFault) and not is_postponement(fault):
@@ -64,13 +64,13 @@ class Timeline:
         return []
 
     def add(self, entry: Entry) -> int:
-        """Plan a fault, and return its position."""
+        """Schedule a fault, and return its index in ``entries``."""
         self.entries.append(entry)
         self._simulation.injector.schedule(entry)
         return len(self.entries) - 1
 
     def end(self, positions: Collection[int], at_s: float) -> None:
-        """End active faults just after a slot begins, so that no other event has that time."""
+        """End active faults just after a slot begins, so that no other event has the same time."""
         for position in sorted(positions):  # In a replay, they end in the order of their starts.
             entry = self.entries[position]
             for_s = round(at_s - entry.at_s + 0.5 * self.slot_s, self.digits + 1)

@@ -44,7 +44,7 @@ def draw_opening(random: Random, swarm: Swarm) -> Mix:
 
 
 def _burst(overrides: RunSetup, swarm: Swarm) -> RunSetup:
-    """Make a run brief and its writes concurrent, unless the user has fixed those settings."""
+    """Make a run short and its writes concurrent, unless the user has fixed those settings."""
     think_s = rounded(swarm.profile.timeout_s / 10)
     burst = {"clients": 5, "reads": 0.2, "think_s": think_s}
     changes: dict[str, Any] = {name: burst[name] for name in burst if getattr(overrides, name)}

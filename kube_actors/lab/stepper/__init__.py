@@ -1,9 +1,7 @@
 """The stepper: a protocol or a model that moves one chosen step at a time.
 
 ``Stepper`` is the Python API, and ``Trace`` the file in which findings and sessions are kept.
-Every state stays valid, so going back and branching cost nothing.
-
-The shrinker of traces is here too.
+States are immutable, so going back and branching are cheap. This package also shrinks traces.
 """
 
 from kube_actors.lab.stepper.guard import guarded

@@ -42,7 +42,7 @@ class Message:
 
     @property
     def kind(self) -> str:
-        """A short name: the leading string of a tuple, the ``type`` of a dict, or the class."""
+        """The message's kind: the leading string of a tuple, a dict's ``type``, or the class."""
         return message_kind(self.body)
 
     def __str__(self) -> str:
@@ -70,7 +70,7 @@ class GroupState:
 
     @property
     def violation(self) -> Violation | None:
-        """The first violation on the way to this state."""
+        """The first violation on the path to this state."""
         return self.observer.violation
 
     def can_deliver(self, message: Message) -> bool:
@@ -307,7 +307,7 @@ def next_request_id(state: GroupState) -> int:
 
 @frozen(eq=False)
 class ModelState:
-    """The state of a plain model, and the first violation on the way to it."""
+    """The state of a plain model, and the first violation on the path to that state."""
 
     value: Hashable
     violation: Violation | None

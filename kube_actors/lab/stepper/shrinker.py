@@ -31,11 +31,11 @@ _TAG_KIND: Final = 2
 
 @frozen
 class _Action:
-    """A step that keeps its meaning when others are removed.
+    """A step that keeps its meaning when other steps are removed.
 
     Attributes:
         id: Identifies the action in every attempt.
-        step: The step; that of a plain model has its text as the action.
+        step: The step; a plain model's step has its text as the action.
         cause: The tag of its message or its write; None takes the step literally.
     """
 
@@ -118,7 +118,7 @@ class _Shrinker:
         return [checkpoint.action for checkpoint in self._best[1:]]
 
     def _remove_chunks(self, kinds: Sequence[str], finest: int) -> None:
-        """Remove actions of some kinds, or of any, in halving chunks down to ``1 / finest``."""
+        """Remove actions of given kinds, in chunks that halve down to a share of ``1 / finest``."""
 
         def ids() -> list[Hashable]:
             return [
@@ -206,7 +206,7 @@ class _Shrinker:
         path: list[_Checkpoint],
         actions: Sequence[_Action],
     ) -> bool:
-        """Continue a path, and keep it if it reaches the same violation in no more steps."""
+        """Replay actions after a prefix; keep them if the violation needs no more steps."""
         path = path or [_checkpoint(None, _Action(None, Step("", ())), machine.initial())]
         for action in actions:
             if path[-1].state.violation:

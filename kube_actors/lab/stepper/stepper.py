@@ -30,7 +30,7 @@ STABILIZE_STEPS_MAX: Final = 10_000
 
 @frozen(eq=False)
 class Moment:
-    """A state with the step that led to it. Moments form a tree, and none ever changes."""
+    """A state with the step that led to it. Moments are immutable, and form a tree."""
 
     state: Any
     parent: "Moment | None" = field(default=None, repr=False)
@@ -88,7 +88,7 @@ class Stepper:
 
         Args:
             trace: The trace or its path.
-            source: A protocol to use instead of the trace's own, such as a corrected one. It is
+            source: A protocol to use instead of the trace's own, such as a corrected version. It is
                 required for a file that names ``file.py:Class``, so that opening a trace never
                 runs code by itself.
 
@@ -128,7 +128,7 @@ class Stepper:
     # Steps.
 
     def step(self, text: str) -> None:
-        """Take one step, written as in a trace; ``enabled`` lists the possible ones."""
+        """Take one step, written as in a trace; ``enabled`` lists the possible steps."""
         with guarded(self.machine):
             state, step, note = self.machine.apply(self.moment.state, text)
         self.moment = Moment(state, self.moment, step, note, self.moment.depth + 1)
@@ -189,7 +189,7 @@ class Stepper:
     def stabilize(
         self, among: Collection[int] | None = None, until: Callable[[], object] = lambda: False
     ) -> None:
-        """Finish writes and deliver messages, oldest first, until none is left.
+        """Finish writes and deliver messages, oldest first, until none remain. No timer expires.
 
         No timer expires. Messages to a node that is down, or across a partition, stay in flight.
 
@@ -262,7 +262,7 @@ class Stepper:
         return list(self.machine.enabled(self.moment.state))
 
     def node(self, node: int) -> Any:
-        """Return a running node, to read its attributes; earlier moments share it."""
+        """Return a running node for reading only, since earlier moments share the object."""
         instance = self._require_protocol().process(self._state(), node).node
         if instance is None:
             raise LabError(f"node {node} is down")
@@ -326,7 +326,7 @@ class Stepper:
             raise error
 
     def show(self) -> str:
-        """Describe each node and its unfinished writes; a bar follows the committed entries."""
+        """Describe each node and its unfinished writes; a ``|`` ends the committed entries."""
         if isinstance(self.machine, ModelMachine):
             return show(self.state)
         lines = []

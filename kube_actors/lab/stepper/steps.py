@@ -41,7 +41,7 @@ class Step:
         arguments: The words after it; they are integers, except for a timer's name, a membership
             change, a group and ``none``.
         key: The register of a request.
-        id: The ID of a request; by default the next free one.
+        id: The ID of a request; by default the next free ID.
         clock: The node's clock in a recorded step.
         draws: The random numbers that the node drew in a recorded step.
     """

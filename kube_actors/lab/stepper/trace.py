@@ -63,7 +63,7 @@ class Trace:
         return cls(subject, file.steps, document)
 
     def error(self, index: int, problem: str) -> LabError:
-        """Make an error about a step, counted from 0, with its file and line if it has them."""
+        """Create an error about a step, counted from 0, with the trace's file and line if known."""
         problem = f"step {index + 1} ({self.steps[index][:60]}): {problem}"
         return LabError(
             self._document.error(problem, "steps", index) if self._document else problem

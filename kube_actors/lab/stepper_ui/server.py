@@ -35,7 +35,7 @@ class StepperServer(ThreadingHTTPServer):
 
     Args:
         stepper: The stepper that the page shows and moves.
-        port: The TCP port; 0 takes a free one.
+        port: The TCP port; 0 picks a free port.
 
     Raises:
         LabError: The port cannot be used.
@@ -53,7 +53,7 @@ class StepperServer(ThreadingHTTPServer):
         self._calls: SimpleQueue[tuple[str, bytes, Future[tuple[int, Any]]]] | None = None
 
     def serve_until_interrupted(self) -> None:
-        """Serve, and take steps in this thread: only the main one can end an endless handler."""
+        """Serve, and take steps in the main thread, which alone can end an endless handler."""
         self._calls = SimpleQueue()
         threading.Thread(target=self.serve_forever, daemon=True).start()
         try:

@@ -67,7 +67,7 @@ def describe_state(stepper: Stepper) -> dict[str, Any]:
 
 
 def _log_cells(status: Status, first: int) -> list[str | None]:
-    """Return the texts of a log's entries from a position on, with None for a compacted one."""
+    """Return the texts of a log's entries from a position on; None for a compacted entry."""
     stop = min(first + LOG_COLUMNS_MAX, status.last_index)
     entries = status.entries(first, stop)
     return [_text(entries[index]) if index in entries else None for index in range(first, stop)]

@@ -1,8 +1,8 @@
 """An untimed model of a protocol's nodes, shared by the exhaustive search and the stepper.
 
-A ``Process`` is the immutable state of one node. A ``Driver`` applies one input to it and returns
-the next state, and an ``Observer`` checks the outputs. Any timer that is set may expire, whatever
-its duration. ``Subject`` names the protocol or model with its settings.
+A ``Process`` is the immutable state of one node. A ``Driver`` applies one input to a process and
+returns the next state, and an ``Observer`` checks the outputs. Any timer that is set may expire,
+whatever its duration. ``Subject`` names the protocol or model with its settings.
 """
 
 from kube_actors.lab.untimed.logs import (

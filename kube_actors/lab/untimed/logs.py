@@ -1,4 +1,4 @@
-"""Formats the nodes' logs, and finds the entry at which a report or a page opens them."""
+"""Formats the nodes' logs, and finds the first entry that a report or page should show."""
 
 import re
 from collections.abc import Collection
@@ -13,7 +13,7 @@ def first_conflict(statuses: Collection[Status], violation: Violation | None) ->
     """Return the position, from 0, of the first entry on which the logs differ, or None.
 
     The entry that violates agreement comes first, since the other node may have overwritten its
-    own. Then come committed entries, because uncommitted ones also differ in correct runs.
+    own. Then come committed entries, because uncommitted entries also differ in correct runs.
     """
     if violation is not None and violation.invariant == "agreement":
         match = re.search(r" at index (\d+),", violation.text)
@@ -29,7 +29,7 @@ def first_conflict(statuses: Collection[Status], violation: Violation | None) ->
 
 
 def show_entry(entry: object) -> str:
-    """Format a log entry: by its own ``__str__`` if it has one, and otherwise with ``show``."""
+    """Format a log entry with its own ``__str__`` if defined, and otherwise with ``show``."""
     kind: Any = type(entry)
     return show(entry) if kind.__str__ is object.__str__ else str(entry)
 
@@ -44,7 +44,7 @@ def check_compacted(node: int, status: Status) -> None:
 
 
 def check_comparable(first: object, second: object) -> None:
-    """Raise LabError if log entries are unequal only because they are compared by identity."""
+    """Raise LabError if log entries differ only because they are compared by identity."""
     if first != second and freeze(first) == freeze(second):
         raise LabError(
             f"a copy of {show(first)} in a node's log is not equal to the original: "

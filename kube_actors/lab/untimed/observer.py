@@ -77,7 +77,7 @@ class Observer:
 def _merge_committed(
     known: tuple[Hashable, ...], node: int, status: Status
 ) -> tuple[tuple[Hashable, ...], Violation | None]:
-    """Add a node's committed entries to the known ones, and report the first that differs."""
+    """Add a node's committed entries to the known entries, and report the first conflict."""
     start = status.compacted
     log = tuple(status.log[: max(0, status.committed - start)])
     if log == known[start : start + len(log)]:
@@ -98,7 +98,7 @@ def _merge_committed(
 
 
 def _check_history(history: Sequence[tuple[str, Request, Any]], keys: set[int]) -> Violation | None:
-    """Check the requests on ``keys`` for linearizability, ignoring those that were rejected.
+    """Check the requests on ``keys`` for linearizability, ignoring rejected requests.
 
     Returns None if they pass. Raises LabError if the checker runs out of steps.
     """

@@ -1,7 +1,7 @@
 """The immutable state of one protocol node, and the driver that applies one input to it.
 
 ``Driver.apply`` copies the node before it runs a handler, so the search and the stepper can go back
-to any state. A random walk never goes back, and lets it change the node in place.
+to any state. A random walk never goes back, so there the driver changes the node in place.
 """
 
 from collections.abc import Callable, Hashable, Sequence
@@ -217,5 +217,5 @@ def _without_duration(name: str, after_s: float) -> None:
 
 
 def request_of(given: Input) -> Request | None:
-    """Return the request of an input, if it is one."""
+    """Return the client request in an input, or None for any other input."""
     return given[1] if given[0] == "request" else None

@@ -18,7 +18,7 @@ class RaftTimers(Node):
 
     Unless ``keeps_ticks`` is set, Raft's tick counters are reset after each handler. A follower
     then never ignores a candidate for having heard from a leader recently. That loses no behaviour,
-    because an ignored message is like one that is not delivered.
+    because an ignored message is like an undelivered message.
     """
 
     keeps_ticks: ClassVar[bool] = False

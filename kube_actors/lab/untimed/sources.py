@@ -14,7 +14,7 @@ class Draws(Random, Shared):
     """Random numbers that depend only on the node, or that repeat a recording.
 
     A number of 32 bits or more counts as a nonce and is new every time. Other draws repeat the same
-    sequence in each handler, so that a random timeout does not make every state a new one.
+    sequence in each handler, so that a random timeout does not make every state distinct.
 
     Attributes:
         nonces: How many nonces the current node has drawn in all its incarnations.
@@ -72,7 +72,7 @@ class Draws(Random, Shared):
 
 
 class WatchedEffects(Effects):
-    """Effects that note in ``read_clock`` whether the handler has read ``now_s``."""
+    """Handler effects that record in ``read_clock`` whether the handler has read ``now_s``."""
 
     read_clock = False
 

@@ -121,7 +121,7 @@ class Subject:
 
 
 def with_mutant(source: str, mutant: str) -> tuple[str, str]:
-    """Return the protocol to load for a mutant, and the mutant of Raft's rules to inject, if any.
+    """Return the protocol to load for a mutant, and any mutant of Raft's rules to inject.
 
     ``no-sync`` of ``raft`` is the built-in protocol ``raft/no-sync``. Raises LabError.
     """

@@ -1,4 +1,4 @@
-"""Copies, compares and displays the state of nodes, whatever classes it is made of.
+"""Copies, compares and displays the state of nodes, whatever classes the state uses.
 
 A protocol writes no code for this. Containers, attrs classes, dataclasses and plain objects are
 taken apart by their fields. Two states are equal if their fields are: as with ``==``, the order of

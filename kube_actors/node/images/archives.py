@@ -75,7 +75,9 @@ def load_tar(
     try:
         archive = tarfile.open(fileobj=file, mode="r:")  # noqa: SIM115
     except tarfile.ReadError:
-        raise BadImage("the data is not a tar archive; create one with `docker save`") from None
+        raise BadImage(
+            "the data is not a tar archive; create the archive with `docker save`"
+        ) from None
     with archive:
         members = {os.path.normpath(each.name).lstrip("/"): each for each in archive}
         parts = _Parts(members.__contains__, lambda path: archive.extractfile(members[path]))

@@ -47,7 +47,7 @@ POISONED = [
         (operations("queue", POISONED), "3 of the acknowledged elements never came out"),
     ],
 )
-def test_a_history_that_proves_nothing_fails(history, reason):
+def test_a_history_with_too_few_successful_operations_to_check_fails(history, reason):
     invariant, text = judged(history)
     assert invariant == "unchecked-history"
     assert reason in text
@@ -76,7 +76,7 @@ def test_terminal_and_html_report_draw_the_transaction_cycle(tmp_path):
     assert page.index("<pre>┌─▶ T1") < page.index("Timeline and logs of this run")
 
 
-def test_an_id_that_repeats_one_from_an_earlier_run_is_a_violation():
+def test_a_generated_id_that_an_earlier_run_already_returned_is_a_violation():
     earlier = (Operation(1, "", "generate", 0, None, -2, -50.0, "ok", 3, -1),)
     history = identifiers(30)
     history = OperationHistory(history.model, WEB, (), history.operations, earlier)

@@ -303,7 +303,7 @@ async def test_queue_elements_that_clients_prefetched_are_not_reported_as_lost()
     assert (audit.anomaly, audit.doubt) == (None, "")
 
 
-async def test_clients_try_a_lock_from_the_old_primary_again_on_the_new_primary():
+async def test_clients_retry_a_lock_of_the_old_primary_on_the_new_primary():
     clients = clients_of(store := Store(), "lock")
     await clients.begin(60)
     await clients.overlap(keeps_lock=True)
@@ -334,7 +334,7 @@ async def test_bound_clients_reach_every_member_and_standbys_may_swap_roles(mode
     assert [await clients.write() for _ in range(12)] == [""] * 12
 
 
-async def test_a_standby_gets_final_reads_but_few_updates_of_the_burst_that_finds_the_primary():
+async def test_a_standby_gets_final_reads_but_few_updates_while_the_primary_is_being_found():
     clients = clients_of(store := WithStandbys(), "register", connect=("address",))
     await clients.begin(60)
     before = len(clients.history(0).operations)
@@ -354,7 +354,7 @@ async def test_a_member_that_no_longer_answers_has_not_recovered():
     assert failure == ("pod/default/store-2", Rejection("refused"))
 
 
-async def test_a_client_function_that_never_succeeds_is_reported_before_the_faults():
+async def test_a_client_function_that_never_succeeds_is_reported_before_any_fault_is_injected():
     class Forgets(Store):
         async def cas(self, key, old, new):
             await super().cas(key, old, new)

@@ -322,7 +322,7 @@ def test_each_exemption_is_listed_tested_and_documented():
         (faults.DnsError(POD), True, ["error"]),
     ],
 )
-def test_only_faults_that_earlier_releases_accepted_may_fail_to_reach_real_pods(
+def test_a_fault_may_miss_real_pods_only_if_earlier_releases_accepted_that(
     fault, is_unsupported, failures
 ):
     assert outcome(REAL, record(withheld=withheld(fault, is_unsupported))) == failures

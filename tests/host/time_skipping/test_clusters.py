@@ -90,7 +90,7 @@ def test_under_pytest_the_clock_of_a_real_pod_drifts_until_it_is_healed(tmp_path
 
 
 @pytest.mark.system
-def test_a_worker_of_xdist_skips_time_while_another_computes(tmp_path, monkeypatch):
+def test_an_xdist_worker_skips_time_while_another_worker_computes(tmp_path, monkeypatch):
     monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     (tmp_path / "test_two.py").write_text(TWO_WORKERS)

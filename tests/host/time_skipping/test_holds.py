@@ -96,7 +96,7 @@ def test_a_wait_that_was_interrupted_before_tracing_began_is_understood():
     assert status.jumps == 1
 
 
-def test_nothing_is_skipped_inside_real_time_only():
+def test_no_time_is_skipped_inside_a_real_time_only_block():
     lines, status = skipped("""
         with time_skipping.real_time_only():
             time.sleep(0.2)
@@ -106,7 +106,7 @@ def test_nothing_is_skipped_inside_real_time_only():
     assert (lines, status.jumps) == (["0"], 1)
 
 
-def test_waits_end_late_only_inside_coarse_jumps():
+def test_waits_end_late_only_inside_a_coarse_jumps_block():
     _, status = skipped("""
         with time_skipping.coarse_jumps(100_000):
             time.sleep(1000)
@@ -115,7 +115,7 @@ def test_waits_end_late_only_inside_coarse_jumps():
     assert 100_000 < status.skipped_s < 102_000
 
 
-def test_leaving_the_block_kills_only_its_own_processes_and_restores_the_clock():
+def test_leaving_skipped_time_kills_only_its_own_processes_and_restores_the_clock():
     before = """
         import atexit
         earlier, began = subprocess.Popen(["sleep", "infinity"]), time.time()
@@ -160,14 +160,14 @@ def test_descendants_end_when_the_root_process_is_killed():
     assert len(descendants) >= 2
 
 
-def test_a_process_that_is_traced_already_says_why_it_cannot_skip():
+def test_an_already_traced_process_reports_why_it_cannot_skip_time():
     inner = "from kube_actors.host import skipped_time\nwith skipped_time(print): print('ran')"
     lines, _ = skipped(f"subprocess.run([{sys.executable!r}, '-c', {inner!r}])")
     assert "this process is already traced" in lines[0]
     assert lines[1:] == ["ran"]
 
 
-def test_the_block_runs_in_real_time_if_the_self_test_fails(monkeypatch):
+def test_a_skipped_time_block_runs_in_real_time_if_the_self_test_fails(monkeypatch):
     monkeypatch.setattr(session, "_self_test", lambda: "ptrace is denied")
     warnings = []
     with skipped_time(warnings.append):

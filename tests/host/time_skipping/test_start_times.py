@@ -26,6 +26,6 @@ os.wait()
 """
 
 
-def test_the_start_time_includes_what_was_skipped_before_the_start_and_never_changes():
+def test_a_process_start_time_includes_earlier_skipped_time_and_never_changes():
     lines, _ = skipped(f"subprocess.run([sys.executable, '-Sc', {SUPERVISOR!r}], check=True)")
     assert lines == ["True True", "True"]

@@ -54,14 +54,18 @@ def test_two_phase_commit_has_its_published_number_of_states(nodes: int, states:
     assert Stepper.replay(example).state[0] == ("committed",) * nodes
 
 
-def test_fingerprints_find_the_same_states_and_paths(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_search_with_fingerprints_finds_the_same_states_and_paths_as_an_exact_search(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(visited, "EXACT_STATES_MAX", 10)
     hashed, whole = explore("two-phase-commit", 4), explore("two-phase-commit", 4, exact=True)
     assert (hashed.exact, whole.exact) == (False, True)
     assert (hashed.states, hashed.examples) == (whole.states, whole.examples)
 
 
-def test_colliding_hashes_keep_the_search_exact(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_search_falls_back_to_whole_states_if_hashes_collide(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     class Multiples(Grid):
         """A model whose states all have the same hash."""
 

@@ -144,7 +144,9 @@ def test_the_bound_on_terms_ends_a_search_of_endless_elections() -> None:
         ("appends without a match", "agreement"),
     ],
 )
-def test_a_mutant_of_raft_is_found_without_a_seed(mutant: str, invariant: str) -> None:
+def test_exhaustive_search_finds_a_mutant_of_raft_without_a_seed(
+    mutant: str, invariant: str
+) -> None:
     bounds = Bounds(timeouts=2, requests=0, ordered=True)
     result = explore("raft", 3, PLAIN_RAFT, bounds=bounds, symmetry=True, mutant=mutant)
     assert result.violation is not None
@@ -158,7 +160,7 @@ def test_raft_itself_passes_within_the_bounds_that_find_its_mutants() -> None:
     assert explore("raft", 3, PLAIN_RAFT, bounds=bounds, symmetry=True).complete
 
 
-def test_a_stale_read_is_found() -> None:
+def test_exhaustive_search_finds_a_stale_read() -> None:
     bounds = Bounds(timeouts=1, requests=2, ordered=True)
     result = explore("primary-backup", 2, bounds=bounds)
     assert result.violation is not None

@@ -80,7 +80,7 @@ def test_violation_that_comes_from_a_global_variable_is_an_error(tmp_path: Path)
         explore(f"{tmp_path}/mine.py:Mine", deepen=True)
 
 
-def test_deepening_postpones_bounds_whose_states_explode() -> None:
+def test_deepening_postpones_bounds_whose_state_space_explodes() -> None:
     deepening = Deepening(STALE_READ, ["ordered", "clients"])
     completed = []
     for _ in range(40):
@@ -171,7 +171,9 @@ class Graph(Model):
         ("az ab bc cb", "loops among 2 states"),
     ],
 )
-def test_eventually_finds_deadlocks_and_livelocks(edges: str, ending: Any, walks: Any) -> None:
+def test_an_eventually_property_finds_deadlocks_and_livelocks(
+    edges: str, ending: Any, walks: Any
+) -> None:
     result = explore(Graph, options={"edges": edges}, walks=walks)
     assert (result.violation and result.violation.text.partition("the run ")[2]) == ending
 
@@ -204,7 +206,9 @@ def test_liveness_check_ignores_the_timeout_bound_and_finds_a_missing_retransmis
     assert explore(type("Fragile", (Announcer,), {"recovers": False}), 2, bounds=lossy).passed
 
 
-def test_eventually_reports_an_endless_run(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_eventually_property_reports_a_run_that_never_settles(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(liveness, "WALK_STEPS", 30)
     monkeypatch.setattr(liveness, "_PROTOCOL_STATES_MAX", 30)
     result = explore(Announcer, 2, {"retries": True, "target": 1})

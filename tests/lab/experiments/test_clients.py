@@ -96,7 +96,7 @@ def test_results_have_no_failure_note_if_all_clients_are_served(settings: dict[s
     assert not any(client.failed for client in results.rows[0].clients)
 
 
-def test_clients_that_never_could_send_are_never_served() -> None:
+def test_clients_that_could_never_send_a_request_count_as_never_served() -> None:
     faults = [{"at_s": 0, "fault": "kill", "targets": ["node/*"]}]
     closed, opened = run(Server, faults=faults, sweep={"rate_per_s": [None, 50]}).rows
     assert closed.failed_requests == "3 of 3 clients never served"
@@ -163,7 +163,7 @@ def test_overload_shows_as_unanswered_requests_before_any_timeout() -> None:
         ({"plot": "latency_ms vs speed"}, "METRIC vs METRIC"),
     ],
 )
-def test_bad_open_loop_is_rejected(settings: dict[str, Any], message: str) -> None:
+def test_invalid_open_loop_settings_are_rejected(settings: dict[str, Any], message: str) -> None:
     with pytest.raises(LabError, match=message):
         run(Server, **settings)
 
@@ -176,7 +176,7 @@ def test_error_for_a_history_too_hard_to_check_names_the_request_rate(
         compare({**BASE, "protocol": "abd", "rate_per_s": 300, "keys": 1, "cas": 0})
 
 
-def test_numeric_axis_is_the_one_with_most_numbers() -> None:
+def test_the_plots_numeric_axis_is_the_sweep_axis_with_the_most_values() -> None:
     labels = [["raft", "3", "1s"], ["abd", "5", "20"], ["abd", "5", "5ms"]]
     assert numeric_axis(["protocol", "nodes", "disk_ms"], labels) == 2
     assert numeric_axis(["disk_ms"], [["10..20"], ["0"]]) is None
@@ -194,7 +194,9 @@ def test_lines_are_sorted_and_have_their_intervals() -> None:
 
 
 @pytest.mark.system
-def test_plot_of_latency_against_throughput_names_partial_points(tmp_path: Path) -> None:
+def test_plot_of_latency_against_throughput_marks_points_with_incomplete_data(
+    tmp_path: Path,
+) -> None:
     sweep = {"case": {"_$x^$": {}, "b": {"protocol": Silent}}, "rate_per_s": [20, 50]}
     plot = ["latency_ms vs throughput_per_s", "latency_cdf"]
     run(Server, sweep=sweep, plot=plot).plot(tmp_path / "plot.svg")
@@ -202,7 +204,7 @@ def test_plot_of_latency_against_throughput_names_partial_points(tmp_path: Path)
     assert {"throughput (replies/s)", "partial: clients never served", "_$x^$"} <= texts
 
 
-def test_idle_time_under_an_open_loop_is_no_outage():
+def test_idle_time_under_an_open_loop_does_not_count_as_an_outage():
     metrics = ["availability_%", "downtime_ms"]
     light = {"rate_per_s": 1, "duration_s": 20, "metrics": metrics}
     [healthy] = run(Server, **light).rows
@@ -214,7 +216,7 @@ def test_idle_time_under_an_open_loop_is_no_outage():
     assert 7000 < value(stopped, "downtime_ms") < 13000
 
 
-def test_fault_without_a_target_shows_in_every_format():
+def test_a_fault_that_finds_no_target_is_reported_in_every_output_format():
     faults = [{"at_s": 1.2, "fault": "kill", "targets": ["leader"]}]
     settings = {"faults": faults, "seeds": "0..0", "metrics": ["availability_%"]}
     results = run("epaxos", **settings)

@@ -27,7 +27,7 @@ def values(**settings: Any) -> list[dict[str, Any]]:
     return [{name: estimate.value for name, estimate in row.metrics.items()} for row in rows]
 
 
-def test_latency_is_the_sum_of_the_links_and_disks_on_the_way() -> None:
+def test_measured_latency_is_the_sum_of_the_link_and_disk_latencies_of_a_request() -> None:
     matrix = {"a": {"a": 1, "b": 10, "c": 30, "home": 4}, "b": {"c": 50}, "home": {"b": 9, "c": 9}}
     lead = {"at_s": 0, "for_s": 0.7, "fault": "clock-drift", "targets": "node[region!=a]"}
     rows = values(
@@ -92,7 +92,7 @@ def test_estimates_omit_values_and_bounds_when_samples_are_too_few() -> None:
     assert percentile([[1, 2], [3, 4]], 99).high is None
 
 
-def test_encoded_size_is_that_of_msgpack() -> None:
+def test_measured_message_size_equals_its_msgpack_size() -> None:
     random = Random(0)
     numbers = [
         sign * 2**bits + offset for bits in range(63) for sign in (1, -1) for offset in (-1, 0)

@@ -19,7 +19,7 @@ from tests.lab.maelstrom import maelstrom_node, maelstrom_workload_node
 NODE = [sys.executable, "-I", "-S", maelstrom_node.__file__]
 
 
-def test_a_single_copy_is_linearizable_and_faults_reach_the_processes(tmp_path):
+def test_a_single_node_store_is_linearizable_and_faults_reach_its_process(tmp_path):
     faults = [
         Entry(at_s=0, fault=Partition([["node/3"]])),
         Entry(at_s=0.3, fault=Kill("node/2"), for_s=0.2),
@@ -39,7 +39,7 @@ def test_a_single_copy_is_linearizable_and_faults_reach_the_processes(tmp_path):
 
 @pytest.mark.system
 @pytest.mark.parametrize("flags", [[], ["--first-node=1"]])
-def test_a_program_that_counts_its_nodes_from_one_still_runs(flags):
+def test_a_maelstrom_program_that_numbers_its_nodes_from_1_still_runs(flags):
     words = ["lab", "maelstrom", "--nodes=1", "--clients=1", "--duration=2", "--faults=none"]
     result = CliRunner().invoke(main, [*words, *flags, *NODE, "n1"])
     assert (result.exit_code, "named from n1" in result.output) == (0, not flags), result.output

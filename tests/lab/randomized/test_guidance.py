@@ -23,7 +23,7 @@ from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults
 from kube_actors.lab.randomized.variants import Branch, draw_opening, draw_variant
 
 
-def test_corpus_prefers_rare_states_and_cheap_ways_to_them() -> None:
+def test_corpus_prefers_rare_states_and_the_cheapest_inputs_that_reach_them() -> None:
     corpus = Corpus[str]({"step": 1}, Random(0))
     for _ in range(100):
         corpus.record(("step", "common"), "common", 10)
@@ -113,7 +113,7 @@ class RepairsSmallGaps(MultiPaxos):
 
 
 @pytest.mark.system
-def test_catch_up_is_required_only_of_a_protocol_that_repairs_gaps_or_says_so() -> None:
+def test_catch_up_is_required_only_of_a_protocol_that_repairs_gaps_or_declares_catches_up() -> None:
     absence = Entry(0, faults.Kill("node/3"), 1.5)
     assert verdict(MultiPaxos, absence) == (None, "")
     violation, excuse = verdict(RepairsSmallGaps, absence)
@@ -132,7 +132,7 @@ def test_leader_without_a_quorum_must_not_block_a_connected_majority() -> None:
     assert (violation.text.count("commit index"), "'pre_vote'" in violation.text) == (4, True)
 
 
-def test_protocol_that_needs_every_node_is_excused_under_a_lasting_cut() -> None:
+def test_a_protocol_that_needs_every_node_may_stall_under_a_permanent_partition() -> None:
     class Unanimous(Raft):
         def is_quorum(self, nodes):
             return nodes.issuperset(self.voters)

@@ -77,7 +77,7 @@ class Logger(Node):
         (Entry(0.3, Kill("node/1"), 0.1), None),
     ],
 )
-def test_a_hold_also_stops_a_sync_that_has_begun(other, text):
+def test_holding_a_disk_also_delays_a_sync_that_has_already_begun(other, text):
     schedule = Schedule(filter(None, [Entry(0.0001, DiskHold("node/1"), 0.4999), other]))
     outcome = simulate(load_protocol(Logger), 0, schedule, Setup(nodes=1, clients=0, duration_s=1))
     assert text in outcome.violation.text if text else outcome.violation is None
@@ -90,7 +90,7 @@ def test_a_protocol_that_excludes_slow_disks_gets_no_held_or_slow_sync():
     assert not {"disk-hold", "disk-slow"} & {*injected}
 
 
-def test_some_rotations_have_a_disk_that_is_slower_than_a_round_trip():
+def test_some_rotating_partitions_come_with_a_disk_slower_than_a_round_trip():
     mixes = [mix for mix in map(swarm_of(MultiPaxos).draw_mix, range(100)) if mix.rotation]
     slow = [
         fault.delay_s / mix.overrides.link_s

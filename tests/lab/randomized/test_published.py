@@ -37,7 +37,7 @@ def test_a_schedule_that_the_search_found_breaks_only_the_flawed_protocol(path) 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("bug", bugs("tuning", published.__name__))
-def test_the_unaided_search_finds_the_bug(bug, first_seed) -> None:
+def test_the_default_search_finds_each_published_bug_without_hints(bug, first_seed) -> None:
     assert (
         run_seeds(load_protocol(bug), range(first_seed, first_seed + 5000), shrink_s=0).finding
         is not None

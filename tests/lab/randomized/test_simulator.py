@@ -154,7 +154,7 @@ def test_timers_follow_a_clock_that_stops_or_jumps() -> None:
     assert len(seen("beat", faults.ClockJump("node/1", 50))) == 35
 
 
-def test_residual_fault_begins_when_the_others_have_ended() -> None:
+def test_a_residual_fault_begins_when_all_other_faults_have_ended() -> None:
     assert len(seen("from 2", faults.ResidualCut("node/1"), faults.Pause("node/3"))) == 20
 
 
@@ -263,7 +263,7 @@ def test_bad_argument_exits_with_2(arguments: str, message: str) -> None:
     assert (result.exit_code, message in result.output) == (2, True), result.output
 
 
-def test_protocol_that_never_replies_does_not_pass(tmp_path: Path) -> None:
+def test_a_protocol_that_never_replies_to_clients_does_not_pass(tmp_path: Path) -> None:
     (tmp_path / "mute.py").write_text("from kube_actors.lab import Node\nclass Mute(Node): pass\n")
     result = CliRunner().invoke(main, ["lab", "run", f"{tmp_path}/mute.py:Mute", "--seeds=0"])
     assert (result.exit_code, "no request completed" in result.output) == (1, True)

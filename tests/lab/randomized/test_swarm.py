@@ -65,7 +65,7 @@ def mix_of(seed: int, setup: Setup, vary: Sequence[str] = ()) -> Mix:
 
 
 @pytest.mark.parametrize("tick_s", [0.001, 0.5])
-def test_time_scale_is_the_failover_time_and_not_the_tick(tick_s: float) -> None:
+def test_the_calibrated_time_scale_is_the_failover_time_and_not_the_tick(tick_s: float) -> None:
     profile = calibrate(load_protocol("raft", {"tick_s": tick_s}), Setup())
     assert 9 <= profile.timeout_s / tick_s <= 30
     assert "VoteReply" in profile.acknowledgements
@@ -139,7 +139,7 @@ def test_rotation_restarts_the_nodes_that_two_successive_quorums_share(nodes: in
         assert after.at_s < before.end_s < after.at_s + 0.001
 
 
-def test_rotation_without_cuts_restarts_one_node_at_a_time() -> None:
+def test_a_rotation_without_partitions_restarts_one_node_at_a_time() -> None:
     kills = {entry.fault for entry in rotated("abd", 2, ())}
     assert kills == {faults.Kill("node/1"), faults.Kill("node/2")}
 
@@ -211,7 +211,7 @@ def test_request_type_that_is_never_served_is_reported_even_if_recovers_is_false
     assert run_seeds(load_protocol(ReadOnly), range(3), SINGLE_NODE).unanswered == ("write",)
 
 
-def test_on_violation_gets_the_original_run_and_the_workload_is_then_shrunk() -> None:
+def test_on_violation_callback_gets_the_original_run_before_the_workload_is_shrunk() -> None:
     announced = []
     protocol = load_protocol(Single)
     setup = Setup(clients=5, duration_s=0.3)

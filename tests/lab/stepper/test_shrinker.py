@@ -49,7 +49,7 @@ def test_shrinking_that_runs_out_of_budget_still_returns_a_failing_trace(steps_m
     assert len(group.trace.steps) > 4
 
 
-def test_raft_ticks_become_election_timeouts() -> None:
+def test_shrinking_replaces_raft_ticks_with_election_timeouts() -> None:
     group = Stepper("raft", mutant="wins with half of the votes", slow_disks=True, recorded=True)
     for node in (1, 2):
         group.restart(node)
@@ -59,6 +59,6 @@ def test_raft_ticks_become_election_timeouts() -> None:
     assert group.shrink().trace.steps == ("timeout 1 election", "timeout 2 election")
 
 
-def test_shrinking_needs_a_violation() -> None:
+def test_shrinking_a_trace_without_a_violation_is_an_error() -> None:
     with pytest.raises(LabError, match="nothing to shrink"):
         Stepper(Relay).shrink()

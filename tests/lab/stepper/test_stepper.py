@@ -65,7 +65,7 @@ def test_partition_holds_messages_until_it_is_healed() -> None:
     assert request in Stepper.replay(group.trace).replies
 
 
-def test_a_crash_loses_unfinished_writes_and_keeps_finished_ones() -> None:
+def test_a_crash_loses_unfinished_writes_and_keeps_finished_writes() -> None:
     group = Stepper("raft", options={"pre_vote": False}, slow_disks=True)
     group.timeout(1, "election")
     assert group.messages == ()
@@ -165,7 +165,9 @@ def test_a_saved_test_fails_until_the_protocol_is_corrected(
     test()
 
 
-def test_a_trace_file_runs_code_only_if_the_caller_names_it(tmp_path: Path) -> None:
+def test_a_trace_file_runs_protocol_code_only_if_the_caller_names_the_protocol(
+    tmp_path: Path,
+) -> None:
     code = tmp_path / "mine.py"
     ran = tmp_path / "ran"
     path = tmp_path / "trace.yaml"

@@ -5,7 +5,7 @@ from kube_actors.lab import Status
 from kube_actors.lab.untimed import first_conflict
 
 
-def test_first_conflict_prefers_the_violated_entry_then_committed_ones() -> None:
+def test_first_conflict_prefers_the_violated_entry_and_then_committed_entries() -> None:
     stale = Status(log="x")
     one = Status("", 0, "abc", 3)
     other = Status("", 0, "abd", 3)

@@ -55,7 +55,7 @@ WRAPPERS: list[Any] = [
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_a_copy_equals_its_original_until_one_of_them_changes(seed: int) -> None:
+def test_a_cloned_state_equals_its_original_until_either_changes(seed: int) -> None:
     random = Random(seed)
     for _ in range(20):
         core = random.choice([{1}, Counter([1]), {1: 1}])
@@ -70,7 +70,7 @@ def test_a_copy_equals_its_original_until_one_of_them_changes(seed: int) -> None
         assert freeze(copied) == key != freeze(value)
 
 
-def test_a_copy_keeps_cycles_and_aliases() -> None:
+def test_a_cloned_state_keeps_cycles_and_aliases() -> None:
     owner = Plain([])
     owner.inner += [Plain(owner), *[[]] * 2]
     copied = clone(owner, {})

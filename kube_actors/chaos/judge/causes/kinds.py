@@ -77,7 +77,7 @@ class SingleReplica:
 
 @frozen
 class SingleEndpoint:
-    """A Service selects only one of ``pods`` ready pods, and a fault took that pod down."""
+    """A Service selects only 1 of ``pods`` ready pods, and a fault took the selected pod down."""
 
     pods: int
 
@@ -221,7 +221,8 @@ class Diagnosis:
     """One harm to ``subject`` (a Service, a probe or a workload), with its cause and evidence.
 
     Attributes:
-        workloads: The workloads behind the subject; first the workload that the cause is about.
+        workloads: The workloads behind the subject; the workload that the cause is about comes
+            first.
         cause: None unless a chain of recorded events shows a cause.
         faults: The faults of that chain or, without a chain, the faults at the time of the harm.
         obstacles: What the cluster reported about the pods that it removed or could not start.

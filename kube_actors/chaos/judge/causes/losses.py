@@ -89,7 +89,7 @@ def _ready_again_s(timeline: PodTimeline, name: str) -> float:
 def _fault_behind(
     record: Record, workload: str, pod: PodState, time_s: float, *, is_deleted: bool
 ) -> Hit | None:
-    """Return the latest fault that explains why a pod stopped being ready at a time."""
+    """Return the latest fault that explains why a pod stopped being ready at the given time."""
     for hit in reversed(record.hits):
         is_aimed = not {workload, pod.name, pod.node}.isdisjoint(hit.targets)
         if hit.begin_s > time_s + 1e-6 or not is_aimed:
@@ -135,7 +135,7 @@ def is_during(loss: Loss, begin_s: float, end_s: float) -> bool:
 
 
 def _short_since_s(record: Record, workload: str, time_s: float) -> float:
-    """Return when the workload's shortage of ready pods at ``time_s`` began; infinity if none."""
+    """Return since when the workload lacked ready pods at ``time_s``; infinity if it did not."""
     since_s, replicas = math.inf, record.application.workloads[workload].replicas
     for at_s, pods in (change for change in record.pods[workload] if change[0] <= time_s):
         since_s = min(since_s, at_s) if count_ready(pods) < replicas else math.inf

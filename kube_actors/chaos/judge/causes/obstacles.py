@@ -106,7 +106,7 @@ class Obstacle(NamedTuple):
 
 
 def find_obstacles(record: Record, signals: Sequence[Signal]) -> list[Obstacle]:
-    """Return the signals that removed a pod, or held a pod up for longer than is usual."""
+    """Return the Events and conditions that removed a pod, or delayed it unusually long."""
     obstacles = []
     for signal in signals:
         text = f"{signal.reason}: {signal.message}"
@@ -154,7 +154,7 @@ def _had_started(record: Record, signal: Signal) -> bool:
 def obstacles_in(
     obstacles: Iterable[Obstacle], workloads: Iterable[str], begin_s: float, end_s: float = math.inf
 ) -> tuple[Obstacle, ...]:
-    """Return the obstacles of some workloads in a period, each cause once, in order."""
+    """Return some workloads' obstacles in a period, in order and without duplicate causes."""
     found: dict[str, Obstacle] = {}
     names = set(workloads)
     for obstacle in obstacles:

@@ -159,7 +159,7 @@ class _Chain:
         return not (has_lost_pod and self.harm.reason in (NODE_DOWN, STOPPED))
 
     def _needed(self, others: Sequence["_Chain"]) -> list["_Chain"]:
-        """Return the subjects among ``others`` on which this subject provably depends."""
+        """Return the subjects in ``others`` that this Service or workload provably needs."""
         if rings := list(_rings(self._record.links, self.names)):
             near = ([each for each in others if not ring.isdisjoint(each.names)] for ring in rings)
             return next(filter(None, near), [])
@@ -200,7 +200,7 @@ class _Chain:
         return None, faults
 
     def _seconds_near(self, loss: Loss) -> list[int]:
-        """Return the seconds with failures in which requests may have gone to a lost pod."""
+        """Return the seconds in which requests failed and may have gone to a lost pod."""
         spec = self._workloads[0].template["spec"]
         end_s = loss.end_s
         if end_s == math.inf and loss.by:
@@ -221,7 +221,7 @@ class _Chain:
         )
 
     def _faults_at_the_time(self) -> list[Hit]:
-        """Return the faults that were active during the failures, or else the last fault before."""
+        """Return the faults that were active during the failures, or else the previous fault."""
         earlier = [hit for hit in self._record.hits if hit.begin_s <= self.harm.end_s]
         active = [hit for hit in earlier if hit.end_s >= self.harm.begin_s - LAG_S]
         return active or sorted(earlier, key=lambda hit: hit.end_s)[-1:]
@@ -289,7 +289,7 @@ def _one_name_each(chains: Iterable[_Chain]) -> tuple[str, ...]:
 
 
 def _rings(links: Mapping[str, Sequence[str]], workloads: Sequence[str]) -> Iterator[set[str]]:
-    """Yield the workloads that are one link away from ``workloads``, then two links, and so on."""
+    """Yield the direct peers of ``workloads``, then the peers of those peers, and so on."""
     seen, ring = set(workloads), set(workloads)
     while ring := {other for name in ring for other in links.get(name, ())} - seen:
         seen |= ring
@@ -310,14 +310,14 @@ def _leaves_gap(workload: Workload) -> bool:
 
 
 def _hits_every_replica(hit: Hit) -> bool:
-    """Check whether a fault's selectors match all replicas, so that adding one cannot help."""
+    """Check whether a fault selects all replicas, so that adding a replica cannot help."""
     texts = (*getattr(hit.fault, "targets", ()), *getattr(hit.fault, "peers", ()))
     selectors = [selector for text in texts for selector in parse_selectors(text)]
     return all(s.pattern.startswith("pod/") and not (s.count or s.is_name) for s in selectors)
 
 
 def colocated(record: Record, workload: Workload, hit: Hit, count: int) -> kinds.Colocated | None:
-    """Explain why a node or zone had ``count`` of the pods. Returns None for other faults."""
+    """Explain why a failed node or zone had ``count`` of the pods; None for other faults."""
     zones = record.application.zones
     is_zone, names = len(hit.targets) > 1, {zones.get(node) for node in hit.targets}
     if None in names or (is_zone and not (len(names) == 1 and all(names))):

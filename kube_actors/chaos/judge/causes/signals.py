@@ -94,7 +94,7 @@ def owner_by_name(pod: str, workloads: Iterable[str]) -> str:
 
 
 def _moved_on_s(timeline: PodTimeline, about: str, reason: str, last_s: float) -> float:
-    """Return when the problem was resolved that an Event last reported at ``last_s``."""
+    """Return the time at which the problem of an Event, last reported at ``last_s``, ended."""
     if reason != "FailedCreate" and not about.startswith("pod/"):
         return last_s
     ends_s = [*(time_s for time_s, _ in timeline[1:]), math.inf]

@@ -21,7 +21,7 @@ _EVICTION_S: Final = 360.0
 
 
 def diagnose(record: Record, crashes: Sequence[Exit]) -> list[Diagnosis]:
-    """Return a diagnosis for each harm in a run, with its cause if the record shows one."""
+    """Return a diagnosis for each harm in a run, with the cause if the record shows it."""
     obstacles = find_obstacles(record, signals_of(record))
     found = [] if record.is_preparation else diagnose_requests(record, obstacles, crashes)
     for name, workload in record.application.workloads.items():

@@ -36,7 +36,7 @@ class Fields:
         return f"{self.path}.{name if name.isprintable() else shown(name)}".strip(".")
 
     def error(self, name: str, problem: str) -> Malformed:
-        """Return an error that names one field by its path."""
+        """Return an error about a field, which names the field's path."""
         return Malformed(self._below(name), problem)
 
     def warn(self, name: str, problem: str) -> None:
@@ -46,7 +46,7 @@ class Fields:
             self.warnings.append(self.error(name, problem))
 
     def skip(self, *names: str) -> None:
-        """Accept fields that have no bearing on the faults."""
+        """Accept fields that do not affect the faults."""
         self._read.update(names)
 
     def take(self, name: str, kind: type, default: Any = None) -> Any:
@@ -75,7 +75,7 @@ class Fields:
         return dict(found)
 
     def choice(self, name: str, choices: Collection[str], default: str | None = None) -> str:
-        """Return a field that has one of a few values."""
+        """Return a field whose value must be among the given choices."""
         if (value := self.take(name, str, default)) not in choices:
             raise self.error(name, f"{shown(value)} is not supported; use {', '.join(choices)}")
         return str(value)

@@ -17,8 +17,8 @@ _START_S: Final = datetime(2024, 1, 1, tzinfo=UTC).timestamp()
 _DEPTH_MAX: Final = 50
 _LEFT_OUT: Final = {
     "StressChaos": "there is no fault for CPU or memory load",
-    "StatusCheck": "its request is not sent; check Services with --probe",
-    "Task": "its container is not run",
+    "StatusCheck": "the step's request is not sent; check Services with --probe",
+    "Task": "the step's container is not run",
 }
 
 
@@ -84,7 +84,7 @@ def _cron(spec: Fields, name: str) -> Callable[[float], float]:
         return due_s(after_s) + offsets_s[0]
 
     if next_s(0) == math.inf:
-        raise spec.error(name, "this schedule matches no date, so its time never comes")
+        raise spec.error(name, "this cron schedule matches no date, so it would never run")
     return next_s
 
 

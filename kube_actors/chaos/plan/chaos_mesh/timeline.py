@@ -15,7 +15,7 @@ _STEPS_MAX: Final = 10 * ENTRIES_MAX
 
 @frozen
 class Experiment:
-    """Faults that begin together, on the same pods. Without faults it is a pause."""
+    """Faults that begin together, on the same pods. An experiment without faults is a pause."""
 
     faults: tuple[Fault, ...]
     duration_s: float
@@ -35,8 +35,8 @@ class Recurrence:
     """A step that repeats.
 
     Attributes:
-        next_s: Returns the first due time after the given one; infinity if there is none.
-        may_overlap: If false, a run that is due waits for the one before it to end.
+        next_s: Returns the first due time after the given time; infinity if there is none.
+        may_overlap: If false, a run that is due waits for the previous run to end.
         lateness_s_max: A run that would start later than this is left out.
     """
 

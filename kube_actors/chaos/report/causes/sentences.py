@@ -24,7 +24,7 @@ _WAITS: Final = {
 
 
 def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tuple[str, Remedy]:
-    """Return the cause in words, and its remedy. ``evidence`` describes the failed requests."""
+    """Describe a cause and its remedy. ``evidence`` describes the failed requests."""
     if (cause := diagnosis.cause) is None:
         return evidence, Remedy()
     workload = result.application.workloads[diagnosis.workloads[0]]
@@ -36,13 +36,13 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
             numbers = (port.get(key) for port in ports for key in ("port", "targetPort"))
             return text, remedies.add_replica(workload, numbers)
         case kinds.SingleEndpoint(pods):
-            return f"it selects 1 of {pods} pods", Remedy()
+            return f"the Service selects 1 of {pods} pods", Remedy()
         case kinds.EveryNode():
             return "every node was hit", Remedy()
         case kinds.RolloutPace() if isinstance(diagnosis.harm, kinds.LostMargin):
             return _pace(workload), remedies.roll(workload, unavailable=1)
         case kinds.RolloutPace():
-            text = f"its strategy stops every pod before a new one is ready ({_pace(workload)})"
+            text = f"its strategy stops every pod before a new pod is ready ({_pace(workload)})"
             return text, remedies.roll(workload, unavailable=0)
         case kinds.Colocated():
             return _colocated(cause, workload, result)
@@ -65,7 +65,7 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
             return evidence, remedies.probe_readiness(workload)
         case kinds.PublishedUnready():
             advice = "give its clients a Service without publishNotReadyAddresses"
-            return f"{evidence}: it publishes pods that are not ready", Remedy(advice)
+            return f"{evidence}: the Service publishes unready pods", Remedy(advice)
         case kinds.StaleEndpoint():
             return evidence, Remedy("retry in its clients")
         case kinds.LongToleration():
@@ -121,7 +121,7 @@ def _colocated(cause: kinds.Colocated, workload: Workload, result: Result) -> tu
     if why := why_together(workload, is_zone=cause.is_zone, has_moved=cause.has_moved):
         text += f" ({why})"
     domains = len(set(zones.values()) if cause.is_zone else zones)
-    more = f"run it in more than {domains} {noun if domains == 1 else f'{noun}s'}"
+    more = f"run the pods in more than {domains} {noun if domains == 1 else f'{noun}s'}"
     # A spread constraint ignores a node that is cordoned or down.
     usable = domains - 1 if any(hit.fault.spec.lasting for hit in cause.moved_by) else domains
     if workload.replicas > (cause.pods - 1) * domains:
@@ -135,18 +135,18 @@ def _strict_budgets(budgets: tuple[Object, ...]) -> tuple[str, Remedy]:
     if len(budgets) > 1:
         names = ", ".join(budget["metadata"]["name"] for budget in budgets)
         text = f"{len(budgets)} budgets select its pods ({names}), so evictions are refused"
-        return text, Remedy("keep one budget")
+        return text, Remedy("keep only one PodDisruptionBudget")
     (budget,) = budgets
     text, terms, status = "its budget allows no disruption", budget_terms(budget), budget["status"]
     for condition in status.get("conditions") or ():
         if condition["reason"] == "SyncFailed":
             text += f" ({terms}), because its pods cannot be counted: {condition['message']}"
-            return text, Remedy("let it select only the pods of this workload")
+            return text, Remedy("let the budget select only the pods of this workload")
     return f"{text} ({terms} of {status['expectedPods']})", remedies.allow_disruption(budget)
 
 
 def _assumption(workload: Workload, scripted: Collection[str]) -> str:
-    """Return the assumption about a scripted container under which a request was lost."""
+    """Say which assumption about a scripted container made a request count as lost."""
     containers = workload.pods[0]["spec"]["containers"]
     sleeps = [remedies.pre_stop_sleep_s(each) for each in containers if each["image"] in scripted]
     if 0 in sleeps:

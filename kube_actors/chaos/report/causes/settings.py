@@ -169,7 +169,7 @@ _WORDINGS: Final[Mapping[Blocker, _Wording]] = {
     ),
     Blocker.QUOTA_NEEDS_RESOURCES: _Wording(
         lambda case: f"the ResourceQuota {case.name} requires these resources",
-        "set them on each container, or add a LimitRange with defaults",
+        "set the resources on each container, or add a LimitRange with defaults",
     ),
     Blocker.POD_SECURITY: _Wording(lambda _: "the namespace's pod-security.kubernetes.io/enforce"),
     Blocker.LIMIT_RANGE: _Wording(lambda _: "the namespace's LimitRange"),
@@ -181,7 +181,7 @@ _WORDINGS: Final[Mapping[Blocker, _Wording]] = {
     Blocker.HOST_PORT: _Wording(_host_ports),
     Blocker.ANTI_AFFINITY: _Wording(_affinity("podAntiAffinity")),
     Blocker.AFFINITY: _Wording(_affinity("podAffinity"), "make the podAffinity preferred"),
-    Blocker.NODE_CHOICE: _Wording(_node_choice, "let it run on more nodes"),
+    Blocker.NODE_CHOICE: _Wording(_node_choice, "let the pods run on more nodes"),
     Blocker.SPREAD: _Wording(_spread, _spread_advice),
     Blocker.VOLUME_LOCATION: _Wording(_claims("is tied to a node or zone")),
     Blocker.NO_VOLUME: _Wording(_claims("has no volume")),

@@ -58,7 +58,7 @@ class Weakness(NamedTuple):
         cause: The cause or, if the run showed no cause, only the evidence.
         signals: Identifies the reports and dependencies that ``cause`` names, if one fault led to
             them.
-        gist: A ``cause`` that counts requests, without those counts.
+        gist: ``cause`` without its request counts.
         log_lines: The decisive lines of the pods' logs, as (container, line).
     """
 
@@ -85,7 +85,7 @@ def weaknesses_of(result: Result) -> Iterator[Weakness]:
             yield Weakness(name, "errors", under, text, Remedy(), traffic.outage_s, traffic.failed)
         for change, count in traffic.changes.most_common(1):
             text = f"{count:,} requests {change}, unlike before the faults"
-            text += "; it still did so at the end" if traffic.stays_changed else ""
+            text += "; this lasted until the end" if traffic.stays_changed else ""
             keys = ("stays changed",) if traffic.stays_changed else ()
             yield Weakness(name, "changed", label(result, (), result.hits), text, signals=keys)
     for diagnosis in result.diagnoses:
@@ -154,11 +154,15 @@ def _of_workload(result: Result, diagnosis: Diagnosis) -> Weakness:
             text = "; ".join([cause, *_lost_margins(result, name, harm)])
         case kinds.HeldReplacement(waited_s):
             wait = "" if waited_s is None else f"a replacement was held up for {seconds(waited_s)}"
-            text = f"{wait or 'it did not recover'}: {quoted[0]}"
+            text = f"{wait or 'the workload did not recover'}: {quoted[0]}"
         case kinds.StrandedPod():
             text, keys = f"a pod was not replaced while its node was away: {cause}", ["tolerations"]
         case kinds.LoneStart(pod, has_failed):
-            end = "and it never was" if has_failed else "so it deadlocks if that pod needs a peer"
+            end = (
+                "and that pod never became ready"
+                if has_failed
+                else "so the start deadlocks if that pod needs a peer"
+            )
             text = f"{cause} starts no other pod until {pod.name.split('/')[-1]} is ready, {end}"
             keys = ["OrderedReady"]
         case Holdup(under, duration_s, refusal):
@@ -218,7 +222,7 @@ def _log_lines(result: Result, diagnosis: Diagnosis) -> tuple[tuple[str, str], .
 
 
 def label(result: Result, workloads: tuple[str, ...], hits: Sequence[Hit]) -> str:
-    """Return a short label for some faults, in order, without the workload that the row names."""
+    """Return a short label for a sequence of faults, omitting the workload of the row."""
     zones = result.application.zones
 
     def name_fault(hit: Hit) -> str:

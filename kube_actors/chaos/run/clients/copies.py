@@ -36,7 +36,7 @@ class BrokenClient(ValueError):
 
 
 class Copy:
-    """One process that runs the client file.
+    """A process that runs the client file.
 
     If a call hangs, the process is replaced, because the call might otherwise continue later.
     """
@@ -103,7 +103,7 @@ class Copy:
             process.send_signal(signal.SIGUSR1)
             line = await self._replies.receive_until(b"\n", _REPLY_BYTES_MAX)
             if stack := json.loads(line).get("stack"):
-                return f"It was waiting here:\n{stack}"
+                return f"The call was waiting here:\n{stack}"
         return ""
 
     def _outcome(self, reply: dict[str, Any]) -> dict[str, Any] | Rejection:

@@ -84,7 +84,7 @@ class Copy:
         for signature in self._signatures:
             if not callable(getattr(module, signature.partition("(")[0], None)):
                 others = ", or those of another workload" if self._is_set else ""
-                raise Misuse(f"it must define the function {signature}{others}")
+                raise Misuse(f"the file must define the function {signature}{others}")
         for name, value in self._settings.items():
             if getattr(module, name, None) != value:
                 raise Misuse(f'assign {name} only once, as a top-level constant: {name} = "30s"')

@@ -19,7 +19,7 @@ class Exchange:
         self.status, self.body = 0, bytearray()
 
     async def talk(self, stream: ByteStream) -> str:
-        """Send the request. Return why its response is not complete, or ""."""
+        """Send the request. Return "" if the response is complete, or else the reason."""
         connection = h11.Connection(h11.CLIENT)
         await stream.send(self._encode(connection))
         while len(self.body) <= _BODY_BYTES_MAX:

@@ -16,7 +16,7 @@ class FileClient:
     """Calls ``write`` and ``read`` of a client file, in several writer processes and one reader.
 
     The writers keep their connections. While the writes of a burst hang, extra processes take over
-    the steady load. Otherwise its outage would last until those writes time out.
+    the steady load. Otherwise the measured outage would last until those writes time out.
     """
 
     reads_all = True
@@ -82,7 +82,7 @@ class FileClient:
         return {name_of(p): p["status"]["podIP"] for p in pods if state_of(p).state == READY}
 
     async def read(self, replica: str, values: Sequence[str], *, anew: bool) -> bytes | Rejection:
-        """Read all values. ``anew`` loads the file again, for new connections."""
+        """Read all values. With ``anew``, reload the client file to get new connections."""
         address = self._addresses().get(replica)
         if replica and not address:
             return Rejection("found its pod not ready")

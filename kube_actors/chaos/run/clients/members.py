@@ -17,7 +17,7 @@ UNBOUND: Final = Member("", "")
 
 
 class Members:
-    """Looks the pods up for each operation, since faults replace them.
+    """Looks up the store's pods for each operation, since faults replace pods.
 
     Attributes:
         stores: The workloads over whose pods the clients are spread.

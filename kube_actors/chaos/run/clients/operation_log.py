@@ -92,7 +92,7 @@ class OperationLog:
         return []
 
     def retire_registers(self) -> None:
-        """Switch all registers but one to new keys, so that no later write hides a lost write."""
+        """Move all registers except one to new keys, so that no later write hides a lost write."""
         if self._class.generate is _REGISTERS:
             self._move_keys(KEYS - 1)
 

@@ -165,13 +165,13 @@ class WorkloadClients:
     async def write(self) -> str:
         """Make one update, as a request of the load. Return why it was not answered, or "".
 
-        After a quick failure at one member, it tries the others, as a client with a list of
+        After a quick failure at one member, the other members are tried, as a client with a list of
         servers does. While the regular clients hang in a burst, further clients take over.
         """
         return await self._update(set())
 
     async def _update(self, refusing: set[str]) -> str:
-        """Send an update to a member outside ``refusing``. Members that refuse it are added."""
+        """Send an update to a member not in ``refusing``, and add each member that refuses."""
         if self._bursts:
             # The clients of a burst may block each other on locks, which must not count as an
             # outage.

@@ -41,7 +41,7 @@ _EARLIER_WRITES: Final = 20
 
 
 class StoreClient(Protocol):
-    """The interface for writing to and reading from the application. Failures are ``Rejection``s.
+    """The interface for writing to and reading from the application; failures are ``Rejection``.
 
     Attributes:
         reads_all: False if a read must name the values that it looks for.
@@ -50,7 +50,7 @@ class StoreClient(Protocol):
     reads_all: bool
 
     async def prepare(self) -> Rejection | None:
-        """Do what must precede the first write. It is repeated until it succeeds."""
+        """Do the set-up that must precede the first write. This is repeated until it succeeds."""
 
     async def find_replicas(self) -> dict[str, Rejection]:
         """Find more pods to read from. Returns why each other workload could not be read."""
@@ -102,7 +102,7 @@ class Writer:
         """Interns the values and results of reads, which mostly repeat, to save memory."""
 
     async def write(self) -> str:
-        """Write a new value. Return why that was not acknowledged, or ""."""
+        """Write a new value. Return "" if the write was acknowledged, or else the reason."""
         rejection = await self._write()
         return rejection.reason if rejection else ""
 
@@ -201,7 +201,7 @@ class Writer:
             await anyio.sleep(1)
 
     async def _await_replicas(self) -> None:
-        """Wait for each replica to serve a read, so that a slow one is not taken for a standby."""
+        """Wait until each replica serves a read, so that no slow replica is taken for a standby."""
         deadline_s, value = anyio.current_time() + LAG_S, next(reversed(self._writes))
         while True:
             self.unread = await self._client.find_replicas()
@@ -216,7 +216,7 @@ class Writer:
             await anyio.sleep(POLL_S)
 
     async def watch(self) -> None:
-        """Read from one replica after the other, until ``read_back``."""
+        """Read from each replica in turn, until ``read_back`` is called."""
         with anyio.CancelScope() as self._watching:
             pause_s, missing = POLL_S, dict[str, list[str]]()
             while True:
@@ -311,7 +311,7 @@ class Writer:
 
 
 def _sample(items: list[T], count: int) -> list[T]:
-    """Return the first and the last ``count`` items, and up to as many from between them."""
+    """Return the first and last ``count`` items, and up to ``count`` items from between them."""
     between = items[count:-count]
     step = len(between) // count + 1
     return [*items[:count], *between[::step], *items[count:][-count:]]

@@ -55,7 +55,7 @@ def main() -> None:
     sys.stderr.write(
         f"nginx is not installed on this machine, so a built-in server serves {root} on port "
         f"{port}{f' and ignores {chr(32).join(ignored)}' if ignored else ''}. "
-        "For the real one, install the package nginx.\n"
+        "For the real nginx, install the package nginx.\n"
     )
     _Server.address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
     try:
