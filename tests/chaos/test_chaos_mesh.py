@@ -242,7 +242,7 @@ DOUBLING = {f"t{n}": f"Parallel, children: [t{n + 1}, t{n + 1}]" for n in range(
         ("NetworkChaos", f"{ONE}, action: partition, externalTargets: [a.test]", "nothing outside"),
         ("NetworkChaos", f"{ONE}, action: netem", "netem needs one of"),
         ("IOChaos", f"{ONE}, action: fault, errno: 0, volumePath: /d", "errno: must be from 1"),
-        ("Schedule", f"type: PodChaos, {KILL}, schedule: '0 0 31 2 *'", "never comes"),
+        ("Schedule", f"type: PodChaos, {KILL}, schedule: '0 0 31 2 *'", "matches no date"),
         ("Workflow", workflow(main="Serial, children: [main]"), "contains itself"),
         ("Workflow", workflow(main="Serial, children: [x]"), 'no template "x"'),
         ("Workflow", workflow(main="Suspend, deadline: 1s"), "no step of this object injects"),

@@ -210,7 +210,7 @@ def _print_finding(finding: "Counterexample") -> None:
         echo("If a replica may stay behind, set `catches_up = False` on the protocol's class.")
     elif any(entry.fault.name == "residual-cut" for entry in entries):
         echo(
-            'If the protocol assumes that partitions heal, add "residual-cut" to its `excluded_faults`.'
+            'If the protocol assumes that partitions heal, add "residual-cut" to `excluded_faults`.'
         )
     elif finding.violation.invariant == "progress" and entries:
         echo("If the protocol need not recover from this, set `recovers = False` on its class.")

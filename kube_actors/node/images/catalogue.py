@@ -106,7 +106,8 @@ class Catalogue:
     """Images by name or glob; ``docker.io/library/`` is optional in both.
 
     The entry for ``name:tag`` wins, then a glob over that name's tags, then the entry for ``name``,
-    then any other glob. Among globs, the one with the most literal characters wins, then the first.
+    then any other glob. Among globs, the glob with the most literal characters wins, then the first
+    glob.
     """
 
     images: Mapping[str, Image] = field(factory=lambda: dict(BUILTIN_IMAGES))

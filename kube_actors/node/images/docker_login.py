@@ -65,7 +65,7 @@ def _configs() -> Iterator[tuple[str, Callable[[], bytes]]]:
 
 
 def _registries_files() -> list[Path]:
-    """List the files of containers-registries.conf(5) and its drop-ins. The last one wins."""
+    """List the files of containers-registries.conf(5) and its drop-ins. The last file wins."""
     own = Path(os.path.expanduser("~"), ".config", "containers")
     chosen = os.environ.get("CONTAINERS_REGISTRIES_CONF")
     is_own = not chosen and os.path.exists(own / "registries.conf")

@@ -30,7 +30,7 @@ def script_directories() -> tuple[str, ...]:
 
 @cache
 def missing_names() -> tuple[str, ...]:
-    """Return the names (``python``, ``python3``) that the interpreter's directory lacks for it."""
+    """Return which of the names ``python`` and ``python3`` the interpreter's directory lacks."""
     if sys.prefix != sys.base_prefix:
         return ()
     ours = Path(PYTHON)
@@ -46,7 +46,7 @@ def site_directories() -> tuple[str, ...]:
 
 @cache
 def python_paths() -> tuple[str, ...]:
-    """Return the host paths of the interpreter and its packages, editable ones included."""
+    """Return the host paths of the interpreter and its packages, including editable installs."""
     paths = [sys.prefix, sys.base_prefix, str(Path(__file__).parents[3]), link := PYTHON]
     while os.path.islink(link):
         link = os.path.join(os.path.realpath(os.path.dirname(link)), os.readlink(link))

@@ -26,7 +26,7 @@ _MALFORMED = (ValueError, KeyError, TypeError, AttributeError)
 
 
 def logins_for(image: str, secrets: Iterable[Object]) -> tuple[str, ...]:
-    """Return ``user:password`` of each matching entry, best first; malformed ones are skipped."""
+    """Return ``user:password`` of each matching entry, best first, skipping malformed entries."""
     return _matching(image, [each for secret in secrets for each in _entries(secret)])
 
 

@@ -93,7 +93,7 @@ def _choose(descriptors: Sequence[_Json], fetch: Fetch) -> _Json:
 
 
 def candidates(descriptors: Sequence[_Json]) -> list[_Json]:
-    """Sort the descriptors that may suit this machine; those without a platform come last."""
+    """Sort the descriptors that may suit this machine; entries without a platform come last."""
     known = [each for each in descriptors if each.get("mediaType") in (None, *MEDIA_TYPES)]
     ranked = [each for each in known if each.get("platform") and rank(each["platform"]) is not None]
     ranked.sort(key=lambda each: rank(each["platform"]) or 0)

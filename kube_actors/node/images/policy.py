@@ -1,4 +1,4 @@
-"""How a node gets real images."""
+"""The policy that decides where a node gets real images."""
 
 from kube_actors._base.frozen import frozen
 

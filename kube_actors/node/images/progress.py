@@ -9,7 +9,7 @@ Meter = Callable[[int, int], None]
 
 
 class Transfer(NamedTuple):
-    """An image on its way into the store, from the engine or the registry named ``source``."""
+    """An image that is being copied into the store, from the engine or registry ``source``."""
 
     image: str
     kind: Literal["copy", "pull"]

@@ -1,4 +1,4 @@
-"""Decides which image a name stands for. Pure."""
+"""Decides which stored, local or remote image a name refers to. Pure."""
 
 from collections.abc import Sequence
 from enum import Enum, auto

@@ -75,7 +75,7 @@ class Fetch:
         return f"from {local.engine}, unchanged" if local else "from the image store"
 
     def _copy(self, local: LocalImage) -> bool:
-        """Copy an engine's image, or note why that failed."""
+        """Copy an engine's image into the store, or record why the copy failed."""
         try:
             copy_local(self._store, self._name, local, self._copying)
         except BadImage as error:

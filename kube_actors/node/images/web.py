@@ -130,7 +130,7 @@ class Server:
         return not busy or now > ended_s + DRAIN_S_MAX
 
     def accept(self) -> None:
-        """Accept all pending connections; close those beyond ``CONNECTIONS_MAX`` at once."""
+        """Accept all pending connections, and close any beyond ``CONNECTIONS_MAX`` at once."""
         while self.listener is not None:
             try:
                 sock, _ = self.listener.accept()

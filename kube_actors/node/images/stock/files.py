@@ -1,4 +1,4 @@
-"""Writes the files that a stock server's container has in place of the official image's."""
+"""Writes the files that replace the official image's files in a stock server's container."""
 
 import os
 import shlex
