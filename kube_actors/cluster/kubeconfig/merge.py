@@ -5,6 +5,15 @@ clusters all have one name, so an entry gets a number unless it can replace a st
 
 Clients merge the files of ``$KUBECONFIG`` by name, and the first file's entry wins. So our entries
 get names that begin with ``kube-actors``, and avoid the names that other files are known to use.
+
+A context's name counts as taken if this file, or a file that ``$KUBECONFIG`` lists with it, uses
+the name. A stopped cluster that gave up its name gets its entries back when the new cluster removes
+its own, unless the process is killed. If the new cluster persists in a data directory, the stopped
+cluster's entries are replaced, or get a number if the user has added settings to them.
+
+The user is named ``admin`` in the temporary files of ``run`` and pytest. It is also ``admin`` in
+the default file of ``up`` and ``master``, and in a file that already has our ``admin``, unless
+``~/.kube/config`` or a file of ``$KUBECONFIG`` has that name too.
 """
 
 import base64
