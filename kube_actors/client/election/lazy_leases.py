@@ -3,6 +3,17 @@
 Within one process it is known whether a renewal would succeed and be seen at once. While it would,
 its holder only notes it here, at the usual times, and those who time the Lease count from the note.
 After a fault they therefore count from the same moment as if every renewal had been written.
+
+The cluster has renewals written in these cases:
+
+- While a fault is active or a component is down, and for 60 s afterwards. If the fault hits only
+  nodes and pods, this rule and the next apply only to the nodes' Leases.
+- For good, once a clock fault is injected.
+- For good, once a client reads or changes those Leases, or reads ``componentstatuses``. The client
+  sees the last renewal.
+- For good, once a client changes an admission webhook or policy, flow control, or a role or binding
+  of the renewing components.
+- Always, if the cluster has ``audit``, ``engine``, or ``admission`` that matches Leases.
 """
 
 import math
