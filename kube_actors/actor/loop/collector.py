@@ -4,6 +4,10 @@ A full collection scans every object and blocks the process, so its pause grows 
 Here, objects that survive a young collection are frozen (``gc.freeze``) and not scanned again.
 Frozen cyclic garbage stays until the heap has doubled since the last full collection. Reference
 counting still frees everything else immediately.
+
+While a cluster runs, the first threshold is at least 5,000. It is higher during boot, in a
+dedicated process, and with dozens of nodes. A higher threshold that the process already has is
+kept.
 """
 
 import gc

@@ -3,6 +3,9 @@
 The injector holds the set of active faults. Whenever that set changes, or an actor starts, it
 derives the state of every process, link, disk, clock and pod from it. So faults compose, survive
 restarts and heal one by one. A fault is validated whole before anything changes.
+
+With several processes, a node sends its responses to the masters' ``fault-replies/`` addresses.
+Their mailboxes hold one message and are never read, so they give a node no way to send commands.
 """
 
 from typing import TYPE_CHECKING

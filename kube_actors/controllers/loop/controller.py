@@ -4,6 +4,12 @@ A controller declares its watches, maps events to keys, gathers a key's state fr
 caches, and reconciles in a pure function. It never waits, reads a clock or uses randomness: the
 loop does, and passes in a ``Round``. To add one, define a ``Controller`` and list it in
 ``registry.py``.
+
+A controller can ask only for objects that have certain fields (``Watch.with_fields``). The volume
+and device controllers get only pods with claims. The garbage collector gets only the ConfigMaps and
+Secrets that have owners or are terminating, until some object is owned by a ConfigMap, a Secret or
+an Event; it then watches all objects of that kind. The API server searches the stored bytes, so
+nothing is decoded.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence

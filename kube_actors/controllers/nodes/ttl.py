@@ -2,6 +2,10 @@
 
 The TTL grows with the cluster; upstream kubelets use it when polling instead of watching. Size
 ranges overlap so that one node more or less does not rewrite every node (pkg/controller/ttl).
+
+The annotation is for upstream kubelets; this project's kubelets watch what they mount and ignore
+it. It costs a second write per Node, and a write for every Node whenever the cluster grows past a
+size step.
 """
 
 import math

@@ -1,4 +1,7 @@
-"""The results of an experiment, as a table, CSV, JSON and a plot."""
+"""The results of an experiment, as a table, CSV, JSON and a plot.
+
+In the CSV, a label that a spreadsheet would read as a formula gets a leading apostrophe.
+"""
 
 import csv
 import io
