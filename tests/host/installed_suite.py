@@ -1,9 +1,6 @@
 """A short tour of the installed wheel, which ``make platforms`` runs on each platform.
 
 Every program runs in an empty directory, with warnings as errors. It needs no shell.
-
-It covers the README's examples, and threads, clocks and sockets on virtual time. On Linux, ``make
-platforms`` also runs ``hostile_hosts.py``, with uvloop and eager tasks.
 """
 
 import os

@@ -4,9 +4,6 @@ The package, its tests and the programs that they write see ``darwin``, and miss
 programs and addresses that only Linux has. Python's own modules and the installed libraries still
 see Linux, because on a Mac they have other implementations. The kernel's behaviour, its error
 numbers and a file system that ignores case are not imitated.
-
-Only one loopback address exists, the temporary path is as long as a Mac's, and the limit is 256
-descriptors.
 """
 
 import errno

@@ -8,10 +8,6 @@ the counter often may read the machine's counter directly.
 If the reading thread blocks or ignores SIGSEGV, the kernel unblocks the signal and resets its
 action before the tracer is notified. The tracer therefore records the action, and restores the
 action and the signal mask.
-
-SIGSEGV is blocked again only if the thread blocks SIGILL, SIGBUS and SIGFPE too, or is the only
-thread of a program with a handler. The first jump after a program's start waits while one of its
-threads is paused, in the middle of a transfer, or under a seccomp filter of its own.
 """
 
 import glob

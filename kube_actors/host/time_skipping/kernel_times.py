@@ -1,20 +1,4 @@
-"""Corrects the times in the results of system calls, which the kernel takes from its own clock.
-
-These times are not corrected, or not exactly:
-
-- The ages in ``TCP_INFO`` and netlink, the hardware clock, the expiry of keys, and the timestamps
-  of perf, BPF and packet rings are the machine's.
-- The start time in ``/proc/PID/stat`` is corrected only for a program that calls ``fstat`` on the
-  open file. It then reads a copy, which does not change until the file is opened again.
-- The times of System V IPC objects can be too recent, by what was skipped within the same real
-  second.
-- A signalfd's ``ssi_overrun`` can be too low; ``timer_getoverrun`` is right. Two periodic timers
-  that share a blocked signal can count an expiration as an overrun.
-- An absolute time that is given to io_uring or ``SO_TXTIME`` comes late by all that has been
-  skipped.
-- When ``select`` returns early because a descriptor is ready, the time left that it reports
-  includes what was skipped.
-"""
+"""Corrects the times in the results of system calls, which the kernel takes from its own clock."""
 
 import socket
 import struct

@@ -1,12 +1,4 @@
-"""Iterative deepening: decides which bounds to search next.
-
-One bound is widened by one step at a time, cheapest first. Bounds with very many states are put off
-until the others have cost as much. Bounds with a crash are also widened to slow disks.
-
-A change of leader has priority: two requests with one, and then two, more timeouts are searched
-whenever those searches have cost no more states than all others together. After the first two
-seconds, random walks get a third of the time, between the searches.
-"""
+"""Iterative deepening: decides which bounds to search next."""
 
 import math
 from collections.abc import Collection, Iterator

@@ -1,9 +1,4 @@
-"""The set of visited states: exact while it is small, and fingerprints after that.
-
-The fingerprints come from Python's ``hash``, which also has systematic collisions. A state whose
-``repr`` shows -1 or -2, which collide, is always kept whole. If other states collide while the set
-is still exact, the search keeps whole states throughout.
-"""
+"""The set of visited states: exact while it is small, and fingerprints after that."""
 
 from array import array
 from collections.abc import Callable, Hashable, Iterable

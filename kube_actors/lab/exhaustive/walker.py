@@ -3,9 +3,6 @@
 A walk rarely visits a state twice, so it changes its nodes in place instead of copying and caching
 them. Most steps deliver a message or finish a write, so that requests complete. Between them come
 *events*: requests, timeouts, late messages, a new cut of the network, and crashes.
-
-Each walk draws its own rates for the events. The messages of a changing minority are held back.
-When that minority changes, a node may crash, preferably a node with unfinished writes.
 """
 
 from collections import Counter

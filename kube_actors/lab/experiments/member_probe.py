@@ -1,8 +1,4 @@
-"""Tracks the roles of the default store's members by polling, since they have no observer hook.
-
-The statuses are read whenever members exchange messages, and at least once a tick. The reads take
-no time and do not count as messages.
-"""
+"""Tracks the roles of the default store's members by polling, since they have no observer hook."""
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress

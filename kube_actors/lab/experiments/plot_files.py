@@ -2,8 +2,6 @@
 
 The lab's plots name their creator in the metadata. Plots of earlier releases lack that mark and are
 recognized only by their width, so a backup is made before such a plot is replaced.
-
-A picture in a format other than SVG, PNG and PDF is backed up too, as ``NAME.DIGEST.SUFFIX``.
 """
 
 import hashlib

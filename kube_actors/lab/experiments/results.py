@@ -1,7 +1,4 @@
-"""The results of an experiment, as a table, CSV, JSON and a plot.
-
-In the CSV, a label that a spreadsheet would read as a formula gets a leading apostrophe.
-"""
+"""The results of an experiment, as a table, CSV, JSON and a plot."""
 
 import csv
 import io

@@ -4,12 +4,6 @@ Abstract states are built only from what any protocol's nodes expose: its ``Stat
 message, its writes and its replies. They hold no node ID and no number that only grows, so that
 different runs share them. The families follow Mallory (kinds of event) and ModelFuzz (states of the
 whole group).
-
-- Steps: the kinds of step. A protocol without ``status()`` has only these.
-- Groups and elections: the roles, and each node's term and log relative to the newest term and the
-  last commit.
-- Risks and losses: conflicting logs, an old leader, an open change of members, a commit that only a
-  minority holds, and a term or entries that a node has lost.
 """
 
 from collections.abc import Hashable

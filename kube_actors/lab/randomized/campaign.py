@@ -1,10 +1,6 @@
 """Campaigns: a coverage-guided search up to the first violation, which is then shrunk.
 
 Each round runs some new seeds, and variants of the earlier runs that reached rare abstract states.
-
-A cheap schedule is kept for each abstract state. From the 25th seed on, variants take up to three
-quarters of the time, or half if the protocol has no leader. A variant goes on for a few timeouts
-after its state; one in five starts afresh.
 """
 
 import gc

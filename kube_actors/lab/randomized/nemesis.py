@@ -2,10 +2,6 @@
 
 Each fault becomes a schedule entry with a fixed time and fixed targets. So the schedule repeats the
 run exactly without the nemesis, and can be read, edited and shrunk like any other.
-
-Each kind of step gets about as many faults, however rare it is. A step's kind consists of the
-node's role, the messages that it got and sent, its writes and replies, and the change of its
-``Status``.
 """
 
 import math

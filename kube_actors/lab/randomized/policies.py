@@ -1,9 +1,4 @@
-"""Draws the policy of the adversary that takes over in a variant of a run. Pure.
-
-The faults cut or hold links, postpone the messages just sent, restart nodes and change the members,
-often at one instant. If a restart has made a node forget the term of a postponed message, some
-variants let the message's receiver fall behind the leader before it arrives.
-"""
+"""Draws the policy of the adversary that takes over in a variant of a run. Pure."""
 
 from random import Random
 from typing import Final

@@ -2,19 +2,6 @@
 
 A mix enables a few faults and uses them often, because faults that are all enabled hide each other.
 Its times are multiples of the protocol's own timeout.
-
-A seed's faults have one of four styles:
-
-- Moving minority, for most seeds. A minority is always cut off, or its messages are held. The cut
-  moves right after a step, and the nodes that the old and the new quorum share may restart at that
-  moment. With fewer than three nodes, only the restarts remain. In one of five such seeds, a sync
-  takes longer than a round trip. Without a leader, half of them also delay the messages that go out
-  with a reply, such as a commit, so that other nodes must reach the same decision anew.
-- Held syncs (``held_syncs``), for one seed in six if the protocol has a disk.
-- Reordering, for one seed in seven if the protocol has no leader.
-- Mixed, for the rest: up to three kinds of fault recur, at random times or right after a step.
-
-Some seeds also replay old responses when a node begins a new round.
 """
 
 from collections.abc import Collection, Mapping
