@@ -2,6 +2,9 @@
 
 Ready means that the store has a leader, every API server is serving and every node is Ready. The
 wait fails early if a majority of the store's disks is unusable or a component keeps crashing.
+
+More than 16 nodes start in waves. Python's heap fragments, so memory that is used at peak
+concurrency is never returned.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence

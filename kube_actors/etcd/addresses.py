@@ -1,4 +1,10 @@
-"""Parsing of etcd client URLs (``http://host:port,…``) and their TLS certificate files."""
+"""Parsing of etcd client URLs (``http://host:port,…``) and their TLS certificate files.
+
+Certificates are trusted as by etcd's Go client, on every Python version. Any certificate in the CA
+file is a trust anchor, including an intermediate or the server's own. Key identifiers and key usage
+may be missing, and RSA keys of 1024 bits are accepted with OpenSSL 3. The host must be among the
+subject alternative names; the common name is ignored.
+"""
 
 import ssl
 from collections.abc import Sequence

@@ -1,4 +1,25 @@
-"""The validated connection settings of one kubeconfig context: server, proxy and user."""
+"""The validated connection settings of one kubeconfig context: server, proxy and user.
+
+These fields and variables are read:
+
+- ``server``: may have a path, which prefixes every request. Without a scheme it is plain HTTP, and
+  no credentials are sent
+- ``certificate-authority``, ``-data``: give only one of the two; without either, the machine's root
+  certificates are trusted
+- ``tls-server-name``, ``insecure-skip-tls-verify``, ``disable-compression``: as in kubectl
+- ``proxy-url``: ``http``, ``https`` or ``socks5``, with ``user:password@``. For ``socks5``,
+  ``connect()`` needs ``pip install 'httpx[socks]'``
+- ``$HTTPS_PROXY``, ``$HTTP_PROXY``, ``$NO_PROXY``: used without ``proxy-url``. ``NO_PROXY`` takes
+  domains, addresses, CIDR ranges and ports. Loopback is never proxied
+- ``client-certificate``, ``client-key``, ``-data``: files are read again after a 401
+- ``token``, ``tokenFile``: the file wins, and is read for every request
+- ``username``, ``password``: basic authentication
+- ``exec``: ``client.authentication.k8s.io/v1`` and ``v1beta1``; run again when its credential has
+  expired or got a 401. Ignored if the user has other credentials
+- ``as``, ``as-uid``, ``as-groups``, ``as-user-extra``: impersonation
+- ``namespace``: the client's default, ``client.namespace``
+- ``auth-provider``: not supported: use an ``exec`` plugin
+"""
 
 import re
 from base64 import b64decode, b64encode

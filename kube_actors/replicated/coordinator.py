@@ -1,4 +1,12 @@
-"""One node's coordination with its group outside Raft: hellos, bootstrap, members and checksums."""
+"""One node's coordination with its group outside Raft: hellos, bootstrap, members and checksums.
+
+All nodes take a snapshot at the same point of the log, as soon as one of these holds:
+
+- ``snapshot_entries`` entries have been written.
+- The log is larger than both 64 MiB and the last snapshot.
+- The object has changed, and 120 election timeouts (a minute) have passed, plus 50 timeouts for
+  each MiB of snapshot.
+"""
 
 import logging
 from collections import deque

@@ -7,6 +7,10 @@ encoded by ``kube_actors.actor`` instead, and Kubernetes objects stay plain data
 users write is read here (``user_files``, ``documents``), and an error in one names the file and the
 line. Every file that users get is written here (``output_files``): atomically, never over another
 program's, and readable only by its owner if it holds a secret.
+
+cattrs converts schedules, recordings, histories, disk identity, the debug API, status, continue
+tokens and the handshake between processes. A fast converter reads first; rejected input is read
+again to produce an error with its path.
 """
 
 from typing import TYPE_CHECKING

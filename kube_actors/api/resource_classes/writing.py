@@ -1,4 +1,22 @@
-"""Writes instances as JSON data, and checks that the data would be read back as the instance."""
+"""Writes instances as JSON data, and checks that the data would be read back as the instance.
+
+These cases do not come back equal:
+
+- A recursive class, a union that JSON cannot tell apart, two fields with one camelCase name, a
+  required ``InitVar``: ``TypeError`` at the declaration
+- NaN, infinity, an integer beyond 64 bits, a ``datetime`` without a zone, a subclass with more
+  fields, a set in an ``Any`` field, a converter that changes its own result: ``ValueError`` at the
+  write
+- An instance whose data its class rejects, such as pydantic's ``Base64Str``: ``ValueError`` from
+  ``create`` and ``update``, which store nothing. ``apply`` and a ``Result`` write the data, with a
+  logged warning.
+- A value that is read as a similar one, such as a tuple in a ``list`` field: Written, with a logged
+  warning
+- A value assigned to a field with ``init=False``, or to a private attribute of a pydantic model:
+  Not stored, with a logged warning. The class computes the field at each read.
+- None, where the installed CRD does not allow ``null``: The default is stored, and the client logs
+  a warning. Apply ``crd_of`` again.
+"""
 
 import logging
 import math

@@ -4,6 +4,16 @@ A snapshot, a copied data directory or a reused etcd holds the addresses of the 
 it, which may still be listening on them. The ServiceCIDR ``kubernetes`` records the progress: it is
 annotated first and rewritten last, and every write in between is conditional on its revision. So
 several apiservers can do this concurrently, and the next one resumes an interrupted run.
+
+What each kind of address becomes:
+
+- Cluster IPs, IPAddresses, the ServiceCIDR ``kubernetes``: the same offset in the new range, or a
+  free address if that does not fit
+- Load balancer ingress; addresses of nodes and pods; their endpoints: assigned again; a pod is not
+  Ready until it runs here
+- ``externalIPs`` and hand-written endpoints in the old ``127.N.0.0/16``: the same offset in the new
+  block
+- Node ports: the same numbers, on the new node addresses
 """
 
 import logging

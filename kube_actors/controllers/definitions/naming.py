@@ -1,6 +1,9 @@
 """CRD naming controller: accepts the names of a whole API group in one reconcile.
 
 Two CRDs therefore never get the same name, and a freed name passes at once to a waiting CRD.
+
+The leader accepts the names of a whole group in one decision, and establishes a CRD in the same
+write. Upstream waits some seconds for its API servers; ours catch up on demand instead.
 """
 
 from kube_actors.api import Object

@@ -10,6 +10,10 @@ and device controllers get only pods with claims. The garbage collector gets onl
 Secrets that have owners or are terminating, until some object is owned by a ConfigMap, a Secret or
 an Event; it then watches all objects of that kind. The API server searches the stored bytes, so
 nothing is decoded.
+
+Pod watches start lazily (``Watch.lazy``), because each informer decodes every version of every pod.
+The endpoint controllers start their pod watch with the first Service that has a selector, and the
+node controllers with the first lost or tainted node.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence

@@ -1,4 +1,11 @@
-"""Routes HTTP requests on the client port to the probes and to the JSON gateway."""
+"""Routes HTTP requests on the client port to the probes and to the JSON gateway.
+
+``Grpc-Timeout`` sets a deadline, and ``Grpc-Metadata-Hasleader: true`` ends a stream when the
+member loses its leader. Watch, keep-alive, observe and snapshot stream one ``{"result": ...}`` per
+line, and a watch or keep-alive body may hold several requests. An error is ``{"error": TEXT,
+"code": GRPC_CODE, "message": TEXT}`` with grpc-gateway's HTTP status. In a stream it is a last line
+whose ``error`` has ``grpc_code``, ``http_code``, ``message`` and ``http_status``.
+"""
 
 from ipaddress import ip_address
 from urllib.parse import parse_qs, urlsplit

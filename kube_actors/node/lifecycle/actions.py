@@ -4,6 +4,16 @@
 crashed halfway simply calls it again. Containers start in order (init containers one at a time,
 sidecars before the rest). A pod that is deleted, failed, past its deadline or gone from the API is
 terminated within its grace period and then cleaned up.
+
+A pod is terminated in these steps:
+
+1. The ``preStop`` hooks of all containers, sidecars included, start together.
+2. An app container gets its stop signal when its hook has ended.
+3. A sidecar gets its stop signal when its hook has ended, and the app containers and the sidecars
+   declared after it have exited.
+4. When the grace period is over, the remaining containers are stopped without waiting for hooks or
+   for each other. A container always has two seconds between the signal and SIGKILL, also after a
+   forced deletion or an eviction.
 """
 
 from collections.abc import Container, Iterator

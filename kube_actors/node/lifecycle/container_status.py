@@ -1,4 +1,13 @@
-"""One entry of ``containerStatuses``: state, last state, readiness, restarts. Pure."""
+"""One entry of ``containerStatuses``: state, last state, readiness, restarts. Pure.
+
+A pod becomes ``Succeeded`` or ``Failed`` only when none of its containers runs. Each container that
+ran then shows its last run as ``terminated``. A container that was due to start and never did is
+``terminated`` with exit code 137 and reason ``ContainerStatusUnknown``. Containers behind an
+unfinished init container, and ephemeral containers that never started, stay ``waiting``.
+
+If a container was lost with its node, for example in a restart of ``kube-actors up``, the restarted
+container's ``lastState`` has the exit code 137 and the reason ``ContainerStatusUnknown``.
+"""
 
 from typing import Any
 

@@ -1,6 +1,10 @@
 """In-place pod resize: applies newly allocated resources to running containers.
 
 Until that is done the pod has the condition ``PodResizeInProgress`` and reports its old resources.
+
+A resize that does not fit the node has ``PodResizePending`` instead. While a resize is in progress,
+``allocatedResources`` shows the new requests. If it cannot be applied, as with a memory limit below
+the current usage, the condition has the reason ``Error`` and the node keeps trying.
 """
 
 import math

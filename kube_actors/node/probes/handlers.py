@@ -1,6 +1,26 @@
 """Carries out a container's probes and lifecycle hooks: HTTP, TCP, gRPC, exec and sleep.
 
 Messages are the kubelet's (``pkg/kubelet/prober`` and ``pkg/kubelet/lifecycle``).
+
+A probe has one of four results:
+
+- Success: exit code 0, HTTP status 200-299, an open port, or gRPC ``SERVING``.
+- Warning: HTTP status 300-399. It counts as a success, with the event ``ProbeWarning``.
+- Failure: another exit code or status, no connection, or a timeout.
+- Error: the program or the named port does not exist, or the body breaks off or stalls within its
+  first 10 kB. The probe is tried three times and then discarded, so it neither restarts the
+  container nor changes its readiness.
+
+``$(NAME)`` in an exec probe is replaced by the literal ``value`` in the container's ``env``. A
+variable with ``valueFrom`` expands to nothing, and a variable from ``envFrom`` is left as written.
+HTTP probes follow up to nine redirects on the same host. Liveness and readiness probes wait for the
+startup probe, and in a terminating pod only readiness probes run.
+
+A hook runs once, and its command is not expanded. An ``httpGet`` hook accepts any status; if an
+HTTPS hook meets a plain HTTP server, it is repeated over HTTP without ``Authorization``. A
+container whose ``postStart`` hook fails is stopped. The event says only ``PostStartHook failed``;
+the cause is in the waiting state ``PostStartHookError``, which is visible for one second before the
+container restarts.
 """
 
 from contextlib import suppress

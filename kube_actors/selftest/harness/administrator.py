@@ -2,6 +2,23 @@
 
 Commands overlap, repeat and meet faults. There is no lock and no fault budget here, because the
 store itself must refuse what is unsafe. A command may fail, but it must end.
+
+Besides the other invariants, which include that no acknowledged write is lost, these scenarios
+check the following:
+
+- ``commands-end``: Every command succeeds or fails within 90 s.
+- ``store-heals``: After the faults, every member has caught up, or was removed and has exited. A
+  last snapshot succeeds.
+- ``snapshot-restores``: A new store that starts from a snapshot serves every write acknowledged
+  before the command. If the snapshot says that it may be behind, the new store must serve the
+  writes up to the snapshot's revision.
+
+The simulator never withholds an administrator's command. It does withhold faults that destroy data:
+``store-admin`` withholds them while a removal or rebuild is being requested, and ``cluster-admin``
+generates none. A member that is added to a simulated cluster never starts.
+
+The commands go through the handler of ``kube-actors store`` (``api: cli``), the store client behind
+the etcd API (``etcd``), or ``Cluster.rebuild_store`` and ``Cluster.snapshot`` (``python``).
 """
 
 from collections.abc import AsyncIterator, Callable, Collection, Mapping

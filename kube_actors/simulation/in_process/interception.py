@@ -2,6 +2,22 @@
 
 A simulated function is called as ``simulated(run, real, *args, **kwargs)``. It finds its run by
 the calling thread, so a reference that outlives the run calls the real function again.
+
+Four kinds of thing are replaced:
+
+1. Attributes of modules and Python classes, such as ``Thread.start``, are assigned.
+2. Methods of C types, such as ``Lock.acquire`` and ``datetime.now``, reject assignment. They are
+   written into the type's dictionary, which ``gc.get_referents`` exposes, and the interpreter's
+   caches are invalidated. A subclass would not reach the locks that exist already.
+3. Built-in functions are rewritten in memory (``redirection``), in the run's own process only:
+   three pointers of the ``PyCFunctionObject`` are overwritten, and a copy keeps the original. Each
+   bound method, as in ``default_factory=datetime.now``, is such an object too, and is found by a
+   search of the heap.
+4. Private hooks of asyncio, trio and anyio give the loop a virtual clock, simulated sockets, and an
+   order of tasks that depends on the seed and not on addresses.
+
+The real function is also called for a debugger, coverage.py, pytest-timeout and ``tempfile``, which
+are recognised by their exact module or package (``TOOLS``).
 """
 
 import os

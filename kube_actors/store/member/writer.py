@@ -8,6 +8,10 @@ nothing is sent and the member exits.
 Readys that arrive during a save are saved together in the next one. Their committed entries are
 already durable and are applied at once, so a busy disk does not delay responses. They wait only
 behind a snapshot that is being installed.
+
+Group commit waits a few loop iterations after an entry of four or more requests. Clients that wait
+for their responses then share one sync instead of alternating. This helps most on a slow disk, and
+costs a little on a fast disk.
 """
 
 from collections.abc import Sequence

@@ -1,4 +1,8 @@
-"""Converts sandbox and container configurations to CRI messages. Pure."""
+"""Converts sandbox and container configurations to CRI messages. Pure.
+
+Sandboxes and containers have the ``io.kubernetes.*`` labels that ``crictl`` shows, and a sandbox
+also has its pod's labels.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path

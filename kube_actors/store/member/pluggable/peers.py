@@ -1,4 +1,8 @@
-"""A member's view of its group when the protocol is not known: who leads, and can it commit."""
+"""A member's view of its group when the protocol is not known: who leads, and can it commit.
+
+Without a majority a member rejects requests at once, unless the protocol still serves the member's
+probes. So a quorum that is too small is not hidden.
+"""
 
 from kube_actors.consensus import Status
 from kube_actors.raft import ConfigState

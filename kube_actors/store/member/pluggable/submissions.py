@@ -2,6 +2,8 @@
 
 Protocols differ in which node takes a request. A member asks its own node first, and after a
 rejection or a timeout the leader, or else each node in turn. Pure: time is the member's ticks.
+
+The timeout is half a second. A batch that is committed twice is applied once.
 """
 
 from collections import deque

@@ -3,6 +3,12 @@
 Threads are real, and run one at a time until they wait. ``THREAD_FUNCTIONS``, ``CLOCK_FUNCTIONS``,
 ``DATE_METHODS`` and ``lock_methods`` list the replacements, each of which is called as
 ``simulated(process, real, *args, **kwargs)``. Importing this package installs none of them.
+
+The run's own process installs them for the length of the run, for the thread that called ``run``
+and the threads that it starts. Time comes from the event loop, and each thread runs once between
+two iterations of the loop. A guest installs them for good, for every thread, before the program's
+first import. Its threads run until all of them wait, and it then asks the run's process for the
+time.
 """
 
 from .clocks import CLOCK_FUNCTIONS, DATE_METHODS

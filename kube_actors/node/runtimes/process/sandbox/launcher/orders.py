@@ -1,4 +1,8 @@
-"""The launcher's request loop, and the setup of each new process from fork to exec."""
+"""The launcher's request loop, and the setup of each new process from fork to exec.
+
+A small single-threaded launcher forks containers on the node's behalf, because a new Python
+interpreter for each container would need longer just for its imports.
+"""
 
 import _socket  # ``socket`` itself would double the time that this program takes to start
 import ctypes
