@@ -73,9 +73,7 @@ def targets_text(spec: FaultSpec) -> str:
     return "[the simulation's](simulation.md#replay-with-catalogue-faults)"
 
 
-def row(
-    spec: FaultSpec, supported: Mapping[str, Collection[str]], meanings: dict[str, str]
-) -> str:
+def row(spec: FaultSpec, supported: Mapping[str, Collection[str]], meanings: dict[str, str]) -> str:
     fields = (each for each in spec.fields if each.meaning and each.name != "targets")
     cells = (
         f"`{spec.name}`",
