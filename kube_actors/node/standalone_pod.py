@@ -1,12 +1,14 @@
 """A pod that runs its real images without a node, so that its caller can kill and restart it."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing, suppress
 from pathlib import Path
 from posixpath import normpath
 
 from attrs import evolve
 
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
+from kube_actors.host import has_other_ids
 from kube_actors.node import images, volumes
 from kube_actors.node.confinement import parts_below
 from kube_actors.node.env import Sources, environment, expand_all
@@ -15,6 +17,7 @@ from kube_actors.node.runtimes import ContainerConfig, Mount, process
 
 _ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 _SHARED_MEMORY = "/dev/shm"
+_IGNORED = ("startupProbe", "livenessProbe", "readinessProbe", "lifecycle")
 
 
 def find_image(container: Object) -> str:
@@ -32,7 +35,7 @@ def find_image(container: Object) -> str:
 
 
 def find_images(pod: Object, find: Callable[[Object], str]) -> tuple[dict[str, str], list[str]]:
-    """Return each container's image ID, and a note for each sidecar whose image is missing.
+    """Return each container's image ID, and notes on how a ``StandalonePod`` differs from ``pod``.
 
     Raises ValueError if the main container or an init container lacks its image.
     """
@@ -47,7 +50,30 @@ def find_images(pod: Object, find: Callable[[Object], str]) -> tuple[dict[str, s
             found[name] = find(sidecar)
         except ValueError as error:
             notes.append(f"the sidecar {name} is not run, as {error}")
+    running = [each for each in (*needed, *sidecars) if each.get("name", "") in found]
+    if ignored := dict.fromkeys(name for each in running for name in _ignored_settings(each)):
+        notes.append(f"these settings of the pod have no effect: {', '.join(ignored)}")
+    if not has_other_ids() and any(_is_non_root(pod, each, found) for each in running):
+        notes.append(
+            "without root or subordinate IDs, a container's user owns all its files, "
+            "so file permissions are not tested"
+        )
     return found, notes
+
+
+def _ignored_settings(container: Object) -> Iterator[str]:
+    yield from (name for name in _IGNORED if container.get(name))
+    if (container.get("resources") or {}).get("limits"):
+        yield "limits"
+
+
+def _is_non_root(pod: Object, container: Object, image_ids: Mapping[str, str]) -> bool:
+    if (image := images.ImageStore().open_id(image_ids[container.get("name", "")])) is None:
+        return False
+    # The start of the container reports a user that the image lacks.
+    with closing(image), suppress(images.BadImage):
+        return image.user(security_of(pod, container).user, None)[0] != 0
+    return False
 
 
 class StandalonePod:
@@ -93,6 +119,11 @@ class StandalonePod:
     def written_root(directory: Path) -> Path:
         """Return the directory that has the main container's writable volumes at their paths."""
         return directory / "written"
+
+    def left_out(self) -> list[str]:
+        """Return the names of the sidecars that do not run, because they have no image."""
+        names = (each["name"] for each in containers_of(self._pod["spec"]))
+        return [name for name in names if name not in self._image_ids]
 
     @staticmethod
     def crashing_sidecars(directory: Path) -> list[str]:

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from kube_actors.node import standalone_pod
 from kube_actors.node.images import ImageStore, load
 from kube_actors.operators import (
     InvalidTest,
@@ -124,6 +125,35 @@ def test_the_charts_sample_is_tested_although_its_pods_image_is_missing() -> Non
     assert "the image never-built:1 of the pod offered cannot be had" in output
     assert "all pods but the operator's are simulated" in output.partition("\nverdict: ")[2]
     assert "the sidecar proxy is not run, as the image none:1 cannot be had" in output
+    assert "the test ran without the sidecar proxy and the other pods' images" in output
+    assert re.search("\nverdict: .*, but an image was missing", output)
+    assert re.search("\nnext, search further: .*--runtime oci", output)
+
+
+def test_a_sidecar_without_its_image_fails_a_strict_test() -> None:
+    options = ("--operator-image", "--step=../sample.yaml", "--runs=0", "--set=sidecar=none:1")
+    code, output = search(*options, "--strict")
+    assert code == 1, output
+    assert "goal: an image is missing, so the test ran without the sidecar proxy\n" in output
+
+
+@pytest.mark.parametrize("has_other_ids", [False, True])
+def test_the_notes_name_the_settings_that_have_no_effect(
+    monkeypatch: pytest.MonkeyPatch, has_other_ids: bool
+) -> None:
+    monkeypatch.setattr(standalone_pod, "has_other_ids", lambda: has_other_ids, raising=False)
+
+    def notes(**container: Any) -> list[str]:
+        pod = {"metadata": {}, "spec": {"containers": [{"name": "a", **container}]}}
+        return standalone_pod.find_images(pod, standalone_pod.find_image)[1]
+
+    assert notes(image="tools:1", resources={"requests": {"cpu": "1"}}) == []
+    assert notes(image="tools:1", livenessProbe={"exec": {}}, resources={"limits": {"cpu": 1}}) == [
+        "these settings of the pod have no effect: livenessProbe, limits"
+    ]
+    as_user = notes(image="tools:1", securityContext={"runAsUser": 7})
+    assert as_user == notes(image="shop:1")
+    assert ("owns all its files" in str(as_user)) != has_other_ids
 
 
 def test_a_crd_that_the_chart_lacks_is_named_and_not_made_up() -> None:
@@ -147,4 +177,4 @@ def test_a_new_build_of_the_image_changes_the_fingerprint(manager: bytes) -> Non
 def test_a_sidecar_in_a_crash_loop_is_named() -> None:
     test = image_test("sidecarStart=true")
     test.steps = []
-    assert "its sidecar proxy keeps exiting" in run_once(test, 0).violations["goal"].text
+    assert "sidecar proxy keeps exiting" in run_once(test, 0).violations["goal"].text

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from kube_actors.operators.report import write_regression_tests
+from kube_actors.cli.operators.regression_file import write_regression_tests
 
 
 def test_generated_tests_are_replaced_unless_the_user_has_edited_them(tmp_path):

@@ -3,6 +3,7 @@
 Helm runs against an empty cluster with fixed answers, and builds a chart's dependencies in a copy.
 """
 
+from kube_actors.campaign.charts.admission import is_webhook, pod_obstacles
 from kube_actors.campaign.charts.dependencies import with_dependencies
 from kube_actors.campaign.charts.hooks import is_hook_workload
 from kube_actors.campaign.charts.rendering import (
@@ -23,6 +24,8 @@ __all__ = [
     "in_install_order",
     "is_hook_workload",
     "is_rendered",
+    "is_webhook",
+    "pod_obstacles",
     "render",
     "render_each",
     "setting_value",

@@ -1,5 +1,6 @@
 """The options of ``kube-actors test`` for what an operator needs outside the API."""
 
+from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -10,8 +11,12 @@ from kube_actors.cli.output import echo, show_progress
 from kube_actors.cli.parameters import InputPath
 
 if TYPE_CHECKING:
+    from kube_actors.api import Object
     from kube_actors.operators import OperatorTest, Record
 
+SIMULATED = (
+    "an image is missing, so all pods but the operator's are simulated, as without --runtime"
+)
 stand_in_options = together(
     click.option(
         "--runtime",
@@ -39,12 +44,16 @@ stand_in_options = together(
 """Adds ``--stand-ins`` and its related options to a command."""
 
 
-def suggest_stand_ins(fault_free: "Record", *, has_stand_ins: bool) -> None:
+def suggest_stand_ins(
+    fault_free: "Record", *, has_stand_ins: bool, has_runtime: bool = False
+) -> None:
     """Name the options that help an operator whose calls found no server without any fault."""
     from kube_actors.operators.judge import outside_calls
 
     is_simulated = fault_free.images is None
-    advice = "--runtime oci runs the pods' real images, and " if is_simulated else ""
+    advice = (
+        "--runtime oci runs the pods' real images, and " if is_simulated and not has_runtime else ""
+    )
     advice += "--save-stand-ins FILE drafts scripted responses"
     if fault_free.refusals:
         echo(f"the operator could not reach {fault_free.refusals[0][1]}: {advice}", err=True)
@@ -57,16 +66,28 @@ def fetch_images_of(test: "OperatorTest") -> None:
     """Fetch the real images that the test's manifests name. Raises ValueError."""
     if test.runtime:
         from kube_actors.cli.pod_programs import fetch_images
-        from kube_actors.operators.plan import ImageUnusable, starting_objects
+        from kube_actors.operators.plan import ImageUnusable
 
         show_progress("", err=True)
-        objects = starting_objects(
+        objects = _starting_objects(
             obj for step in (test.setup, *test.steps) for obj in step.applied
         )
         try:
             test.image_policy = fetch_images(objects, test.images)
         except ValueError as error:
             raise ImageUnusable(str(error)) from None
+
+
+def _starting_objects(objects: Iterable["Object"]) -> list["Object"]:
+    """Leave out the pods and workloads that start no container, such as the operator's own."""
+    from kube_actors.operators.plan import NO_SCHEDULER
+
+    def is_idle(spec: object) -> bool:
+        return isinstance(spec, dict) and (
+            spec.get("replicas") == 0 or spec.get("schedulerName") == NO_SCHEDULER
+        )
+
+    return [obj for obj in objects if not is_idle(obj.get("spec"))]
 
 
 def save_stand_ins(test: "OperatorTest", path: Path) -> None:

@@ -5,12 +5,6 @@ During a run, ``Pod`` gives the operator its container's environment, arguments 
 routes its admission and conversion webhooks to it.
 """
 
-from kube_actors.campaign.charts import (
-    defined_kinds,
-    find_chart,
-    is_rendered,
-    render,
-)
 from kube_actors.operators.deployment.arguments import program_arguments, split_command
 from kube_actors.operators.deployment.deployment import (
     AmbiguousWorkload,
@@ -24,12 +18,8 @@ __all__ = [
     "AmbiguousWorkload",
     "Deployment",
     "Pod",
-    "defined_kinds",
-    "find_chart",
-    "is_rendered",
     "program_arguments",
     "read_deployment",
-    "render",
     "split_command",
     "with_namespaces",
 ]

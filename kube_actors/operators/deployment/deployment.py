@@ -49,6 +49,7 @@ class Deployment:
         origin: The arguments of ``read_deployment`` that made this installation.
         whole_pod: ``pod`` with all its containers, of which the operator's is the first.
         program_notes: The ``notes`` that do not apply to the operator's own image.
+        workload: The operator's Deployment or StatefulSet as it ships.
     """
 
     objects: Sequence[Object] = field(repr=False)
@@ -61,6 +62,7 @@ class Deployment:
     origin: dict[str, Any] = field(factory=dict, repr=False)
     whole_pod: Object | None = field(default=None, repr=False)
     program_notes: Sequence[str] = ()
+    workload: Object | None = field(default=None, repr=False)
 
     def for_image(self) -> "Deployment":
         """Return the installation for an ``OperatorImage``. Raises ValueError if it has no pod."""
@@ -141,6 +143,7 @@ def read_deployment(
     namespace = workload_namespace or namespace or "default"
     objects, notes = _installable(rendered, namespace)
     notes += [*filled, *unknown_fields]
+    shipped = deepcopy(workload)
     if workload is None:
         notes.append("the manifests have no Deployment, so the operator has all permissions")
         pod, whole_pod, program_notes = None, None, list[str]()
@@ -157,7 +160,7 @@ def read_deployment(
         objects += [*secrets, *_companions(pod, objects)]
     installed = with_namespaces(in_install_order(objects), [namespace])
     found = Deployment(installed, namespace, pod, mounted, notes, no_args, host_network, origin)
-    return evolve(found, whole_pod=whole_pod, program_notes=program_notes)
+    return evolve(found, whole_pod=whole_pod, program_notes=program_notes, workload=shipped)
 
 
 def with_namespaces(objects: Sequence[Object], more: Sequence[str | None] = ()) -> list[Object]:

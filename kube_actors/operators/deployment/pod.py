@@ -254,11 +254,17 @@ class Pod:
         return stream
 
     def incidents(self) -> Iterator[Incident]:
-        """Yield the webhook ports that no call has reached, and the sidecars that crash-loop."""
+        """Yield the webhook ports that no call reached, crashing sidecars and missing images."""
         silent = (port for port, has_answered in self._has_answered.items() if not has_answered)
         yield from (Incident(IncidentType.WEBHOOK_SILENT, str(port)) for port in silent)
         crashing = StandalonePod.crashing_sidecars(self._stage.directory)
         yield from (Incident(IncidentType.SIDECAR_CRASHING, name) for name in crashing)
+        if isinstance(self._operator, OperatorImage) and self._stage.pod:
+            missing = [f"the sidecar {name}" for name in self._stage.pod.left_out()]
+            if self._operator.is_runtime_dropped:
+                missing.append("the other pods' images")
+            if missing:
+                yield Incident(IncidentType.IMAGE_MISSING, " and ".join(missing))
 
 
 def target_port(pod: Object, service: Object, port: int) -> int | None:

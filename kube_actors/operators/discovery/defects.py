@@ -4,7 +4,8 @@ import re
 from collections.abc import Collection
 
 from kube_actors.api import Object
-from kube_actors.operators.deployment import Deployment, defined_kinds, render
+from kube_actors.campaign.charts import defined_kinds, render
+from kube_actors.operators.deployment import Deployment
 from kube_actors.operators.discovery.inputs import Inputs
 from kube_actors.operators.discovery.observation import served_kinds
 from kube_actors.operators.discovery.repository import DOCKERFILE, Choice

@@ -8,8 +8,8 @@ from typing import NamedTuple
 from attrs import frozen
 
 from kube_actors.api import BUILTIN, Object
+from kube_actors.campaign.charts import defined_kinds
 from kube_actors.faults import Traced
-from kube_actors.operators.deployment import defined_kinds
 from kube_actors.operators.judge import (
     Sign,
     Unmet,

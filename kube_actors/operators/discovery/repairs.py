@@ -10,7 +10,8 @@ from typing import Any
 from attrs import evolve
 
 from kube_actors.api import Object
-from kube_actors.operators.deployment import defined_kinds, with_namespaces
+from kube_actors.campaign.charts import defined_kinds
+from kube_actors.operators.deployment import with_namespaces
 from kube_actors.operators.discovery import made_up
 from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.inputs import Input, Inputs, fitted, inline, with_metadata

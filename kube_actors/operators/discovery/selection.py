@@ -11,7 +11,7 @@ from typing import NamedTuple
 from attrs import evolve
 
 from kube_actors.api import StatusError
-from kube_actors.operators.deployment import defined_kinds, render
+from kube_actors.campaign.charts import defined_kinds, render
 from kube_actors.operators.discovery import repairs
 from kube_actors.operators.discovery.choices import Candidate, Candidates, no_installation
 from kube_actors.operators.discovery.defects import Defects
@@ -255,7 +255,7 @@ class Selection:
         else:
             if trial.has_started:
                 return ""
-            failure = describe_start_failure(record)
+            failure = describe_start_failure(record, test)
             summary = describe_start_cause(record)
             if (logged := last_error(record.output)) and logged.text[:20] not in summary:
                 summary = f"the operator logs {logged.text}; {summary}"

@@ -32,6 +32,8 @@ _VIOLATES: Final = {
     IncidentType.WEBHOOK_DOWN: "alive",
     IncidentType.WEBHOOK_SILENT: "goal",
     IncidentType.SIDECAR_CRASHING: "goal",
+    IncidentType.POD_CANNOT_START: "goal",
+    IncidentType.IMAGE_MISSING: "goal",
     IncidentType.STEP_TIMEOUT: "expect",
     IncidentType.CHECK_FAILED: "always",
     IncidentType.CLUSTER_ERROR: "internal-error",

@@ -31,7 +31,7 @@ from kube_actors.operators.plan.ordering import (
     name_of,
     sites_of,
 )
-from kube_actors.operators.plan.real_images import current_id, starting_objects
+from kube_actors.operators.plan.real_images import NO_SCHEDULER, current_id
 from kube_actors.operators.plan.steps import SCENARIO_FORMAT, Step, direct_steps, parse_entry
 from kube_actors.operators.plan.timing import (
     READS,
@@ -43,6 +43,7 @@ from kube_actors.operators.plan.timing import (
 )
 
 __all__ = [
+    "NO_SCHEDULER",
     "FAULTS",
     "Faults",
     "InjectionPoint",
@@ -59,7 +60,6 @@ __all__ = [
     "Step",
     "StepRejected",
     "current_id",
-    "starting_objects",
     "Yields",
     "direct_steps",
     "extended",

@@ -9,10 +9,11 @@ from typing import Any
 from kube_actors._base.compat_hooks import current_word
 from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.campaign import read_checks, suggestion
+from kube_actors.campaign.charts import render
 from kube_actors.client import Client
 from kube_actors.cluster import NodeSpec
 from kube_actors.node.images import ImagePolicy, PythonImage, parse_images
-from kube_actors.operators.deployment import Deployment, render, with_namespaces
+from kube_actors.operators.deployment import Deployment, with_namespaces
 from kube_actors.operators.plan.injection_points import FAULTS
 from kube_actors.operators.plan.real_images import VARYING_FIELDS, check_runtime, unscheduled
 from kube_actors.operators.plan.steps import Step, example_step, parse_steps

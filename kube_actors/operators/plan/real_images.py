@@ -1,6 +1,5 @@
 """The checks and adjustments of a test whose pods run their real images."""
 
-from collections.abc import Iterable
 from contextlib import suppress
 from typing import Final
 
@@ -14,7 +13,7 @@ VARYING_FIELDS: Final = tuple(
     f"pods.status.*ontainerStatuses*.{name}" for name in ("restartCount", "lastState.*")
 )
 """How often a real container exits before what it needs is up depends on the timing alone."""
-_NO_SCHEDULER: Final = "kube-actors-operator"
+NO_SCHEDULER: Final = "kube-actors-operator"
 
 
 def check_runtime(
@@ -41,19 +40,8 @@ def check_runtime(
 def unscheduled(obj: Object, own_pod: Object | None) -> Object:
     """Make the operator's placeholder pod unschedulable; return any other object unchanged."""
     if own_pod and obj["kind"] == "Pod" and obj["metadata"] == own_pod["metadata"]:
-        return obj | {"spec": obj["spec"] | {"schedulerName": _NO_SCHEDULER}}
+        return obj | {"spec": obj["spec"] | {"schedulerName": NO_SCHEDULER}}
     return obj
-
-
-def starting_objects(objects: Iterable[Object]) -> list[Object]:
-    """Leave out the pods and workloads that start no container, such as the operator's own."""
-
-    def is_idle(spec: object) -> bool:
-        return isinstance(spec, dict) and (
-            spec.get("replicas") == 0 or spec.get("schedulerName") == _NO_SCHEDULER
-        )
-
-    return [obj for obj in objects if not is_idle(obj.get("spec"))]
 
 
 def current_id(name: str) -> str:

@@ -34,6 +34,8 @@ class IncidentType(StrEnum):
     WEBHOOK_DOWN = auto()
     WEBHOOK_SILENT = auto()
     SIDECAR_CRASHING = auto()
+    POD_CANNOT_START = auto()
+    IMAGE_MISSING = auto()
     STEP_TIMEOUT = auto()
     CHECK_FAILED = auto()
     CLUSTER_ERROR = auto()

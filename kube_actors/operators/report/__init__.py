@@ -8,7 +8,6 @@ from kube_actors.operators.report.diagnosis import Diagnosis, diagnose, judged
 from kube_actors.operators.report.files import (
     junit_xml,
     operator_name,
-    write_regression_tests,
     write_report,
 )
 from kube_actors.operators.report.regression import WITH_USER_IDS, regression_tests
@@ -33,6 +32,5 @@ __all__ = [
     "notes",
     "operator_name",
     "regression_tests",
-    "write_regression_tests",
     "write_report",
 ]

@@ -1,7 +1,6 @@
 """The files of a verdict: an HTML summary without scripts, each run's timeline, and JUnit XML."""
 
 from collections.abc import Iterator, Sequence
-from hashlib import sha256
 from itertools import groupby, pairwise
 from pathlib import Path
 
@@ -48,15 +47,11 @@ from kube_actors.serialization import (
     FileKind,
     check_output,
     expand_home,
-    make_private_directory,
     output_kinds,
-    read_bytes,
     write_attachment,
-    write_output,
 )
 
 _DIFFERENCES_MAX = 30
-_TESTS_HEADER = b"# Each test fails until its finding of `kube-actors test` is fixed (%s).\n"
 _LAUNCHERS = ("env", "exec", "go", "run")
 _BEFORE, _AFTER = 3, 12
 """The rows that are unfolded around a fault, the divergence and the last exception."""
@@ -100,28 +95,6 @@ def write_report(
     evidence = verdict.evidence if verdict.test else None
     report = Report(title, verdict.headline, verdict.passed, blocks, evidence)
     return report.write(directory, _cases(verdict), is_complete=is_complete)
-
-
-def write_regression_tests(source: str, report: Path | None, fallback: Path) -> Path:
-    """Write pytest tests to the report's directory, or else to ``fallback``. Raises OSError.
-
-    The first line has a hash of the other lines, so that a file that the user has edited is not
-    overwritten.
-    """
-
-    def stamped(body: bytes) -> bytes:
-        return _TESTS_HEADER % sha256(body).hexdigest()[:8].encode() + body
-
-    content = stamped(source.encode())
-    if report:
-        path = expand_home(report) / "regression_tests.py"
-        old = read_bytes(path) if path.is_file() else b""
-        if not old or old == stamped(old.partition(b"\n")[2]):
-            return write_output(path, content, FileKind.unchanged(old))
-    else:
-        make_private_directory(fallback)
-    name = f"regression_tests_{sha256(content).hexdigest()[:8]}.py"
-    return write_attachment((report or fallback) / name, content, FileKind.unchanged(content))
 
 
 def _exemptions(verdict: Verdict) -> Block:

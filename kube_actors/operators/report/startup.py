@@ -2,48 +2,54 @@
 
 import re
 
+from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import Exited, NamespacesDenied, Record, UnmatchedCall
+from kube_actors.operators.runners import Program, as_given
 
 _LINES_MAX, _LINE_MAX = 12, 240
 _STAND_INS = (
-    "the operator calls a server outside the cluster: --save-stand-ins FILE drafts responses"
+    "run the real images of the pods that the operator calls with --runtime oci",
+    "draft the responses of a server outside the cluster with --save-stand-ins FILE",
 )
-_REAL_PODS = "--runtime oci runs the real images of the pods that the operator calls; or, if "
-_REMEDIES = (
-    (
-        r"the init container \S+ has exited",
+_REMEDIES: dict[str, tuple[str, ...]] = {
+    r"the init container \S+ has exited": (
         "correct the init container, for example with --set or --values",
     ),
-    (
-        r"No module named|ImportError|PackageNotFoundError",
-        "install the operator's dependencies in a virtual environment, and pass --interpreter",
+    r"No module named|ImportError|PackageNotFoundError": (
+        "install the operator's dependencies where it runs",
+        "name a virtual environment that has them with --interpreter",
     ),
-    (
-        r"flag \S+ set at \S+ before being defined",
+    r"flag \S+ set at \S+ before being defined": (
         "build the operator with the Go version in its go.mod",
     ),
-    (r"SyntaxError", "name the operator's Python version with --interpreter"),
-    (
-        r"(?i)no such option|unrecognized arguments|flag provided but not|unknown flag|usage: ",
-        "give the operator's arguments after --; --no-args leaves out the container's arguments",
+    r"SyntaxError": ("run the operator on its own Python version", "name that with --interpreter"),
+    r"(?i)no such option|unrecognized arguments|flag provided but not|unknown flag|usage: ": (
+        "give the operator's arguments after --",
+        "leave out the container's arguments with --no-args",
     ),
-    (
-        r"KeyError: '[A-Z][A-Z\d_]+'|(?i:env(ironment)? var|must be set|is not set|field required)",
-        "set the variable with --env NAME=VALUE, or give the operator's Deployment with --from",
+    r"KeyError: '[A-Z][A-Z\d_]+'|(?i:env(ironment)? var|must be set|is not set|field required)": (
+        "set the variable with --env NAME=VALUE",
+        "give the operator's Deployment with --from",
     ),
-    (
-        r"(?i)address already in use",
-        "free the port, or give the operator its own network with --from",
+    r"(?i)address already in use": (
+        "free the port",
+        "give the operator its own network with --from",
     ),
-    (
-        r"(?i)no matches for kind|could not find the requested resource",
+    r"(?i)no matches for kind|could not find the requested resource": (
         "add the CRDs that the operator needs with --setup",
     ),
-    (
-        r"(?i)No such file or directory",
-        "mount the file through --from, or give it with --copy or --certificate",
+    r"(?i)No such file or directory": (
+        "give the file with --copy",
+        "mount it through --from",
+        "name a webhook's certificate with --certificate",
     ),
-    (r"(?i)simulated world|dial tcp|no such host", _STAND_INS),
+    r"(?i)simulated world|dial tcp|no such host": _STAND_INS,
+    r"(?i)read-only file system": ("give the operator a writable volume at that path",),
+}
+"""The alternative remedies for each error message."""
+_AS_ITS_POD = (
+    "give the operator's manifests with --from",
+    "add the variables that the operator needs with --env, and its arguments after --",
 )
 
 
@@ -54,36 +60,46 @@ def describe_start_cause(record: Record) -> str:
     return "; ".join(violation.text for violation in record.violations.values())
 
 
-def describe_start_failure(record: Record) -> str:
+def describe_start_failure(record: Record, test: OperatorTest) -> str:
     """Return the cause, the end of the operator's output and a remedy."""
     cause = describe_start_cause(record)
     lines = [line.expandtabs(4)[:_LINE_MAX] for line in record.log.splitlines() if line.strip()][
         -_LINES_MAX:
     ]
     output = ["the operator's last output:", *(f"    {line}" for line in lines)] if lines else []
-    remedy = _remedy(record, cause, "\n".join(lines))
-    if remedy == _STAND_INS and record.images is None:
-        remedy = _REAL_PODS + remedy
+    useless = _useless_options(test)
+    remedies = _remedies(record, cause, "\n".join(lines))
+    remedy = ", or ".join(each for each in remedies if useless.isdisjoint(each.split()))
     denials = [remark.text for remark in record.remarks if isinstance(remark, NamespacesDenied)]
     output += (f"this machine may be the cause: {text}" for text in denials[:1])
     return "\n".join((f"the operator does not start: {cause}", *output, f"remedy: {remedy}"))
 
 
-def _remedy(record: Record, cause: str, output: str) -> str:
-    """Suggest a fix, based on a known error message, a failed call or the last 403 or 404."""
+def _useless_options(test: OperatorTest) -> set[str]:
+    """Return the options that the test has already, or that do not apply to its operator."""
+    operator, deployment = as_given(test.operator), test.deployment
+    is_useless = {
+        "--from": deployment,
+        "--no-args": not deployment or deployment.no_args,
+        "--certificate": not deployment,
+        "--interpreter": not isinstance(operator, Program) or "interpreter" in operator.arguments,
+        "--runtime": test.runtime or getattr(operator, "is_runtime_dropped", False),
+    }
+    return {option for option in is_useless if is_useless[option]}
+
+
+def _remedies(record: Record, cause: str, output: str) -> tuple[str, ...]:
+    """Suggest fixes, based on a known error message, a failed call or the last 403 or 404."""
     exits = (remark.reason for remark in record.remarks if isinstance(remark, Exited))
     for evidence in (cause, output, "\n".join(exits)):
-        for pattern, remedy in _REMEDIES:
+        for pattern, remedies in _REMEDIES.items():
             if re.search(pattern, evidence):
-                return remedy
+                return remedies
     if record.refusals or any(isinstance(remark, UnmatchedCall) for remark in record.remarks):
         return _STAND_INS
     for line in reversed(record.lines):
         if line.code == 403:
-            return f"`{line.about}` is forbidden to the operator: add a role with --setup"
+            return (f"`{line.about}` is forbidden to the operator: add a role with --setup",)
         if line.code == 404:
-            return f"`{line.about}` finds nothing: add that object or its CRD with --setup"
-    return (
-        "start the operator as its pod does: give its manifests with --from, variables with --env, "
-        "and arguments after --"
-    )
+            return (f"`{line.about}` finds nothing: add that object or its CRD with --setup",)
+    return _AS_ITS_POD

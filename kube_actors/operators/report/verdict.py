@@ -22,7 +22,7 @@ from kube_actors.operators.judge import (
     updates,
 )
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
-from kube_actors.operators.record import INVARIANTS, Record, written
+from kube_actors.operators.record import INVARIANTS, IncidentType, Record, written
 from kube_actors.operators.report import notes
 from kube_actors.operators.report.diagnosis import Diagnosis, diagnose
 from kube_actors.serialization import printable
@@ -32,6 +32,10 @@ _GAPS = {
     Gap.OUT_OF_TIME: "no fault was injected before the time was up (give a longer --time)",
     Gap.NO_SCENARIO: "no scenario was run (give a longer --time, or choose other scenarios)",
     Gap.NOTHING_COMPARED: "all that the operator wrote is exempted (give --expect to check it)",
+}
+_CAVEATS: dict[object, str] = {
+    IncidentType.POD_CANNOT_START: "a cluster would not start its pod",
+    IncidentType.IMAGE_MISSING: "an image was missing",
 }
 _NOTHING_HAPPENED = (
     "the operator had nothing to do, so a pass proves little: give --example or --step"
@@ -161,8 +165,10 @@ class Verdict:
             text = f"the operator has survived {_runs(self.runs - self.missed)} with faults"
         else:
             text = "the operator passes the fault-free runs (no fault was injected)"
-        if not self.findings and any(warning.invariant == "goal" for warning in self.warnings):
-            return f"{text}, but it never reached its goal"
+        kinds = [warning.symptom.kind for warning in self.warnings if warning.invariant == "goal"]
+        if kinds and not self.findings:
+            caveats = (_CAVEATS.get(kind, "it never reached its goal") for kind in kinds)
+            return f"{text}, but {' and '.join(dict.fromkeys(caveats))}"
         if count := len(self.warnings):
             text += f", with {count} {'warning' if count == 1 else 'warnings'}"
         if self.passed and self._lacks_main_job:

@@ -16,6 +16,8 @@ _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
     IncidentType.WEBHOOK_DOWN: "the operator's webhook does not answer: {s.subject}",
     IncidentType.WEBHOOK_SILENT: "the operator's webhook answered no call at port {s.subject}",
     IncidentType.SIDECAR_CRASHING: "the operator's sidecar {s.subject} keeps exiting",
+    IncidentType.POD_CANNOT_START: "a cluster would not start the operator's pod: {s.subject}",
+    IncidentType.IMAGE_MISSING: "an image is missing, so the test ran without {s.subject}",
     IncidentType.STEP_TIMEOUT: "the step `{s.subject}` timed out",
     IncidentType.SECRET_LOGGED: "{s.logged[0]} is in the operator's output",
     Flaw.CRASH_LOOP: "the operator has exited {s.count} times, most recently: {s.detail}",

@@ -241,7 +241,7 @@ class OperatorRun(ClusterRun[Record]):
             is_reordered = bool(self._schedule) and self._timing.learned
             self._real_pods = RealPods(cluster, observer, self.record, is_reordered=is_reordered)
             self.tasks.start_soon(self._real_pods.follow)
-        namespace, token = await self._user.prepare()
+        namespace, token = await self._user.prepare(tries_pod=self._is_first_run)
         network = await self._real_pods.admit(self.tasks, namespace) if self._real_pods else None
         directory = Path(self._directory)
         stage = Stage(cluster, self.tasks, directory, namespace, token, self._output, observer.note)
@@ -410,6 +410,8 @@ class OperatorRun(ClusterRun[Record]):
         if self._is_first_run:
             for incident in self._pod.incidents() if self._pod else ():
                 observer.observe(incident)
+            if obstacles := "; ".join(self._user.pod_obstacles):
+                observer.observe(Incident(IncidentType.POD_CANNOT_START, obstacles))
             # By now the operator has installed whatever definitions it brings.
             for option, checks in (("expect", test.expect), ("always", test.always)):
                 if problem := unknown_name(checks, observer.objects):

@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable, Sized
 from contextlib import nullcontext, suppress
 from fnmatch import fnmatchcase
 from functools import partial
+from itertools import dropwhile
 from typing import TypeVar
 
 import anyio
@@ -12,6 +13,7 @@ import orjson
 
 from kube_actors.actor import Blob
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
+from kube_actors.campaign.charts import is_webhook, pod_obstacles
 from kube_actors.client import ApiRequest, Client, apply_all, parse_condition, split_target
 from kube_actors.host import coarse_jumps, real_time_only
 from kube_actors.operators.plan import (
@@ -59,16 +61,22 @@ class User:
         self._patched: set[Key] = set()
         self.applied: dict[Key, Kind] = {}
         self.deleted: set[Key] = set()
+        self.pod_obstacles: list[str] = []
 
     @property
     def changed(self) -> set[str]:
         """The resources that the steps have changed so far."""
         return {key.resource for key in (*self.applied, *self._patched, *self.deleted)}
 
-    async def prepare(self) -> tuple[str, str]:
+    async def prepare(self, *, tries_pod: bool) -> tuple[str, str]:
         """Apply the setup; return the operator's namespace and token. Raises InvalidTest."""
         test = self._test
-        await self.take(test.setup)
+        # The operator's pod is tried before the final webhooks, which need the operator.
+        objects = list(dropwhile(is_webhook, reversed(test.setup.applied)))[::-1]
+        await self.take(Step(test.setup.text, objects))
+        if tries_pod and test.deployment and test.deployment.workload:
+            self.pod_obstacles = await pod_obstacles(self._client, test.deployment.workload)
+        await self.take(Step(test.setup.text, test.setup.applied[len(objects) :]))
         self.applied.clear()
         if not test.account:
             await self._client.apply("---" + _CLUSTER_ADMIN_ACCOUNT)

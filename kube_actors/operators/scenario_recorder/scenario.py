@@ -84,7 +84,7 @@ def record_scenario(
         else:
             path.unlink()
     if run.exit_code is None:
-        raise StartFailure(describe_start_failure(record))
+        raise StartFailure(describe_start_failure(record, test))
     if not _kept(entries):
         hint = (
             "; ".join(_notes(entries))

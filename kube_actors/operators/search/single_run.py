@@ -68,7 +68,7 @@ def check_start(test: OperatorTest, first: Record) -> None:
         timing = evolve(initial_timing(test), final_wait_s=first.lasted_s / test.operator.pace)
         first = run_once(variant(test, []), first.seed, timing=timing)
     if "alive" in first.violations and first.violations["alive"].step == 0:
-        raise StartFailure(describe_start_failure(first))
+        raise StartFailure(describe_start_failure(first, test))
 
 
 def _needs_mounts(test: OperatorTest) -> bool:

@@ -11,7 +11,7 @@ import yaml
 
 from kube_actors import BlockingCluster
 from kube_actors.campaign import helm_environment
-from kube_actors.operators.deployment import render
+from kube_actors.campaign.charts import render
 from kube_actors.serialization import STDIN
 
 pytestmark = [pytest.mark.system("helm"), pytest.mark.usefixtures("helm")]

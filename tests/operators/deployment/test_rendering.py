@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from kube_actors.operators.deployment import render
+from kube_actors.campaign.charts import render
 from tests.support.programs import HELM
 
 TEMPLATE = """

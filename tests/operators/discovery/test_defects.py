@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from kube_actors.campaign.charts import render
 from kube_actors.faults import Traced
 from kube_actors.operators import read_deployment
-from kube_actors.operators.deployment import render
 from kube_actors.operators.discovery import Candidates, Choice, NotDiscovered, discover
 from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.inputs import inline

@@ -12,9 +12,9 @@ from unittest.mock import patch
 import pytest
 from click.testing import CliRunner
 
+from kube_actors.campaign.charts import render
 from kube_actors.cli import operators as commands
 from kube_actors.faults import Traced
-from kube_actors.operators.deployment import render
 from kube_actors.operators.discovery import Candidates, NotDiscovered, discover
 from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.observation import (

@@ -8,10 +8,10 @@ from unittest.mock import patch
 
 import pytest
 
+from kube_actors.campaign.charts import render
 from kube_actors.cli import operators as commands
 from kube_actors.cli.operators import configuration
 from kube_actors.operators import read_deployment
-from kube_actors.operators.deployment import render
 from kube_actors.operators.deployment.volumes import writable_mounts
 from kube_actors.operators.discovery import NotDiscovered, repairs, selection
 from kube_actors.operators.discovery.made_up import open_definition, value_for
