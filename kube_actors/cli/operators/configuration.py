@@ -15,10 +15,10 @@ from click.core import ParameterSource
 
 from kube_actors.cli.flags import together
 from kube_actors.cli.operators.deployment import make_deployment
+from kube_actors.cli.operators.error_report import OUTDATED_REPORT, reporting_errors
 from kube_actors.cli.operators.once import RESULTS, once
-from kube_actors.cli.operators.results import NOT_MEASURED
-from kube_actors.cli.operators.runner import make_runner
-from kube_actors.cli.operators.stand_ins import fetch_images_of
+from kube_actors.cli.operators.runner import DROPPED_RUNTIME, make_runner
+from kube_actors.cli.operators.stand_ins import SIMULATED, fetch_images_of
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.sections import SectionedCommand
@@ -49,9 +49,6 @@ _TO_COMPLETE = (
     "runtime: oci          # real images for the pods that the operator calls",
     "stand-ins: FILE       # scripted servers; --save-stand-ins FILE drafts the file",
 )
-_SIMULATED = (
-    "an image is missing, so all pods but the operator's are simulated, as without --runtime"
-)
 _MERGED = ("env", "set", "values", "setup", "copy", "certificate", "ignore")
 configuration_options = together(
     click.option(
@@ -78,10 +75,21 @@ class ConfiguredCommand(SectionedCommand):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Keep the words, to parse them again with the added options."""
         ctx.meta[_key(ctx)] = list(args)
-        return super().parse_args(ctx, args)
+        if OUTDATED_REPORT in ctx.meta:  # ``invoke`` is adding options, and reports their errors.
+            return super().parse_args(ctx, args)
+        # The words are split first, since the value of any other option may be invalid.
+        with suppress(click.UsageError):
+            ctx.meta[OUTDATED_REPORT] = self.make_parser(ctx).parse_args([*args])[0].get("report")
+        with reporting_errors(ctx):
+            return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> Any:
         """Complete the options, and run the command with them."""
+        ctx.meta[OUTDATED_REPORT] = ctx.params["report"]
+        with reporting_errors(ctx):
+            return self._complete(ctx)
+
+    def _complete(self, ctx: click.Context) -> Any:
         given = _given(ctx)
         if "list" in given:
             return self._run(ctx)
@@ -96,6 +104,7 @@ class ConfiguredCommand(SectionedCommand):
         if path:
             echo(f"options from {path}", err=True)
             ctx = self._with(ctx, _read_file(ctx, path))
+            ctx.meta[OUTDATED_REPORT] = ctx.params["report"]
         # A trial names a CRD that an image lacks. The replay of a run needs no trial.
         tries_image = "operator-image" in given and given.keys().isdisjoint(_ONE_RUN)
         if "discover" in given or tries_image or _given(ctx).keys().isdisjoint(_PROGRAMS):
@@ -147,6 +156,7 @@ class ConfiguredCommand(SectionedCommand):
         test = make(**cluster)
         if isinstance(runner, OperatorImage) and test.runtime and not _has_real_setup(test):
             # An input is not passed over for an image that the user lacks.
+            runner.is_runtime_dropped = True
             return make(**cluster | {"runtime": None})
         return test
 
@@ -180,10 +190,9 @@ class ConfiguredCommand(SectionedCommand):
         except click.UsageError as error:
             if not (options["operator_image"] and _lacks_image(error)):
                 raise
-            echo(f"warning: {error.message}", f"warning: {_SIMULATED}", err=True)
+            echo(f"warning: {error.message}", f"warning: {SIMULATED}", err=True)
         ctx.params = options | {"runtime": None}
-        ctx.set_parameter_source("runtime", ParameterSource.DEFAULT)
-        ctx.meta[NOT_MEASURED] = [f"not measured: the real pods: {_SIMULATED}"]
+        ctx.meta[DROPPED_RUNTIME] = options["runtime"]
         return super().invoke(ctx)
 
 
@@ -275,7 +284,7 @@ def _as_file(option: str, value: str) -> str:
     from hashlib import sha256
 
     from kube_actors.api.manifest import dump_yaml
-    from kube_actors.operators.deployment import render
+    from kube_actors.campaign.charts import render
     from kube_actors.serialization import FileKind, write_output
 
     if len(value) <= _INLINE_MAX or not value.startswith("{"):

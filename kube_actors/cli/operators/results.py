@@ -2,7 +2,7 @@
 
 import math
 import shlex
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -11,15 +11,15 @@ from attrs import evolve
 from click.core import ParameterSource
 
 from kube_actors.cli.campaign_options import CampaignOptions
-from kube_actors.cli.operators.stand_ins import suggest_stand_ins
+from kube_actors.cli.operators.error_report import OUTDATED_REPORT
+from kube_actors.cli.operators.runner import DROPPED_RUNTIME
+from kube_actors.cli.operators.stand_ins import SIMULATED, suggest_stand_ins
 from kube_actors.cli.output import echo, echo_report, show_progress
 from kube_actors.cli.progress import ProgressBar
 
 if TYPE_CHECKING:
     from kube_actors.operators import Diagnosis, Trigger, Verdict
 
-NOT_MEASURED = "kube_actors.not_measured"
-"""The key in ``Context.meta`` for "not measured" lines that are known before the search starts."""
 _NOT_REPLAYED = {"seeds", "seed", "explore", "place", "inject", "budget", "findings", "report"}
 _NOT_REPLAYED |= {"scenarios", "time", "runs", "json", "accepted", "update_accepted"}
 
@@ -34,6 +34,7 @@ class SearchOutput:
         self.verdict: Verdict | None = None
         self.is_complete = False
         self._context, self._options = context, dict(context.params)
+        self._options["runtime"] = context.meta.get(DROPPED_RUNTIME, self._options["runtime"])
         self._bar: ProgressBar | None = None
         # With an example, the limit counts from the end of the build, and bounds the planned runs.
         self._deadline_s = math.inf if self._options["example"] else deadline_s
@@ -79,13 +80,16 @@ class SearchOutput:
             warnings=list(map(self._with_commands, self.verdict.warnings)),
             accepted=list(map(self._with_commands, self.verdict.accepted)),
         )
-        left_out = self._context.meta.get(NOT_MEASURED, [])
+        is_dropped = DROPPED_RUNTIME in self._context.meta
+        left_out = [f"not measured: the real pods: {SIMULATED}"] if is_dropped else []
         verdict.notes = [*verdict.notes, *left_out]
         not_measured = [*verdict.not_measured, *left_out]
         echo(verdict.headline, *(line for line in verdict.coverage if line not in not_measured))
         if (test := verdict.test) and self.is_complete:
             has_stand_ins = bool(test.stand_ins or test.images)
-            suggest_stand_ins(verdict.fault_free, has_stand_ins=has_stand_ins)
+            suggest_stand_ins(
+                verdict.fault_free, has_stand_ins=has_stand_ins, has_runtime=is_dropped
+            )
         campaign.finish(
             verdict.evidence,
             (),
@@ -112,11 +116,13 @@ class SearchOutput:
     def _write_files(self, verdict: "Verdict", report: Path | None) -> Iterator[str]:
         """Write the report and the pytest tests of the findings; yield a line for each file."""
         from kube_actors import operators
-        from kube_actors.operators.report import write_regression_tests
+        from kube_actors.cli.operators.regression_file import write_regression_tests
 
         if report:
             title = operators.operator_name(verdict.test) if verdict.test else "operator"
             page = operators.write_report(verdict, report, title, is_complete=self.is_complete)
+            if not (self.is_complete and verdict.passed):
+                self._context.meta[OUTDATED_REPORT] = None
             yield f"report: {page}"
         if verdict.test and (tests := operators.regression_tests(verdict.test, verdict.findings)):
             try:
@@ -129,13 +135,34 @@ class SearchOutput:
     def _next_step(self, verdict: "Verdict") -> str:
         """Return the command that a user most likely wants after this verdict."""
         if verdict.findings:
-            return f"next, after a fix, repeat finding 1: {verdict.findings[0].replay}"
-        search = [] if self._options["example"] else ["--explore"]
-        if self._options["accepted"]:
-            search += ["--accepted", str(self._options["accepted"])]
+            commands = " && ".join(self._checks_of_fix(verdict.findings[0]))
+            return f"next, after a fix, repeat finding 1: {commands}"
+        search = [*([] if self._options["example"] else ["--explore"]), *self._accepted()]
         if verdict.is_exhaustive:
             return f"next, keep this search in CI: {self._command_with(*search, '--report', 'out')}"
         return f"next, search further: {self._command_with(*search, '--time', '30m')}"
+
+    def _checks_of_fix(self, finding: "Diagnosis") -> Iterator[str]:
+        """Yield commands that find a bug again after an edit has moved its injection point.
+
+        An added request shifts both ``--point`` and the ``nth`` of ``--inject``, so the finding's
+        faults are tried at all points. The run itself comes first unless that search includes it.
+        """
+        if not (points := finding.faults or finding.revealed_by):
+            yield finding.replay
+            return
+        scenario = ["--scenario", finding.scenario] if finding.scenario else []
+        seed = 0 if scenario else finding.record.seed
+        if seed or len(points) > 1 or self._options["inject"]:
+            run = ["--seed", str(seed)] if seed else scenario
+            injected = (word for point in points for word in ("--inject", str(point)))
+            yield self._command_with(*run, *injected, *self._accepted())
+        faults = ",".join(dict.fromkeys(point.fault for point in points))
+        search = [*(scenario or ["--explore"]), "--fault", faults, *self._accepted()]
+        yield self._command_with(*search)
+
+    def _accepted(self) -> list[str]:
+        return ["--accepted", str(path)] if (path := self._options["accepted"]) else []
 
     def _with_commands(self, finding: "Diagnosis") -> "Diagnosis":
         also = (each._replace(replay=self._command(each)) for each in finding.also)
@@ -154,11 +181,13 @@ class SearchOutput:
         """Return the user's command, with ``words`` in place of the options that select runs."""
         arguments = self._options["arguments"][self._options["python"] == "-m" :]
         rest = ["--", *arguments] if arguments else []
-        return shlex.join(["kube-actors", "test", *self._scenario(), *words, *rest])
+        return shlex.join(["kube-actors", "test", *self._scenario(words), *words, *rest])
 
-    def _scenario(self) -> Iterator[str]:
-        """Yield the options that the user gave, except those that select runs."""
+    def _scenario(self, replaced: Collection[str]) -> Iterator[str]:
+        """Yield the user's options, except the ``replaced`` ones and those that select runs."""
         for option in self._context.command.params:
+            if option.opts[0] in replaced:
+                continue
             name = option.name or ""
             given = self._context.get_parameter_source(name) is ParameterSource.COMMANDLINE
             if given and isinstance(option, click.Option) and name not in _NOT_REPLAYED:
