@@ -102,7 +102,7 @@ class _Finder:
                     layout, program, arguments if own is None else own, reason
                 )
                 yield from self._in_environments(
-                    layout, [no_args, *options] if own is None else options, arguments
+                    layout, [no_args, *options] if own is None else [*options], arguments
                 )
                 return
 

@@ -9,7 +9,6 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
-from operator import or_
 
 import attrs
 from attrs import Factory, evolve, frozen
@@ -21,6 +20,7 @@ from kube_actors.operators.judge.bookkeeping import incomparable_results
 from kube_actors.operators.judge.constants import (
     VaryingLines,
     constant_values,
+    is_setting,
     lines_of,
     varying_lines,
 )
@@ -30,6 +30,7 @@ from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.passwords import lost_values
 from kube_actors.operators.judge.patterns import is_ignored, is_insisted_on
 from kube_actors.operators.judge.repeats import Lists
+from kube_actors.operators.judge.rollouts import missed_rollouts
 from kube_actors.operators.judge.view import RULES, View, is_compared
 from kube_actors.operators.record import (
     COUNT,
@@ -70,7 +71,7 @@ class Mask:
         lists: How the histories outside a status vary without faults.
         reported: Fields, in the form of ``learned``, that are wrong without any fault, or that
             depend on how the spec was reached. No fault is blamed for these fields.
-        varying_lines: For a ``learned`` text that also has constant lines, which lines vary.
+        varying_lines: The constant parts of the ``learned`` texts that have any.
     """
 
     ignored: tuple[str, ...] = ()
@@ -122,7 +123,7 @@ class Mask:
     def hide(self, fields: Collection[tuple[Key, str]], records: Sequence[Record] = ()) -> "Mask":
         """Return a mask that also ignores ``fields``, given as (object alias, field path).
 
-        The lines of a text on which all ``records`` agree are still compared.
+        The parts of a text on which all ``records`` agree are still compared.
         """
         hidden = [field for field in fields if not is_insisted_on(*field, self.ignored)]
         unlearned = evolve(self, learned=frozenset())
@@ -134,10 +135,8 @@ class Mask:
                 lines_of(end[key][0].get(path, "") if len(end[key]) == 1 else "", run.secret_lines)
                 for end, run in zip(ends, records, strict=True)
             ]
-            varies, known = varying_lines(texts), lines.get(f"{key} {path}")
-            if known is not None:
-                varies = tuple(map(or_, varies, known)) if len(varies) == len(known) else ()
-            lines[f"{key} {path}"] = varies
+            field = f"{key} {path}"
+            lines[field] = varying_lines(texts, by_word=is_setting(path), known=lines.get(field))
         learned = self.learned.union(f"{key} {path}" for key, path in hidden)
         return evolve(self, learned=learned, varying_lines=lines)
 
@@ -199,7 +198,7 @@ class Mask:
         return differences + [each for each in inconsistent if each[:2] not in fields]
 
     def inconsistencies(self, record: Record, expected: Record) -> Iterator[Difference]:
-        """Yield flaws in masked values: unequal copies, repeated entries and empty values."""
+        """Yield flaws in masked values: unequal copies, repeats, empty values, missed rollouts."""
         yield from diverged_copies(self.copies, record, expected, self.names, self.ignored)
         yield from self.lists.repeats(
             record, expected, self.names, self.given, self.ignored, self.learned | self.reported
@@ -207,6 +206,10 @@ class Mask:
         for difference in lost_values(record, expected, self.names) if self.learned else ():
             is_masked = f"{difference.key} {difference.path}" in self.learned - self.reported
             if is_masked and not is_ignored(*difference[:2], self.ignored):
+                yield difference
+        for difference in missed_rollouts(record, expected, self.matters):
+            is_reported = f"{difference.key} {difference.path}" in self.reported
+            if not (is_reported or is_ignored(*difference[:2], self.ignored)):
                 yield difference
 
     def difference(self, state: State, wanted: State, resources: Collection[str]) -> str:

@@ -1,12 +1,16 @@
 """Finds the parts of masked values that are equal in all fault-free runs, to compare them. Pure."""
 
+import sys
 from collections.abc import Mapping, Sequence
+from itertools import takewhile
 from typing import Any
 
 from kube_actors.operators.record import (
     NEAR_S,
+    WORD,
     Record,
     clock_of,
+    digest,
     fields_of,
     find_volatile,
     given_forms,
@@ -17,8 +21,10 @@ from kube_actors.operators.record import (
 _YEAR_2000_S = 946_684_800
 """Times before the year 2000 are zero values that mean "never", so they stay masked."""
 
-VaryingLines = Mapping[str, tuple[bool, ...]]
-"""For a field of ``Mask.learned`` with several lines of text, whether each line varies."""
+_ALL = sys.maxsize
+Lines = tuple[tuple[int, int], ...]
+"""For each line of a varying text, how many words are constant at its start and at its end."""
+VaryingLines = Mapping[str, Lines]
 
 
 def constant_values(records: Sequence[Record]) -> set[str]:
@@ -46,16 +52,52 @@ def _unissued_values(record: Record) -> set[str]:
     return {value for text in texts for value in find_volatile(text) if not is_issued(value)}
 
 
+def is_setting(path: str) -> bool:
+    """Check for a field whose text is compared word by word, unlike a message in a status."""
+    return path.startswith((".data.", ".spec."))
+
+
 def lines_of(value: Any, secret_lines: Mapping[str, Sequence[str]]) -> Sequence[str]:
     """Return a field's lines, or their hashes for a Secret's value. PEM text is not split."""
     text = str(value)
     return secret_lines.get(text) or ([text] if "-----BEGIN " in text else text.split("\n"))
 
 
-def varying_lines(values: Sequence[Sequence[str]]) -> tuple[bool, ...]:
-    """Return for each line whether it differs between runs; () if no line is constant."""
-    if len({len(lines) for lines in values}) > 1:
+def varying_lines(
+    values: Sequence[Sequence[str]], *, by_word: bool, known: Lines | None = None
+) -> Lines:
+    """Return the parts of each line that agree in all ``values``, and in what is ``known``."""
+    if len({len(lines) for lines in values}) != 1:
         return ()
     columns = list(zip(*values, strict=True))
-    has_constant = any(len(set(column)) == 1 and column[0].strip() for column in columns)
-    return tuple(len(set(column)) > 1 for column in columns) if has_constant else ()
+    lines = [_constant_ends(column, by_word) for column in columns]
+    if known is not None:
+        pairs = zip(lines, known, strict=True) if len(lines) == len(known) else ()
+        return tuple((min(new[0], old[0]), min(new[1], old[1])) for new, old in pairs)
+    is_useful = (any(ends) and texts[0].strip() for ends, texts in zip(lines, columns, strict=True))
+    return tuple(lines) if any(is_useful) else ()
+
+
+def _constant_ends(texts: Sequence[str], by_word: bool) -> tuple[int, int]:
+    if len(set(texts)) == 1:
+        return _ALL, _ALL
+    words = [WORD.findall(text) if by_word else [] for text in texts]
+    return _agreeing(words), _agreeing([each[::-1] for each in words])
+
+
+def _agreeing(words: Sequence[Sequence[str]]) -> int:
+    """Count the leading words that are equal in all lists."""
+    return len(list(takewhile(lambda column: len(set(column)) == 1, zip(*words, strict=False))))
+
+
+def constant_parts(value: Any, ends: Lines, secret_lines: Mapping[str, Sequence[str]]) -> str:
+    """Return a value with ``*`` for its varying parts. A Secret's value stays a single hash."""
+    lines = list(lines_of(value, secret_lines))
+    if len(lines) != len(ends):
+        return f"({len(lines)} lines)"
+    for index, (head, tail) in enumerate(ends):
+        if head != _ALL:
+            words = WORD.findall(lines[index])
+            lines[index] = " ".join((*words[:head], "*", *words[len(words) - tail :]))
+    text = "\n".join(lines)
+    return digest(text.encode()) if value in secret_lines else text

@@ -10,10 +10,12 @@ from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
+from kube_actors.operators.judge.constants import is_setting, lines_of
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.patterns import is_ignored
 from kube_actors.operators.judge.provenance import is_assigned
 from kube_actors.operators.record import (
+    WORD,
     Copy,
     Difference,
     Key,
@@ -33,6 +35,8 @@ Copies = frozenset[tuple[Field, ...]]
 
 _LENGTH_MIN = 8
 """Shorter values may be equal by chance."""
+_NTH_WORD = " word "
+"""Joins a field's path and the index of a word in that field."""
 _DIGITS = re.compile(r"\d+")
 
 
@@ -68,7 +72,8 @@ def diverged_copies(
         fields = [
             (key, path)
             for key, path in group
-            if (key, path) in values and (key, path) in usual and not is_ignored(key, path, ignored)
+            if (key, path) in values and (key, path) in usual
+            if not is_ignored(key, path.partition(_NTH_WORD)[0], ignored)
         ]
         if len({usual[field].hash for field in fields}) == 1:
             yield from _disagreements({field: values[field] for field in fields})
@@ -119,7 +124,9 @@ class _End:
             if counts[alias] == 1 and (alias in keys if keys else key.resource in resources):
                 for path, text in fields_of(obj):
                     if isinstance(text, str) and _may_be_copy(key, path):
-                        self.values[alias, path] = _read(key, path, text)
+                        self.values[alias, path] = value = _read(key, path, text)
+                        for index, word in enumerate(_words(path, value, record)):
+                            self.values[alias, f"{path}{_NTH_WORD}{index}"] = word
 
     def is_issued(self, value: _Value) -> bool:
         """Check whether a value is, or mentions, a UID, a generated name or an address."""
@@ -156,3 +163,14 @@ def _read(key: Key, path: str, text: str) -> _Value:
     uuids = [found for found in find_volatile(text) if not has_time(found, ())]
     text = uuids[0] if len(uuids) == 1 else text
     return _Value(digest(text.encode()), text)
+
+
+def _words(path: str, value: _Value, record: Record) -> list[_Value]:
+    """Split a setting that has several words, such as a file or a URL with a password."""
+    text = "\n".join(lines_of(value.text or value.hash, record.secret_lines))
+    words = WORD.findall(text)
+    if not is_setting(path) or words == [value.text or value.hash]:
+        return []
+    return [
+        _Value(digest(word.encode()), word) if value.text else _Value(word, None) for word in words
+    ]

@@ -16,6 +16,7 @@ from kube_actors.operators.judge.exemptions import (
 from kube_actors.operators.judge.goal import GOOD_CONDITIONS
 from kube_actors.operators.judge.histories import find_histories
 from kube_actors.operators.judge.orphans import orphans
+from kube_actors.operators.judge.patterns import is_insisted_on
 from kube_actors.operators.judge.provenance import Issued
 from kube_actors.operators.judge.view import Masking, View, is_compared
 from kube_actors.operators.record import (
@@ -27,7 +28,6 @@ from kube_actors.operators.record import (
     Fields,
     Key,
     Record,
-    clock_of,
     differing,
     field_rank,
     fields_of,
@@ -60,8 +60,7 @@ class Comparison:
         """
         states = []
         for record, orphaned in zip(self._records, self._orphans, strict=True):
-            clock_s, lines = clock_of(record.end), record.secret_lines
-            view = View(self._mask, record.end, self._histories, rules, clock_s, lines)
+            view = View(self._mask, record.end, self._histories, rules, record)
             by_alias: dict[Key, list[Fields]] = defaultdict(list)
             for key, obj in record.end.items():
                 alias = view.aliases[key]
@@ -106,7 +105,7 @@ class Comparison:
         rules: Collection[Exemption],
     ) -> Iterator[Difference]:
         """Pair up two runs' objects that have the given alias, and yield the fields that differ."""
-        issued, given = self._issued, self._mask.given
+        issued, given, ignored = self._issued, self._mask.given, self._mask.ignored
         for fields, expected in _match_objects(states[run][key], states[other][key]):
             ends = (fields, self._records[run]), (expected, self._records[other])
             for path in differing(fields, expected):
@@ -115,7 +114,8 @@ class Comparison:
                     continue
                 if OPAQUE_FILE in rules and _is_unused_log(difference):
                     continue
-                if not (ISSUED in rules and issued[run].explains(difference, issued[other], given)):
+                may_be_issued = ISSUED in rules and not is_insisted_on(key, path, ignored)
+                if not (may_be_issued and issued[run].explains(difference, issued[other], given)):
                     yield difference
 
 

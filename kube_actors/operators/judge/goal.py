@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from enum import Enum, auto
-from itertools import pairwise
+from itertools import groupby, pairwise
 from typing import Any, NamedTuple
 
 import orjson
@@ -18,9 +18,11 @@ from kube_actors.api import Object
 from kube_actors.campaign import Exempted
 from kube_actors.faults import Traced
 from kube_actors.operators.judge.exemptions import OPTIONAL
+from kube_actors.operators.judge.rollouts import rollouts
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     NOISE,
+    Change,
     CleanUpStarted,
     Key,
     LogLine,
@@ -76,6 +78,8 @@ class Sign(Enum):
     LOGGED_GIVING_UP = auto()
     LOGGED_LAST = auto()
     LOGGED_REPEATEDLY = auto()
+    ENDLESS_ROLLOUT = auto()
+    INVALID_OWNER = auto()
 
 
 class Unmet(NamedTuple):
@@ -161,8 +165,36 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
         problems += endless_retries(record, steps)[:1]
     if steps and not problems and not any(real_work(record.moments)):
         problems.append(_idleness(record))
+    problems += (*_endless_rollouts(record, steps), *_collected_children(record))
     problems += (Unmet(Sign.FORBIDDEN, subject=request) for request in forbidden_at_start(record))
     return list(dict.fromkeys(problems))
+
+
+def _endless_rollouts(record: Record, steps: int) -> Iterator[Unmet]:
+    """Yield the workloads whose pods are still replaced periodically after the last step."""
+    end_s = next((moment.at_s for moment in record.moments if moment.step > steps), record.lasted_s)
+    times_s = defaultdict(list)
+    for rollout in rollouts([moment for moment in record.moments if moment.step == steps]):
+        times_s[rollout.difference[:2]].append(rollout.at_s)
+    for (key, path), times in times_s.items():
+        if len(times) >= 3 and _is_still_retried(times, end_s):
+            yield Unmet(Sign.ENDLESS_ROLLOUT, key, path)
+
+
+def _collected_children(record: Record) -> Iterator[Unmet]:
+    """Yield the operator's objects that were garbage-collected for lack of a valid owner."""
+    versions = [*record.end.values(), *(each.after or each.before or {} for each in record.changes)]
+    owners = {
+        (obj["metadata"].get("uid"), obj["metadata"].get("namespace", "")) for obj in versions
+    }
+    for work in real_work(record.moments):
+        created = work.change.after if work.change else None
+        references = (created or {}).get("metadata", {}).get("ownerReferences") or ()
+        valid = {
+            (each.get("uid"), scope) for each in references for scope in ("", work.key.namespace)
+        }
+        if references and work.key not in record.end and owners.isdisjoint(valid):
+            yield Unmet(Sign.INVALID_OWNER, work.key, references[0].get("name", ""))
 
 
 def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
@@ -170,6 +202,9 @@ def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
     denied = {line.about for line in record.lines if line.code == 403}
     if _all_ready(record) and not (unmet_goals(record, steps) or _unready_real_pods(record, ())):
         denied |= {unmet.subject or unmet.message for unmet in endless_retries(record, steps)}
+    denied -= {unmet.subject for unmet in unfinished_work(record, steps)} - {
+        *forbidden_at_start(record)
+    }
     return (Exempted(OPTIONAL, subject) for subject in sorted(denied))
 
 
@@ -227,13 +262,28 @@ def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
     An operator that only reads the ``changed`` resources may work outside the API, and gets a
     warning.
     """
-    optional = forbidden_at_start(record)
+    optional, blocking = forbidden_at_start(record), _blocking_denials(record)
     for line in record.lines:
-        if line.code == 403 and line.about not in optional and (is_write(line) or not record.wrote):
+        is_needed = is_write(line) or not record.wrote or line.about in blocking
+        if line.code == 403 and line.about not in optional and is_needed:
             return Unmet(Sign.FORBIDDEN, subject=line.about)
     if record.wrote or any(line.resource in changed for line in record.lines):
         return None
     return Unmet(Sign.NO_READ)
+
+
+def _blocking_denials(record: Record) -> set[str]:
+    """Name the requests that were denied only after changes that then led to no work."""
+    blocking: set[str] = set()
+    harmless: set[str] = set()
+    for step, group in groupby(record.moments, lambda moment: moment.step):
+        moments = list(group)
+        denied = {
+            each.about for *_, each in moments if isinstance(each, Traced) and each.code == 403
+        }
+        has_input = step > 0 and any(isinstance(event, Change) for *_, event in moments)
+        (blocking if has_input and not any(real_work(moments)) else harmless).update(denied)
+    return blocking - harmless
 
 
 def forbidden_at_start(record: Record) -> list[str]:

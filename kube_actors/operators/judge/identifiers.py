@@ -56,6 +56,8 @@ _SIGNS: Final = {
     Sign.LOGGED_GIVING_UP: "{2}",
     Sign.LOGGED_LAST: "its last action was to log {2}",
     Sign.LOGGED_REPEATEDLY: "it keeps logging {2}",
+    Sign.ENDLESS_ROLLOUT: "{0} rollout {1}",
+    Sign.INVALID_OWNER: "{0} owner",
 }
 _DOUBTS: Final = {
     Doubt.OFFLINE: "it may be waiting for its server",

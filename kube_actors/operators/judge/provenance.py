@@ -16,17 +16,17 @@ from kube_actors.api import Object
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.record import (
     NEAR_S,
-    UNIX_TIME,
+    TIME,
     Difference,
     Key,
     Record,
     clock_of,
     field_rank,
     fields_of,
+    instant_of,
     is_custom,
     is_given,
     key_of,
-    unix_seconds,
 )
 
 _ASSIGNED = {
@@ -43,7 +43,6 @@ _SERVER_FIELDS = re.compile(
 )
 _WORD = r"\d+(?:\.\d+){3}|[0-9a-z]*\d[0-9a-z]*"
 _NUMBER = re.compile(r"(\d+)")
-_UNIX_TIME = re.compile(f"({UNIX_TIME})")
 _INDEX = re.compile(r"\[[^]]*\]")
 
 
@@ -113,13 +112,13 @@ class Issued:
     def _without_deadlines(
         self, other: "Issued", texts: list[str], given: Collection[str]
     ) -> list[str]:
-        """Replace Unix times with ``*`` if they are equally far from each run's clock."""
-        parts, other_parts = map(_UNIX_TIME.split, texts)
+        """Replace times with ``*`` if they are near each other, or equally far from the clocks."""
+        parts, other_parts = (re.split(f"({TIME})", text) for text in texts)
         for index in range(1, min(len(parts), len(other_parts)), 2):
             numbers = parts[index], other_parts[index]
-            seconds, other_seconds = (unix_seconds(number) or 0 for number in numbers)
-            drift_s = (seconds - self._clock_s) - (other_seconds - other._clock_s)
-            if abs(drift_s) <= NEAR_S and not any(is_given(number, given) for number in numbers):
+            gap_s = (instant_of(numbers[0]) or 0) - (instant_of(numbers[1]) or 0)
+            drift_s = min(abs(gap_s), abs(gap_s - self._clock_s + other._clock_s))
+            if drift_s <= NEAR_S and not any(is_given(number, given) for number in numbers):
                 parts[index] = other_parts[index] = "*"
         return ["".join(parts), "".join(other_parts)]
 

@@ -10,6 +10,7 @@ from kube_actors.operators.judge.goal import lack_of_progress
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.judge.patterns import is_ignored
+from kube_actors.operators.judge.rollouts import rollouts
 from kube_actors.operators.judge.symptoms import Flaw, Symptom
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import (
@@ -148,6 +149,10 @@ class Expectations:
             state |= {change.key: change.after} if change.after else {}
         before = evolve(record, moments=record.moments[:position])
         differences = self.mask.learn_volatile([before]).compare(evolve(record, end=state), before)
+        restarted = (each.difference for each in rollouts(record.moments[position:]))
+        differences = differences or [
+            each for each in restarted if not is_ignored(*each[:2], self.mask.ignored)
+        ]
         if not differences:
             return
         replaced = {each.difference[:2] for each in replaced_passwords(record, self.mask.names)}

@@ -9,6 +9,7 @@ from attrs import evolve, frozen
 
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted, Exemption
+from kube_actors.faults import Traced
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
@@ -120,9 +121,11 @@ def is_offline(example: Record, steps: int) -> bool:
 
 
 def has_reacted(record: Record, steps: Sequence[Step], creation_step: int, mask: Mask) -> bool:
-    """Check whether the operator changed anything but the user's objects after their creation."""
+    """Check whether the operator changed, or was forbidden to reach, anything after creation."""
     user_objects = final_specs(record, steps)
     moments = [moment for moment in record.moments if creation_step < moment.step <= len(steps)]
+    if any(isinstance(event, Traced) and event.code == 403 for *_, event in moments):
+        return True
     changes = (moment.what for moment in reactions(moments, mask.matters))
     return any(isinstance(change, Change) and change.key not in user_objects for change in changes)
 

@@ -1,13 +1,13 @@
 """One run's objects as flat fields, without the fields that a mask ignores. Pure."""
 
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection
 from typing import Any, Protocol
 
 from kube_actors.api import Object
 from kube_actors.campaign import Exemption
 from kube_actors.operators.judge.bookkeeping import is_redundant
-from kube_actors.operators.judge.constants import VaryingLines, lines_of
+from kube_actors.operators.judge.constants import VaryingLines, constant_parts
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
     HISTORY,
@@ -25,7 +25,9 @@ from kube_actors.operators.judge.provenance import is_assigned
 from kube_actors.operators.record import (
     Fields,
     Key,
+    Record,
     State,
+    clock_of,
     fields_of,
     mask_volatile,
 )
@@ -56,7 +58,7 @@ class Masking(Protocol):
 
     @property
     def varying_lines(self) -> VaryingLines:
-        """The varying lines of each ``learned`` field that also has constant lines."""
+        """The constant parts of the ``learned`` texts that have any."""
 
     @property
     def reported(self) -> frozenset[str]:
@@ -78,7 +80,7 @@ class Masking(Protocol):
 class View:
     """One run's objects, without the names and fields that a ``Mask`` ignores.
 
-    With the run's ``secret_lines``, a text that varies keeps its constant lines.
+    With the run's ``record``, distant times and the constant parts of varying texts are kept.
     """
 
     def __init__(
@@ -87,12 +89,12 @@ class View:
         objects: State,
         histories: Histories | None = None,
         rules: Collection[Exemption] = RULES,
-        clock_s: int | None = None,
-        secret_lines: Mapping[str, Sequence[str]] | None = None,
+        record: Record | None = None,
     ) -> None:
-        self._secret_lines = secret_lines
+        self._record = record
         self._mask = mask
-        self._clock_s = clock_s
+        self._clock_s = clock_of(record.end) if record else None
+        self._lasted_s = record.moments[-1].at_s if record and record.moments else 0.0
         self._hides_issued = ISSUED in rules
         self._hides_ignored = IGNORED in rules
         self._hides_bookkeeping = BOOKKEEPING in rules
@@ -132,20 +134,13 @@ class View:
                 continue
             field = f"{alias} {path}"
             varies = self._hides_varying and (field in mask.learned or field.startswith(self._maps))
-            if varies and (value := self._constant_lines(field, value)) is None:
-                continue
+            if varies:
+                if not (self._record and (lines := mask.varying_lines.get(field))):
+                    continue
+                value = constant_parts(value, lines, self._record.secret_lines)
             if not (field in self._reported or is_ignored(key, path, ignored)):
                 compared[path] = value
         return compared
-
-    def _constant_lines(self, field: str, value: Any) -> str | None:
-        """Return a field with ``*`` for its varying lines; None if the whole field is masked."""
-        if self._secret_lines is None or not (varies := self._mask.varying_lines.get(field)):
-            return None
-        lines = lines_of(value, self._secret_lines)
-        if len(lines) != len(varies):
-            return f"({len(lines)} lines)"
-        return "\n".join("*" if varies[index] else line for index, line in enumerate(lines))
 
     def _normalize(self, value: Any, resource: str, path: str) -> Any:
         """Replace volatile values with ``*``, and sort the lists whose order has no meaning."""
@@ -173,7 +168,7 @@ class View:
         return "*" if is_issued else value
 
     def _without_volatile(self, text: str) -> str:
-        return mask_volatile(text, self._mask.given, self._clock_s)
+        return mask_volatile(text, self._mask.given, self._clock_s, self._lasted_s)
 
     def _normalize_text(self, text: str) -> str:
         if text not in self._texts:
@@ -188,7 +183,7 @@ class View:
 
 
 def _sort_key(item: Any) -> tuple[str, str]:
-    return _UNSORTABLE.sub("", repr(item)), repr(item)
+    return _UNSORTABLE.sub("", mask_volatile(repr(item))), repr(item)
 
 
 def is_compared(key: Key, resources: Collection[str]) -> bool:

@@ -103,6 +103,16 @@ class Copy:
 
 
 @frozen(repr=False)
+class Renewed:
+    """A placeholder for the new value that a field should get when the object ``key`` changes."""
+
+    key: Key
+
+    def __repr__(self) -> str:
+        return f"a new value since {self.key} changed"
+
+
+@frozen(repr=False)
 class Repeated:
     """A placeholder for a list that contains an entry ``times`` times."""
 

@@ -31,7 +31,7 @@ INVARIANTS: Mapping[str, str] = {
     "no-leak": "the objects created for an owner are deleted with it",
     "no-secret-logged": "no value of a Secret is in the operator's output",
     "alive": "the operator starts and does not crash-loop",
-    "progress": "without faults the operator acts on the scenario, and no write is forbidden",
+    "progress": "without faults the operator acts on the scenario, and has its permissions",
     "goal": "without faults the operator finishes its work, or else a pass means little",
     "current-image": "Docker and Podman answer, so that no pod runs an outdated image",
     "internal-error": "kube_actors itself works; this is not your operator's bug, please report it",
@@ -48,16 +48,18 @@ OUTSIDE_API = (VOLUME_FILES, STAND_IN)
 EMPTY_FILE, LOG_FILE = "(empty)", "(log)"
 """The content of such files in a run's state."""
 
-_TIME = (
-    r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+|,\d{3}\b)?(Z|[+-]\d\d:?\d\d)?"
-    r"( [+-]\d{4} \w+ m=\+[\d.]+)?"  # Go adds its monotonic clock.
-    r"|\b[A-Z][a-z]{2}(, \d\d \w{3} \d{4}| \w{3} [ \d]\d) \d\d:\d\d:\d\d"  # HTTP and ctime
+TIME = (
+    r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+|,\d{3}\b)?(?:Z|[+-]\d\d:?\d\d)?"
+    r"(?: [+-]\d{4} \w+ m=\+[\d.]+)?"  # Go adds its monotonic clock.
+    r"|\b[A-Z][a-z]{2}(?:, \d\d \w{3} \d{4}| \w{3} [ \d]\d) \d\d:\d\d:\d\d"  # HTTP and ctime
     r"|\b\d{4}/\d\d/\d\d \d\d:\d\d:\d\d"
     r"|\b20\d{6}[-tT]?\d{6}Z?\b|" + UNIX_TIME
 )
-_TIMES = re.compile(_TIME.encode())
+_TIMES = re.compile(TIME.encode())
+WORD = re.compile(r"""(?:[^\s,;:="'@&{}()\[\]]|(?<=\d):(?=\d))+""")
+"""A word of a configuration file, a command line or a URL. A time of day is one word."""
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-_VOLATILE = re.compile(rf"{_UUID.pattern}|kube-api-access-\w{{5}}|{_TIME}")
+_VOLATILE = re.compile(rf"{_UUID.pattern}|kube-api-access-\w{{5}}|{TIME}")
 
 
 def key_of(line: Traced) -> Key:
@@ -71,16 +73,20 @@ def is_custom(key: Key) -> bool:
     return "." in key.group and not key.group.endswith(".k8s.io")
 
 
-def mask_volatile(text: str, given: Collection[str] = (), clock_s: int | None = None) -> str:
+def mask_volatile(
+    text: str, given: Collection[str] = (), clock_s: int | None = None, lasted_s: float = 0.0
+) -> str:
     """Replace the times and uids in a string with ``*``, unless the user has ``given`` them.
 
-    If the run's ``clock_s`` is known, a bare number is a time only if it is near that clock.
+    If the run's ``clock_s`` is known, a bare number far from that clock is kept, since it may be a
+    size. So is a date long after a run of ``lasted_s``, such as an expiry date.
     """
 
     def masked(match: re.Match[str]) -> str:
-        seconds = unix_seconds(match[0])
-        is_far = seconds is not None and clock_s is not None and abs(seconds - clock_s) > NEAR_S
-        return match[0] if is_far or is_given(match[0], given) else "*"
+        seconds = instant_of(match[0]) if clock_s else None
+        ahead_s = seconds - clock_s if seconds and clock_s else 0
+        distance_s = abs(ahead_s) if unix_seconds(match[0]) else ahead_s - lasted_s
+        return match[0] if distance_s > NEAR_S or is_given(match[0], given) else "*"
 
     return _VOLATILE.sub(masked, text)
 
@@ -103,7 +109,7 @@ def find_volatile(text: str) -> set[str]:
 
 def has_time(text: str, given: Collection[str]) -> bool:
     """Check whether a string contains a time that the user has not ``given``."""
-    return any(not is_given(match[0], given) for match in re.finditer(_TIME, text))
+    return any(not is_given(match[0], given) for match in re.finditer(TIME, text))
 
 
 def digest(value: bytes) -> str:
@@ -120,10 +126,6 @@ def redact_secret(
     may be a password, as does a time that the user has ``given``. An annotation that is one
     of the run's ``revisions`` is not hashed.
     """
-
-    def masked(time: re.Match[bytes]) -> bytes:
-        return time[0] if is_given(time[0].decode(), given) else b"*"
-
     # kubectl and kopf keep a copy of the whole object in an annotation.
     annotations = secret["metadata"].get("annotations") or {}
     hashed = {
@@ -131,20 +133,25 @@ def redact_secret(
     }
     # A hash could not be recognized as a revision.
     hashed |= {name: text for name, text in annotations.items() if text in revisions}
-    data = secret.get("data") or {}
+    data = {name: b64decode(text) for name, text in (secret.get("data") or {}).items()}
     return {
         **secret,
-        "data": {name: digest(_TIMES.sub(masked, b64decode(text))) for name, text in data.items()},
+        "data": {name: digest(_without_times(value, given)) for name, value in data.items()},
         "metadata": secret["metadata"] | {"annotations": hashed},
     }
 
 
 def line_digests(value: bytes, given: Collection[str]) -> tuple[str, ...]:
-    """Return a hash for each line of a Secret's value; none for a single line, or for PEM."""
-    lines = mask_volatile(value.decode(errors="replace"), given).split("\n")
-    if len(lines) == 1 or b"-----BEGIN " in value:
+    """Return the lines of a Secret's value with each word hashed; none for one word, or PEM."""
+    text = _without_times(value, given).decode(errors="replace")
+    if WORD.fullmatch(text) or "-----BEGIN " in text or "\ufffd" in text:
         return ()
-    return tuple(line and digest(line.encode()) for line in lines)
+    lines = (WORD.findall(line) for line in text.split("\n"))
+    return tuple(" ".join(digest(word.encode()) for word in words) for words in lines)
+
+
+def _without_times(value: bytes, given: Collection[str]) -> bytes:
+    return _TIMES.sub(lambda time: time[0] if is_given(time[0].decode(), given) else b"*", value)
 
 
 def is_write(line: Traced) -> bool:
@@ -250,7 +257,7 @@ class Record:
         pod_refusals: The times at which the operator failed to connect to a real pod or Service.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.
         incidents: The observations besides ``moments``, such as the end of each wait.
-        secret_lines: The line hashes of each multi-line Secret value, by the value's hash.
+        secret_lines: The ``line_digests`` of each Secret value, by the value's hash.
     """
 
     seed: int

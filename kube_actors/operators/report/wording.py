@@ -67,6 +67,10 @@ _SIGNS: Mapping[Sign, str] = {
     Sign.LOGGED_GIVING_UP: "{message}",
     Sign.LOGGED_LAST: "the operator's last action was to log {message}",
     Sign.LOGGED_REPEATEDLY: "the operator keeps logging {message}",
+    Sign.ENDLESS_ROLLOUT: "{key} keeps replacing its pods, because {subject} keeps changing",
+    Sign.INVALID_OWNER: (
+        "{key} was garbage-collected: its owner {subject} has another namespace or UID"
+    ),
 }
 
 

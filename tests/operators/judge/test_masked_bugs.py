@@ -1,0 +1,182 @@
+"""Bugs that lie beside a masked value, or that leave every run in the same wrong state."""
+
+import pytest
+from attrs import evolve
+
+from kube_actors.faults import Traced
+from kube_actors.operators import Change, Key, Mask, Moment
+from kube_actors.operators.judge import Expectations, Sign, optional_failures, updates
+from kube_actors.operators.judge.goal import lack_of_progress, unfinished_work
+from kube_actors.operators.plan import Step
+from kube_actors.operators.record import (
+    Incident,
+    IncidentType,
+    RestartRequested,
+    digest,
+    line_digests,
+)
+from tests.operators.records import CONFIG, WIDGET, data, status, writing
+
+SECRET = Key("", "secrets", "n", "login")
+SERVER = Key("apps", "deployments", "n", "server")
+CLOCK = WIDGET, {"metadata": {"creationTimestamp": "2026-01-01T00:00:00Z"}}
+STEPS = [Step("create"), Step("update")]
+TEXTS = [
+    '{{"token": "{0}", "pool": {1}}}',
+    "server --pool={1} --token={0}",
+    "postgres://app:{0}@db/shop?pool={1}",
+    "[client]\npassword={0} # pool {1}\n",
+]
+
+
+def stamped(second, key=SERVER):
+    annotations = {"restartedAt": f"2026-01-01T00:00:{second:02}Z"}
+    return key, {"spec": {"template": {"metadata": {"annotations": annotations}}}}
+
+
+@pytest.mark.parametrize("resource", ["deployments", "statefulsets", "daemonsets"])
+def test_a_missing_rollout_after_a_change_of_configuration_is_a_difference(resource):
+    key = SERVER._replace(resource=resource)
+    start = data(size="1"), stamped(1, key)
+    expected = writing(*start, data(size="3"), stamped(2, key))
+    missed = writing(*start, data(size="3"))
+    (difference,) = Mask().compare(missed, expected)
+    assert f"not a new value since {CONFIG} changed" in str(difference)
+    assert not Mask((f"{resource}.spec.template.*",)).compare(missed, expected)
+
+
+@pytest.mark.parametrize(
+    "writes",
+    [
+        [data(size="3"), stamped(5)],
+        [data(size="1"), data(size="3"), stamped(5)],
+        [data(size="1"), stamped(1), stamped(5), data(size="3")],
+    ],
+    ids=["steps merged", "created late", "other order"],
+)
+def test_a_rollout_is_not_missing_if_the_pods_get_the_final_configuration(writes):
+    expected = writing(data(size="1"), stamped(1), data(size="3"), stamped(2))
+    assert not Mask().compare(writing(*writes), expected)
+
+
+@pytest.mark.parametrize(("period_s", "signs"), [(10, [Sign.ENDLESS_ROLLOUT]), (0.1, [])])
+def test_periodic_rollouts_are_unfinished_work_and_a_burst_is_not(period_s, signs):
+    record = writing(*map(stamped, range(6)))
+    record.moments = [
+        moment._replace(at_s=index // 2 * period_s) for index, moment in enumerate(record.moments)
+    ]
+    assert [unmet.sign for unmet in unfinished_work(record, 1)] == signs
+
+
+def test_a_rollout_that_only_a_restart_causes_violates_idempotence():
+    record = writing(stamped(1))
+    change = Change(200, SERVER, record.end[SERVER], {"metadata": {}, **stamped(9)[1]})
+    record.moments += [Moment(9, 2, RestartRequested()), Moment(9, 2, change)]
+    record.incidents.append(Incident(IncidentType.RESTART_AWAITED, position=len(record.moments)))
+    ((symptom, _),) = Expectations(None, Mask(), 1).symptoms(record)
+    assert (symptom.invariant, symptom.is_warning) == ("idempotent", True)
+
+
+def holding(texts):
+    """Record writes of texts by object; the texts of Secrets are hashed as a run hashes them."""
+    stored = {
+        key: digest(text.encode()) if key.resource == "secrets" else text
+        for key, text in texts.items()
+    }
+    record = writing(*((key, {"data": {"conf": text}}) for key, text in stored.items()))
+    for text in texts.values():
+        record.secret_lines[digest(text.encode())] = line_digests(text.encode(), ())
+    return record
+
+
+@pytest.mark.parametrize("key", [CONFIG, SECRET])
+@pytest.mark.parametrize("text", TEXTS)
+def test_a_generated_word_does_not_mask_the_rest_of_its_line(key, text):
+    expected, other, same, stale = (
+        holding({key: text.format(token, pool)})
+        for token, pool in [("aXq7mPz2", 3), ("bYr8nQa3", 3), ("c=,Z{s9", 3), ("dWt1oRb4", 1)]
+    )
+    mask = Mask().learn(expected, other)
+    assert not mask.compare(same, expected)
+    (difference,) = mask.compare(stale, expected)
+    assert (difference.actual.count("#") == 1 and " " not in difference.actual) == (key == SECRET)
+
+
+def test_a_varying_message_in_a_status_is_masked_whole():
+    runs = [writing(status(message=text)) for text in ("synced by a", "synced by b", "waiting")]
+    assert not Mask().learn(*runs[:2]).compare(runs[2], runs[0])
+
+
+@pytest.mark.parametrize("client", [CONFIG, SECRET._replace(name="client")])
+@pytest.mark.parametrize("text", TEXTS)
+def test_a_password_inside_a_text_must_agree_with_its_copy(client, text):
+    def run(password, copy):
+        return holding({SECRET: password, client: text.format(copy, 3)})
+
+    runs = [run(password, password) for password in ("aXq7mPz2w", "bYr8nQa3v")]
+    mask = Mask().learn(*runs)
+    assert not mask.compare(run("cZs9oRb4u", "cZs9oRb4u"), runs[0])
+    diverged = run("cZs9oRb4u", "dWt1pSc5t")
+    (difference,) = mask.compare(diverged, runs[0])
+    assert "cZs9oRb4u" not in str(difference)
+    assert not evolve(mask, ignored=("*.data.conf",)).compare(diverged, runs[0])
+
+
+@pytest.mark.parametrize(
+    ("actual", "expected", "lasted_s", "differs"),
+    [
+        ("2026-01-31T00:00:09Z", "2026-04-01T00:00:02Z", 60, True),
+        ("Sat, 31 Jan 2026 00:00:09 GMT", "Wed, 01 Apr 2026 00:00:02 GMT", 60, True),
+        ("2026-03-31T23:59:59Z", "2026-04-01T00:20:02Z", 60, False),
+        ("0001-01-01T00:00:00Z", "2026-01-01T00:00:02Z", 60, False),
+        ("2026-01-08T00:00:00Z", "2026-01-01T00:00:02Z", 7 * 86400, False),
+    ],
+)
+def test_a_future_date_is_compared_with_a_tolerance(actual, expected, lasted_s, differs):
+    runs = [writing(CLOCK, data(expires=text)) for text in (actual, expected)]
+    for run in runs:
+        run.moments[-1] = run.moments[-1]._replace(at_s=lasted_s)
+    assert bool(Mask().compare(*runs)) == differs
+
+
+def denied(*steps):
+    """Record work in step 1, an update by the user in step 2, and a forbidden read in ``steps``."""
+    record = writing(data(size="1"))
+    record.moments.append(Moment(5, 2, Change(200, WIDGET, {"metadata": {}}, {"metadata": {}})))
+    read = Traced(at_s=0, verb="get", code=403, **CONFIG._asdict())
+    record.moments += [Moment(5, step, read) for step in steps]
+    record.moments.sort(key=lambda moment: moment.step)
+    return record
+
+
+@pytest.mark.parametrize(("steps", "is_needed"), [([2], True), ([1, 2], False), ([0], False)])
+def test_a_forbidden_read_violates_progress_if_the_operator_never_works_without_it(
+    steps, is_needed
+):
+    assert bool(lack_of_progress(denied(*steps), ["widgets"])) == is_needed
+
+
+def test_an_operator_that_is_denied_a_request_does_not_count_as_ignoring_the_update():
+    reactions = [updates.has_reacted(denied(*steps), STEPS, 1, Mask()) for steps in ([], [2])]
+    assert reactions == [False, True]
+
+
+def test_a_request_that_is_reported_as_failing_is_not_also_exempted_as_optional():
+    record = denied(2)
+    read = record.moments[-1]
+    record.moments += [read._replace(at_s=at_s) for at_s in (20, 40, 60)]
+    assert [unmet.sign for unmet in unfinished_work(record, 2)] == [Sign.FAILING_REQUEST]
+    assert not list(optional_failures(record, 2))
+
+
+@pytest.mark.parametrize(
+    ("namespace", "uid", "is_invalid"),
+    [("n", "owner", False), ("", "owner", False), ("other", "owner", True), ("n", "typo", True)],
+)
+def test_a_child_that_is_collected_for_an_invalid_owner_is_unfinished_work(
+    namespace, uid, is_invalid
+):
+    owner = WIDGET, {"metadata": {"uid": "owner", "namespace": namespace}}
+    child = CONFIG, {"metadata": {"ownerReferences": [{"uid": uid, "name": "a"}]}}
+    record = writing(owner, child, (CONFIG, None), (WIDGET, None))
+    assert (Sign.INVALID_OWNER in [each.sign for each in unfinished_work(record, 1)]) == is_invalid
