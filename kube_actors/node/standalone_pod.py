@@ -28,7 +28,7 @@ def find_image(container: Object) -> str:
         images.Fetch(store, name).from_anywhere(container.get("imagePullPolicy") or default)
     except images.BadImage as error:
         advice = "build it, or log in to its registry"
-        raise ValueError(f"the image {name} cannot be had: {error}: {advice}") from None
+        raise ValueError(f"the image {name} could not be fetched: {error}: {advice}") from None
     if (entry := store.lookup(name)) is None:
         raise ValueError(f"the image {name} has been deleted from the image store")
     return entry.image_id

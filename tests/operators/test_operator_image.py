@@ -122,9 +122,9 @@ def test_the_charts_sample_is_tested_although_its_pods_image_is_missing() -> Non
     code, output = search("--runtime=oci", "--scenario=steps", "--runs=0", "--set=sidecar=none:1")
     assert code == 0, output
     assert "apply widget/offered" in output
-    assert "the image never-built:1 of the pod offered cannot be had" in output
+    assert "the image never-built:1 of the pod offered could not be fetched" in output
     assert "all pods but the operator's are simulated" in output.partition("\nverdict: ")[2]
-    assert "the sidecar proxy is not run, as the image none:1 cannot be had" in output
+    assert "the sidecar proxy is not run, as the image none:1 could not be fetched" in output
     assert "the test ran without the sidecar proxy and the other pods' images" in output
     assert re.search("\nverdict: .*, but an image was missing", output)
     assert re.search("\nnext, search further: .*--runtime oci", output)
@@ -163,7 +163,7 @@ def test_a_crd_that_the_chart_lacks_is_named_and_not_made_up() -> None:
 
 
 def test_a_missing_image_is_an_error_before_any_run() -> None:
-    with pytest.raises(InvalidTest, match="the image absent:1 cannot be had"):
+    with pytest.raises(InvalidTest, match="the image absent:1 could not be fetched"):
         image_test("image=absent:1")
 
 

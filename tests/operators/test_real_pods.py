@@ -241,7 +241,7 @@ def test_a_crash_loop_is_blamed_on_the_machine_only_if_containers_cannot_change_
     crashing = pod({"terminated": {"exitCode": 1, "reason": "Error"}}, restarts=2)
     assert image_problem(crashing) == ""
     assert image_problem(crashing, "no range").endswith("subordinate IDs: no range")
-    assert "db:1 of the pod db cannot be had" in image_problem(
+    assert "db:1 of the pod db could not be fetched" in image_problem(
         pod({"waiting": {"reason": "ErrImagePull"}})
     )
 

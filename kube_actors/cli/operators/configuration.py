@@ -197,10 +197,10 @@ class ConfiguredCommand(SectionedCommand):
 
 
 def _lacks_image(error: click.UsageError) -> bool:
-    """Check whether a test has ended because the image of another pod cannot be had."""
+    """Check whether a test has ended because the image of another pod could not be fetched."""
     from kube_actors.operators.plan import ImageUnusable
 
-    return isinstance(error.__context__, ImageUnusable) and "cannot be had" in error.message
+    return isinstance(error.__context__, ImageUnusable) and "could not be fetched" in error.message
 
 
 def _has_real_setup(test: "OperatorTest") -> bool:

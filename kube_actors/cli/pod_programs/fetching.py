@@ -49,7 +49,9 @@ def fetch_images(objects: Sequence[Object], entries: Mapping[str, object]) -> Im
                     owned_root(image)
             except BadImage as error:
                 advice = _advice(str(error), policies)
-                raise ValueError(f"the image {name} cannot be had: {error}: {advice}") from None
+                raise ValueError(
+                    f"the image {name} could not be fetched: {error}: {advice}"
+                ) from None
             fetched.append((name, image.id))
             origin += f" ({_known_id(store, name, image).removeprefix('sha256:')[:12]})"
             if doubt:

@@ -65,7 +65,7 @@ def image_problem(pod: Object, one_user: str = "") -> str:
             why = state.get("message") or reason
             if reason in _NO_IMAGE:
                 advice = "build the image, log in to its registry, or list it in --images"
-                return f"{subject} cannot be had: {why}: {advice}"
+                return f"{subject} could not be fetched: {why}: {advice}"
             if reason in _NO_START:
                 return f"{subject} cannot be started: {why}"
             if one_user and state.get("exitCode") and container["restartCount"] >= _RESTARTS_MAX:
