@@ -1,4 +1,4 @@
-"""Finds the IP addresses in a test's input, to choose a pod network that suits those addresses."""
+"""Finds the IP addresses in a test's input, so that the pod network can be chosen to avoid them."""
 
 import base64
 import os
@@ -40,7 +40,7 @@ _DIRECTORY_BYTES_MAX: Final = 16 << 20
 def prefer_private(
     network: PodNetworkName, objects: Iterable[Object], *inputs: object
 ) -> PodNetworkName | PreferPrivate:
-    """Return the ``pod_network`` for a test's cluster, based on the user's choice.
+    """Return a test cluster's ``pod_network``, avoiding the addresses that the test mentions.
 
     Args:
         network: The user's choice.

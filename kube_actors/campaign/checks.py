@@ -154,7 +154,7 @@ def _parse_checks(documents: list[Document], source: str | Path) -> tuple[Check,
 
 
 def _parse_check(document: Document) -> Check:
-    """Compile one document, a CEL expression or a partial manifest, to a check."""
+    """Compile one YAML document, a CEL expression or a partial manifest, to a check function."""
     spec = document.value
     if isinstance(spec, dict) and set(spec) == {"cel"}:
         return _compile_cel_check(document)

@@ -15,7 +15,10 @@ T = TypeVar("T")
 
 @define
 class _Way(Generic[T]):
-    """An input that reaches a state, with its cost and the state's counts of visits and choices."""
+    """An input that reaches an abstract state, its cost, and a count of the state's uses.
+
+    ``visits`` grows when a run reaches the state, and when the search chooses the state.
+    """
 
     start: T
     cost: float

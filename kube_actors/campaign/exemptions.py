@@ -7,14 +7,14 @@ _SUBJECTS_MAX: Final = 3
 
 
 class Exemption(NamedTuple):
-    """A named reason not to report a failure. It applies only if the run recorded evidence."""
+    """A named reason not to report a failure; it applies only if the run's record supports it."""
 
     name: str
     reason: str
 
 
 class Exempted(NamedTuple):
-    """One use of an exemption. ``subject`` is what was exempted, such as a field or a pod."""
+    """One excused failure. ``subject`` is what was excused, such as a field or a pod."""
 
     exemption: Exemption
     subject: str

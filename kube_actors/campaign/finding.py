@@ -1,4 +1,4 @@
-"""The ``Finding`` that all campaigns report, and a formatter for exceptions in findings."""
+"""The ``Finding`` that every kind of fault search reports, and a formatter for its exceptions."""
 
 from collections.abc import Iterable
 from typing import Any

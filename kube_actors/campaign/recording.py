@@ -29,7 +29,7 @@ _CONVERTER = StrictConverter(complete=True)
 
 
 class RecordingError(ValueError):
-    """A line that is not part of a recording. ``line`` counts from 1."""
+    """An invalid line in a recording's JSON lines file. ``line`` counts from 1."""
 
     def __init__(self, line: int, text: str) -> None:
         super().__init__(f"line {line}: {text}")
@@ -39,7 +39,7 @@ class RecordingError(ValueError):
 
 @frozen
 class RecordedEvent:
-    """Something that happened on one lane.
+    """An event on one lane: the timeline of one member, client or actor.
 
     Kinds with a meaning to reports: ``role`` (``text`` is follower, candidate or leader; ``data``
     has ``term``), ``commit`` (``data`` has ``index``), ``apply``, ``crash``, ``restart``,
@@ -62,7 +62,7 @@ class RecordedEvent:
 
 @frozen
 class RecordedMessage:
-    """One message between two lanes; ``received_s`` is None if the message never arrived.
+    """A message between two members, clients or actors; ``received_s`` is None if it never arrived.
 
     ``fate`` is ``delivered``, ``lost`` (chance), ``cut`` (a partition) or ``duplicate`` (a second
     delivery of what was already sent).
@@ -80,7 +80,7 @@ class RecordedMessage:
 
 @frozen
 class RecordedWindow:
-    """A period in which a fault was active on some lanes; an ``end_s`` of None means to the end."""
+    """A period in which a fault affected some members or clients; ``end_s`` None is open-ended."""
 
     lanes: tuple[str, ...]
     begin_s: float
@@ -128,7 +128,7 @@ class Recording:
         )
 
     def lane(self, *names: str) -> None:
-        """Declare a lane before it has any events, to fix the display order."""
+        """Declare a participant's timeline before it has events, to fix the display order."""
         for name in names:
             self.lanes.setdefault(name)
 
@@ -184,7 +184,7 @@ class Recording:
         self.violations.append(RecordedViolation(step, time_s, lane, property, text))
 
     def add_violation(self, found: Violation) -> None:
-        """Record a checker's violation, on the lane of its object."""
+        """Record a checker's violation, on the timeline of the member or object that it names."""
         self.violation(found.step, found.time_s, found.object, found.invariant, found.text)
 
     @property
@@ -256,7 +256,7 @@ class Recording:
 
 @frozen
 class _Header:
-    """The first line of a recording: its format version, and the lanes in order."""
+    """The first line of a recording: its format version, and its timelines (lanes) in order."""
 
     recording: int
     scenario: str

@@ -24,7 +24,7 @@ class Repetitions(Generic[R]):
 def repeat(
     reruns: Iterable[R], fails: Callable[[R], object], *, counts_all: bool = False
 ) -> Repetitions[R]:
-    """Make ``reruns`` until a rerun ``fails``. With ``counts_all``, make all reruns."""
+    """Execute ``reruns`` until ``fails`` is true of one; with ``counts_all``, execute them all."""
     runs: list[R] = []
     failures: list[R] = []
     for run in reruns:

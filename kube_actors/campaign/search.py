@@ -1,4 +1,4 @@
-"""The search loop: executes rounds of runs in worker processes, until done or out of budget."""
+"""The search loop: executes batches of runs in worker processes, until done or out of budget."""
 
 import sys
 from collections.abc import Callable, Generator, Iterable
@@ -62,7 +62,7 @@ class Budget:
 
 @frozen
 class Round(Generic[T]):
-    """Tasks for ``jobs`` forked workers. Each task is taken only when a worker is free."""
+    """A batch of tasks for ``jobs`` forked workers. A task is taken only when a worker is free."""
 
     tasks: Iterable[T]
     jobs: int = 1

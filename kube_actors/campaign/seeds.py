@@ -1,4 +1,4 @@
-"""Parses the range of seeds that a campaign runs."""
+"""Parses the range of random seeds that a fault search runs."""
 
 from typing import Final
 

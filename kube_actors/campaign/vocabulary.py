@@ -47,7 +47,8 @@ def _with_root_fields(schema: Mapping[str, Any]) -> Mapping[str, Any]:
 def suggestion(name: str, known: Iterable[str], builtin_field: str = "") -> str:
     """Return "; did you mean …?" for a misspelled name, or "" if no ``known`` name is close.
 
-    If the name is that of a built-in kind, that kind's attribute ``builtin_field`` is suggested.
+    If the name is that of a built-in kind, the suggestion is that kind's attribute named by
+    ``builtin_field``.
     """
     by_lower = {word.lower(): word for word in known}
     close = [by_lower[match] for match in get_close_matches(name.lower(), by_lower, 1)]

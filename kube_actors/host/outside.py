@@ -81,12 +81,15 @@ def start_outside(
 
 
 def use_agent(channel: socket.socket) -> None:
-    """Let the agent behind ``channel`` start programs for this process and its forks."""
+    """Start programs through the helper process at ``channel``, from now on and in forks too."""
     _agents[:] = [channel]
 
 
 def serve(channel: socket.socket) -> NoReturn:
-    """Run the agent: start programs on request until the channel is closed. Blocks all signals."""
+    """Run the helper process: start programs on request until the channel closes.
+
+    All signals are blocked in that process.
+    """
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     while received := socket.recv_fds(channel, 1, _DESCRIPTORS_MAX)[1]:

@@ -81,7 +81,7 @@ def as_real_user(argv: Sequence[str]) -> list[str]:
 
 
 class NamespaceRoot(NamedTuple):
-    """A command prefix that makes a program root of a user namespace, and root's IDs outside."""
+    """A command prefix that makes a program root of a user namespace, and that root's host IDs."""
 
     words: tuple[str, ...]
     uid: int
@@ -89,11 +89,11 @@ class NamespaceRoot(NamedTuple):
 
 
 def as_namespace_root() -> NamespaceRoot | None:
-    """Return how ``start_outside`` can give a program its own mounts, without set-user-ID helpers.
+    """Return a command prefix that gives a program its own mounts, without set-user-ID helpers.
 
-    If this process is already root of a user namespace, that namespace is used with its subordinate
-    IDs; a new namespace has none. Returns None for the machine's root user, and if ``unshare`` is
-    not installed.
+    The prefix is for ``start_outside``. If this process is already root of a user namespace, that
+    namespace is used with its subordinate IDs; a new namespace has none. Returns None for the
+    machine's root user, and if ``unshare`` is not installed.
     """
     uid, gid = _real_ids or (os.geteuid(), os.getegid())
     words: tuple[str, ...] = ("unshare", "--mount", "--map-root-user")

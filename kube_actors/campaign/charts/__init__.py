@@ -1,6 +1,7 @@
 """Renders a Helm chart, a kustomization or plain manifests, for ``chaos run`` and ``test``.
 
-Helm runs against an empty cluster with fixed answers, and builds a chart's dependencies in a copy.
+Helm runs against a stub API server with fixed responses, and builds a chart's dependencies in a
+copy.
 """
 
 from kube_actors.campaign.charts.admission import is_webhook, pod_obstacles

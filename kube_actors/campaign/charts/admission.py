@@ -40,7 +40,7 @@ async def pod_obstacles(client: "Client", workload: Object) -> list[str]:
 
 
 def _pod_of(workload: Object) -> Object:
-    """Return a workload's pod. The claims that a StatefulSet creates become empty volumes."""
+    """Build a workload's pod, with empty volumes in place of a StatefulSet's volume claims."""
     template, own = workload["spec"]["template"], workload["metadata"]
     volumes = {each.get("name"): each for each in template["spec"].get("volumes") or ()}
     for claim in workload["spec"].get("volumeClaimTemplates") or ():

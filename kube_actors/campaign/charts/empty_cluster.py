@@ -42,7 +42,7 @@ def discovery(resources: Sequence[Resource], version: str) -> dict[str, Any]:
 def contents(
     resources: Sequence[Resource], objects: Sequence[Object], namespace: str
 ) -> dict[str, Any]:
-    """Return the objects and their lists by URL path, including the namespaces of a new cluster.
+    """Return the stub API server's responses by URL path: objects, lists and default namespaces.
 
     ``namespace`` is the default for objects that have no namespace.
     """
@@ -74,7 +74,7 @@ def contents(
 
 @contextmanager
 def serving(documents: dict[str, Any]) -> Iterator[str]:
-    """Serve the documents, and 404 for any other path. Yields the URL."""
+    """Serve JSON ``documents`` by URL path on loopback, and 404 otherwise. Yields the base URL."""
     missing = {"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound"}
 
     class Handler(BaseHTTPRequestHandler):

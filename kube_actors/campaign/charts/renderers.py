@@ -15,7 +15,10 @@ _TIMEOUT_S = 120
 
 
 def renderer_output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
-    """Run a renderer and return its stdout. Raises ValueError if it is missing, fails or hangs."""
+    """Run Helm, kubectl or kustomize, and return its stdout.
+
+    Raises ValueError if the program is missing, fails or hangs.
+    """
     name = f"`{program} {arguments[0]}`"
     if not shutil.which(program):
         raise ValueError(
@@ -35,7 +38,10 @@ def renderer_output(source: Path, program: str, arguments: Sequence[str]) -> byt
 
 
 def rendered_objects(source: Path, program: str, arguments: Sequence[str]) -> list[Object]:
-    """Return the objects that a renderer prints. Raises ValueError if it fails or prints none."""
+    """Return the objects that Helm, kubectl or kustomize prints.
+
+    Raises ValueError if the program fails or prints no object.
+    """
     name = f"`{program} {arguments[0]}`"
     try:
         objects = parse_manifest(renderer_output(source, program, arguments))

@@ -130,7 +130,7 @@ class _Template:
     installed: Sequence[Object]
 
     def render(self, crds: Sequence[Object]) -> list[Object]:
-        """Render the chart with its ``crds`` first, except the CRDs of disabled subcharts."""
+        """Render the chart as if its ``crds`` were installed, except disabled subcharts' CRDs."""
         assumed = list(crds)
         try:
             objects = self._after(assumed)

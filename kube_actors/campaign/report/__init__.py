@@ -1,4 +1,4 @@
-"""Reports: the page of a campaign, one run as a diagram or a Perfetto trace, and JUnit XML.
+"""Reports: a fault search as an HTML page or JUnit XML, and a run as a diagram or Perfetto trace.
 
 Every campaign describes its result as a ``Report`` of blocks. All HTML comes from templates that
 escape by default. ``html.render``, ``perfetto.render`` and ``junit.render`` each return a file's

@@ -1,4 +1,4 @@
-"""The report of a seeded campaign: a grid of seeds, with failures linked to their runs."""
+"""The report of a simulation over many seeds: a grid, with failures linked to their runs."""
 
 import json
 from collections.abc import Mapping, Sequence

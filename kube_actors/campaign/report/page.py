@@ -1,4 +1,4 @@
-"""The report of a campaign: one HTML page made of blocks. Its only script filters the logs.
+"""The report of a fault search: an HTML page made of blocks. Its only script filters the logs.
 
 Every string is escaped by the templates, so callers pass plain text. A ``tone`` is a CSS class:
 ``good``, ``failed``, ``fault``, ``faint`` or ``quote``.
@@ -60,7 +60,7 @@ class Code:
 
 
 class LogLine(NamedTuple):
-    """A line of a ``Log``. Lines with the tone ``fault`` are never filtered out."""
+    """A line of a ``Log``. The page's filter never hides a line whose ``tone`` is ``fault``."""
 
     at_s: float
     source: str
@@ -89,7 +89,7 @@ class Table:
 
 @frozen
 class Grid:
-    """One square for each run, with its text as a tooltip."""
+    """A grid with one square for each run, which shows its text as a tooltip."""
 
     squares: Sequence[Text]
 
@@ -105,7 +105,7 @@ class Series:
 
 @frozen
 class Lane:
-    """A timeline row: ``spans`` as (begin, end, tone, description), and ``marks`` by tone."""
+    """A timeline row: ``spans`` as (begin, end, CSS class, text); ``marks`` as times by class."""
 
     title: str
     spans: Sequence[tuple[float, float, str, str]] = ()
@@ -114,7 +114,7 @@ class Lane:
 
 @frozen
 class Timeline:
-    """Faults as (begin, end, description), above lanes and plots on the same time axis."""
+    """A chart of faults, as (begin, end, description), above rows and plots on one time axis."""
 
     end_s: float
     faults: Sequence[tuple[float, float, str]]
@@ -129,7 +129,7 @@ class Timeline:
 
 @frozen
 class Bar:
-    """A labelled bar of ``Swimlanes`` between two ticks, by index; ``end`` is None if open."""
+    """A labelled bar from the tick index ``begin`` to ``end``, which is None if it never ends."""
 
     begin: int
     end: int | None
@@ -140,7 +140,7 @@ class Bar:
 
 @frozen
 class Swimlanes:
-    """Named lanes of bars, over evenly spaced ``ticks``."""
+    """A chart with named rows of bars, such as operations, over evenly spaced ``ticks``."""
 
     title: str
     ticks: Sequence[str]
@@ -211,7 +211,7 @@ def _has_log(blocks: Sequence[Block]) -> bool:
 
 @frozen
 class Report:
-    """A page that begins with the ``verdict`` and ends with the ``evidence``."""
+    """An HTML report: the ``verdict``, then ``blocks``, then what was injected and checked."""
 
     title: str
     verdict: str

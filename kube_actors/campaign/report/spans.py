@@ -30,7 +30,7 @@ class Span:
 
 
 def lanes_in_order(recording: Recording) -> list[str]:
-    """Order the lanes for display: lanes with roles first, and numbered lanes together."""
+    """Order the timeline's rows: those with Raft roles first, and ``n1``, ``n2``… together."""
     with_roles = {event.lane for event in recording.events if event.kind == "role"}
     groups: dict[str, int] = {}
     sort_keys: dict[str, tuple[bool, int, int]] = {}

@@ -25,7 +25,7 @@ _ERRORS_MAX: Final = 50
 
 @define
 class Injection:
-    """A fault of a run, with times since the end of the set-up. ``end_s`` is None while active."""
+    """An injected fault, with times since the end of the set-up. ``end_s`` is None while active."""
 
     handle: FaultHandle
     begin_s: float
@@ -147,7 +147,7 @@ class ClusterRun(ABC, Generic[R]):
         self.tasks.cancel_scope.cancel()
 
     async def play(self, schedule: Schedule, end_s: float) -> None:
-        """Inject each entry at its time, and heal all faults at ``end_s``; both count from now."""
+        """Inject each scheduled fault at its time, and heal all at ``end_s``, counted from now."""
         began_s = anyio.current_time()
         for entry in schedule.entries:
             await anyio.sleep_until(began_s + entry.at_s)
@@ -160,15 +160,15 @@ class ClusterRun(ABC, Generic[R]):
         self.cluster.faults.heal()
 
     async def lead_up_to(self, entry: Entry) -> float:
-        """Prepare for the next fault. Returns the seconds by which later faults are delayed."""
+        """A hook run before each fault; returns the seconds by which to delay later faults."""
         return 0.0
 
     def inject(self, entry: Entry) -> FaultHandle:
-        """Inject one entry for ``play``. Raises UnknownTarget or UnsupportedFault."""
+        """Inject one fault of a schedule. Raises UnknownTarget or UnsupportedFault."""
         return self.cluster.faults.inject(entry.fault, entry.for_s)
 
     def evidence(self, *checked: str) -> Evidence:
-        """Return the totals of the injected faults, with the names of the checks in ``checked``."""
+        """Summarize the injected faults for the report, with the check names in ``checked``."""
         evidence = Evidence(withheld=len(self.skipped), checked=set(checked))
         for injection in self.injections.values():
             handle = injection.handle
@@ -192,7 +192,7 @@ class ClusterRun(ABC, Generic[R]):
         return request
 
     def serve(self, server: ForkServer) -> NoReturn:
-        """Execute the run in a server process of ``Forks``, and then exit."""
+        """Execute the run in a process that forks copies at its checkpoints, and then exit."""
         self._server = server
         try:
             server.reply(self.execute())
@@ -230,7 +230,7 @@ class ClusterRun(ABC, Generic[R]):
 async def settle(
     problem: Callable[[], Awaitable[P]], *, timeout_s: float, stable_s: float, period_s: float = 1.0
 ) -> P | None:
-    """Poll until ``problem`` has returned nothing for ``stable_s``, since object statuses lag.
+    """Poll ``problem`` until it has reported nothing for ``stable_s``, since object statuses lag.
 
     Returns:
         None, or the first problem that is seen after ``timeout_s``.

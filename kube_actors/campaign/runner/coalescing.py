@@ -1,4 +1,4 @@
-"""Timer coalescing for a cluster on skipped time.
+"""Batches the timers of a cluster whose idle time is skipped, to save jumps of the clock.
 
 Each wake-up needs a jump of the clock, which is slow. The tracer that skips time sees only the time
 until an event loop's next timer. The loop knows each timer's whole duration, so it can delay long

@@ -22,10 +22,12 @@ from kube_actors.host import blocking_socket_pair
 
 
 class ForkServer:
-    """The state of one process in the chain. Call ``pause`` at each point, in ascending order.
+    """A process that pauses at a checkpoint of a run, and forks copies of itself on request.
+
+    Call ``pause`` at each checkpoint, in ascending order.
 
     Args:
-        controls: The socket on which each point is served.
+        controls: The socket on which each checkpoint is served.
         directory: Is removed when the first process ends.
         release: Ends what a process has started; it may be called from a signal handler.
     """
@@ -45,7 +47,7 @@ class ForkServer:
         signal.signal(signal.SIGTERM, lambda *_: self.exit())
 
     def serves(self, point: int) -> bool:
-        """Return whether this process has yet to pause at ``point``."""
+        """Return whether this process has yet to pause at the checkpoint ``point``."""
         return point in self._controls
 
     def pause(self, point: int) -> Any:

@@ -37,7 +37,7 @@ def find_parents(top: Path = CGROUP_ROOT) -> tuple[Path, ...]:
 
 
 def _can_delegate(top: Path) -> bool:
-    """Check whether the v2 root can delegate controllers; in a container it must be empty."""
+    """Check whether the cgroup v2 root can delegate controllers; a container's must be empty."""
     if not has_controllers(top / "cgroup.controllers"):
         return False
     return not (top / "cgroup.type").exists() or not (top / "cgroup.procs").read_text()

@@ -45,7 +45,7 @@ _FIRST_ID, _IDS = 100_000, 65_536
 
 
 def _try(*arguments: str, meanwhile: Callable[[int], str] | None = None) -> str:
-    """Run ``trial.py``, and return what failed, or "".
+    """Run the namespace test script ``trial.py``, and return what failed, or "".
 
     If the script pauses, ``meanwhile`` is called with its process ID.
     """

@@ -33,7 +33,7 @@ class MachineCounter:
         return duration_ns * self._rate >> 32 if duration_ns else 0
 
     def _sample(self) -> tuple[int, int]:
-        """Read the clock and the counter together several times; return the quickest reading."""
+        """Return a (time, cycle count) pair: of several attempts, the one read closest together."""
         attempts = [(time.monotonic_ns(), self.read(), time.monotonic_ns()) for _ in range(8)]
         before_ns, count, after_ns = min(attempts, key=lambda each: each[2] - each[0])
         return (before_ns + after_ns) // 2, count

@@ -1,4 +1,4 @@
-"""Makes the processor's cycle counter follow the shared clock, without changing any code.
+"""Makes the CPU's cycle counter (TSC) jump along with skipped time, without changing any code.
 
 With PR_SET_TSC, the instructions RDTSC and RDTSCP raise SIGSEGV, and the tracer supplies their
 results. Threads inherit that setting, and keep it across ``exec``. A program's counter gains the
@@ -48,7 +48,7 @@ Caller = Callable[[Thread, int, tuple[int, ...]], int | None]
 
 
 class _Program:
-    """The counter of one process, and its action for SIGSEGV.
+    """The emulated cycle counter of one process, and its action for SIGSEGV.
 
     Attributes:
         start_ns: The time that had been skipped when the program started.
@@ -72,7 +72,7 @@ class _Program:
 
 
 class CycleCounters:
-    """The cycle counters of all traced processes except the root.
+    """The cycle counters of all traced processes, except the process that started the tracer.
 
     Methods raise OSError and ThreadEnded.
 

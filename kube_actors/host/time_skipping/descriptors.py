@@ -1,4 +1,4 @@
-"""Finds the sockets and other descriptors of traced processes that forbid a jump of the clock.
+"""Finds the sockets and other descriptors of traced processes that forbid skipping idle time.
 
 A connection to an untraced peer forbids jumps, since that peer runs on the machine's clock. So do
 bytes that wait for a kernel timer, and pending requests in an io_uring.
@@ -55,7 +55,7 @@ class _Socket:
         return timers is not None and (timers.holds or timers.due_ns != NEVER)
 
     def standing(self) -> tuple[object, ...]:
-        """Return the fields that decide whether the socket has to be watched."""
+        """Return the port, peer and timer state, which decide if the socket blocks clock jumps."""
         return self.port, self.peer, self.awaits_kernel
 
 
@@ -109,7 +109,7 @@ class Descriptors:
                     known.connection.links_changed(opened, now_ns)
 
     def hold(self, processes: Iterable[Process], now_ns: int) -> str:
-        """Return why the clock must not jump while all threads sleep, or "". Sets ``due_ns``."""
+        """Return why sockets forbid a clock jump, or ""; set ``due_ns`` to the next TCP timer."""
         for process in processes:
             if process.has_run:
                 try:
@@ -148,7 +148,7 @@ class Descriptors:
         return any(row[_BACKLOG].strip(b"0") for row in rows)
 
     def _refresh(self, process: Process, now_ns: int) -> None:
-        """Read the connections of a process that has run, and scan for new sockets if necessary."""
+        """Update the sockets of a process that has run, and scan for new sockets if necessary."""
         count, scanned_ns = self._scans.get(process.pid, (0, 0))
         period_ns = _ROOT_SCAN_NS if process.pid == self._root else _SCAN_NS
         is_recent = count and now_ns < scanned_ns + period_ns and not process.has_connected
@@ -208,7 +208,7 @@ class Descriptors:
         return opened
 
     def _read(self, name: str, known: _Socket, now_ns: int) -> bool:
-        """Update what is known about a socket. Return False if the socket has been closed."""
+        """Read a socket's current state from the kernel. Return False if it has been closed."""
         try:
             with closing(self._open(name, known)) as opened:
                 if known.connection and known.connection.is_at_rest(opened):

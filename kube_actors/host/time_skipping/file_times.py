@@ -50,13 +50,13 @@ class FileTimes:
             time.sleep(0.0002)
 
     def shared(self, stamp_ns: int) -> int:
-        """Convert a file's timestamp from the machine's clock to the shared clock."""
+        """Add to a file's timestamp the time that had been skipped when the kernel set it."""
         if stamp_ns in self._named or stamp_ns > time.time_ns():
             return stamp_ns
         return stamp_ns + self._skipped_ns[bisect_right(self._jumped_ns, stamp_ns)]
 
     def note_named(self, process: Process, registers: ptrace.Registers) -> None:
-        """Remember the timestamps that ``utimensat`` sets: they are already on the shared clock."""
+        """Remember the timestamps that ``utimensat`` sets: they already include skipped time."""
         address = registers.arguments[2]
         for seconds, rest_ns in _STAMP.iter_unpack(
             process.clocks.read(address, 32) if address else b""

@@ -28,7 +28,7 @@ _MMSGHDR_SIZE, _TIMEX_STATUS, _TIMEX_TIME, _STA_NANO = 64, 40, 72, 0x2000
 
 
 def may_get_stamps(process: Process, registers: ptrace.Registers) -> bool:
-    """Check whether a starting ``recvmsg`` or ``recvmmsg`` has buffer space for a timestamp."""
+    """Check whether a ``recvmsg`` or ``recvmmsg`` call has buffer space to receive a timestamp."""
     if registers.words[ptrace.ORIG_RAX] == Syscall.RECVMMSG:
         return True
     return all(_CONTROL.unpack(process.clocks.read(registers.arguments[1], _CONTROL.size)))

@@ -1,4 +1,4 @@
-"""The shared clock, and a traced process: its own clocks, its memory and its descriptors.
+"""The clock that includes skipped time (the shared clock), and access to one traced process.
 
 Times are nanoseconds on the shared monotonic clock, unless a name says otherwise.
 """
@@ -58,7 +58,7 @@ class SharedClock:
         self.skipped_ns = 0
 
     def now(self) -> int:
-        """Return the monotonic time."""
+        """Return the machine's monotonic time plus the skipped time, in nanoseconds."""
         return time.monotonic_ns() + self.skipped_ns
 
 
@@ -88,7 +88,7 @@ class Process:
         self._pidfd = ptrace.checked(ptrace.libc.syscall(Syscall.PIDFD_OPEN, pid, 0))
 
     def shift_clocks(self, parent: "Process | None" = None) -> None:
-        """Put the process on the shared clock, when it starts or after ``exec``; its skew stays."""
+        """Add the skipped time to a process's clocks at its start or ``exec``; keep its skew."""
         kept, self._pending = self._pending or self.adjustment, None
         self._release_memory()
         inherited = parent.clocks if parent and parent.is_shifted else None
@@ -127,7 +127,7 @@ class Process:
         return self.adjustment.read(shared_ns, is_wall=is_wall)
 
     def after(self, duration_ns: int) -> int:
-        """Return the shared time at which the process's clock will have advanced by a duration."""
+        """Return the shared clock's time once ``duration_ns`` has passed on the process's clock."""
         if duration_ns > _FOREVER_NS:
             return NEVER
         return self.shared.now() + int(duration_ns / self.adjustment.rate) + 1

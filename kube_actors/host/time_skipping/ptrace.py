@@ -84,7 +84,7 @@ class Registers:
         self.store()
 
     def store(self) -> None:
-        """Write these registers back to the thread."""
+        """Write these registers back to the stopped thread."""
         request(_SETREGS, self._thread, ctypes.addressof(self.words))
 
 
@@ -101,7 +101,7 @@ class SignalInfo(ctypes.Structure):
         request(_GETSIGINFO, thread, ctypes.addressof(self))
 
     def store(self) -> None:
-        """Write these fields back, so that the signal is delivered with them."""
+        """Write this ``siginfo_t`` back to the thread, so that the signal is delivered with it."""
         request(_SETSIGINFO, self._thread, ctypes.addressof(self))
 
 

@@ -72,7 +72,7 @@ def _testing(call: int, index: int, tests: list[_Line]) -> list[_Line]:
 
 
 def _poll_lines(call: int) -> list[_Line]:
-    """Return the filter instructions that report a call in ``POLLS`` if its timeout matters."""
+    """Return the filter instructions that trace a poll-like call if it has a relevant timeout."""
     if call in _BY_ADDRESS:
         return _testing(call, _BY_ADDRESS[call], [(_IF_EQUAL, "allow", "trace", 0)])
     tests = [(_IF_AT_LEAST, "allow", "", 1 << 31), (_IF_AT_LEAST, "trace", "allow", _POLL_MIN_MS)]

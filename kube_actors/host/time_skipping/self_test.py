@@ -1,4 +1,4 @@
-"""A process that tries skipped time on itself, to find out what this machine allows."""
+"""A process that tries to skip its own idle time, to find out whether this machine allows it."""
 
 import os
 import signal

@@ -1,4 +1,4 @@
-"""The client side of skipped time: starts the tracer, sends it requests, and stops it."""
+"""The client side of time skipping: starts the ptrace tracer, sends it requests, and stops it."""
 
 import ctypes
 import json
@@ -32,12 +32,12 @@ for name, path in {list(zip(_PACKAGES, map(str, Path(__file__).parents), strict=
 
 
 class Status(NamedTuple):
-    """The totals of a session of skipped time: its jumps, and what prevented jumps.
+    """How much idle time has been skipped by clock jumps, and what prevented jumps.
 
     Attributes:
         skipped_s: The sum of all jumps.
         jumps: The number of jumps.
-        held_s: For how many real seconds each reason other than work has held the clock.
+        held_s: For how many real seconds each reason other than CPU work has prevented jumps.
     """
 
     skipped_s: float
@@ -46,7 +46,7 @@ class Status(NamedTuple):
 
     @property
     def notes(self) -> list[str]:
-        """A sentence for each reason that has prevented jumps for 1 s or more, longest first."""
+        """A sentence for each reason that prevented clock jumps for 1 s or more, longest first."""
         reasons = (reason for reason, held_s in self.held_s.items() if held_s >= _NOTED_S)
         return [f"some waiting was in real time: {reason}" for reason in reasons]
 
@@ -62,7 +62,7 @@ def _helper(module: str, argument: str = "") -> list[str]:
 
 
 class Session:
-    """Puts this process, and all that it starts, on skipped time. Raises OSError."""
+    """Skips the idle time of this process and of all that it starts. Raises OSError."""
 
     def __init__(self) -> None:
         self._channel, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -105,11 +105,11 @@ class Session:
         return None
 
     def status(self) -> Status:
-        """Ask the tracer how much time has been skipped, and what has prevented jumps."""
+        """Ask the tracer how much time has been skipped, and what has prevented clock jumps."""
         return Status(*(self._ask("status") or (0.0, 0, {"the tracer has failed": math.inf})))
 
     def close(self) -> None:
-        """Kill the processes that were started meanwhile, and return to the machine's clock."""
+        """Kill the processes started during the session, and return to the machine's clock."""
         if self.is_active:
             with closing(ShiftedClocks(self._pid)) as clocks:
                 self._end_tracer()
@@ -252,7 +252,7 @@ def start_file_server(
 
 @contextmanager
 def delayed_by_fault(thread: int) -> Iterator[None]:
-    """Let time be skipped inside the block, although this thread waits for a FUSE file system."""
+    """Keep skipping time inside the block, while an injected FUSE delay blocks ``thread``."""
     _tell("delay", thread, True)
     try:
         yield

@@ -37,7 +37,10 @@ class StartTimes:
         """A corrected time must not change, since programs detect reused PIDs by it."""
 
     def correct(self, process: Process, thread: int, registers: ptrace.Registers) -> None:
-        """Handle the exit of a ``stat`` call. Raises OSError and ThreadEnded."""
+        """After a ``stat`` call on ``/proc/PID/stat``, swap in a copy with a corrected start time.
+
+        Raises OSError and ThreadEnded.
+        """
         call, arguments = registers.words[ptrace.ORIG_RAX], registers.arguments
         if call not in _RESULTS or registers.words[ptrace.RAX]:
             return

@@ -101,7 +101,7 @@ class Connection:
         self._replaced: dict[int, int] = {}
 
     def is_at_rest(self, connection: socket.SocketType) -> bool:
-        """Check cheaply that ``update`` has nothing to do: no timer is due, and no packet moved."""
+        """Check cheaply that no TCP timer is pending and ``TCP_INFO`` has not changed."""
         is_waiting = self.holds or self.due_ns != NEVER
         return not is_waiting and _read_info(connection) == self.info
 

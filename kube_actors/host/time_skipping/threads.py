@@ -42,8 +42,8 @@ _SLEEPS: Final = b"voluntary_ctxt_switches"
 class _State(Enum):
     """The state of a thread's wait, as the tracer knows it.
 
-    A read that finds the thread in a wait leads to ASLEEP, from any state but EXPIRING. A stop
-    leads to INTERRUPTED or UNKNOWN. Only ``expire`` leads to EXPIRING.
+    Finding the thread in a wait leads to ASLEEP, from any state but EXPIRING. A ptrace stop leads
+    to INTERRUPTED or UNKNOWN. Only ``expire`` leads to EXPIRING.
     """
 
     UNKNOWN = auto()
@@ -71,7 +71,7 @@ _SLEEPS_MAX: Final = {_State.ASLEEP: 1, _State.INTERRUPTED: 2}
 
 
 class _Entered(NamedTuple):
-    """A wait, and the arguments of its system call."""
+    """A blocking system call that a thread has entered: its arguments and its decoded ``Wait``."""
 
     arguments: Arguments
     wait: Wait
@@ -129,7 +129,7 @@ class Thread:
             os.close(self._files.pop())
 
     def still_sleeps(self) -> bool:
-        """Check that the thread is still asleep: nothing has woken it since it was read."""
+        """Check that nothing has woken the thread since its state was last read from /proc."""
         line = os.pread(self._files[0], 256, 0)
         is_same = self._state is _State.ASLEEP and line == self._line
         is_stopped = self.is_paused or self.is_delayed
@@ -147,7 +147,7 @@ class Thread:
 
     @property
     def is_known(self) -> bool:
-        """True if ``wait`` remains valid for as long as the thread does not run."""
+        """True if the thread's recorded ``wait`` stays valid until the thread next runs."""
         return self._state is _State.ASLEEP and self.wait is self._last.wait and not self.wait.hold
 
     def read(self) -> Wait:
@@ -263,12 +263,15 @@ class Thread:
 
     @property
     def oversleeps(self) -> bool:
-        """True if the kernel would end the thread's wait later than the shared clock requires."""
+        """True if the kernel's timeout would wake the thread too late, as after a clock jump."""
         is_late = self.wait.is_absolute or self.process.adjustment.drift
         return bool(is_late) or self._skipped_ns != self.process.shared.skipped_ns
 
     def expire(self) -> None:
-        """End the thread's wait, which is due, unless the kernel is about to end it anyway."""
+        """Interrupt the thread's system call, whose timeout is due on the shared clock.
+
+        The thread is left alone if the kernel is about to end the call anyway.
+        """
         oversleeps, self.wait, self.process.cpu_ns = self.oversleeps, WORKING, -1
         if oversleeps and os.pread(self._files[1], 128, 0) == self._runs:
             ptrace.request(ptrace.INTERRUPT, self.number)
@@ -279,14 +282,14 @@ class Thread:
         self.wait, self._state, self._last = WORKING, _State.UNKNOWN, _NO_WAIT
 
     def enters_poll(self, arguments: Arguments) -> None:
-        """Note the start of a wait that the filter reports, or its restart after a stop."""
+        """Note that the thread starts a poll-like call, or restarts it after a ptrace stop."""
         goes_on = self._state is _State.INTERRUPTED and arguments == self._last.arguments
         last = self._last if goes_on else _NO_WAIT
         self.woke()
         self._last, self._poll = last, arguments
 
     def stopped(self, number: int, *, is_delivery: bool) -> None:
-        """Handle a stop for the signal ``number``: end a wait that is due, or keep its deadline."""
+        """Handle a ptrace stop for a signal: time out the thread's call if due, or let it go on."""
         before, self._state, self.wait = self._state, _State.UNKNOWN, WORKING
         if number in _STOP_SIGNALS and self._job_control is _JobControl.NONE:
             self._job_control = _JobControl.SIGNALLED
@@ -315,7 +318,7 @@ class Thread:
             self._state = _State.INTERRUPTED
 
     def discount_stops(self) -> None:
-        """Do not count the ptrace stops since ``stopped`` as new waits of the thread."""
+        """Reread the thread's context switch count, so ptrace stops do not look like new waits."""
         self._sleeps = int(field(self.status(), _SLEEPS))
 
     def _time_out(self, registers: ptrace.Registers) -> None:
@@ -328,7 +331,7 @@ class Thread:
 
 
 def read_threads(process: Process, threads: Collection[Thread], cpu_ns: int) -> list[Thread]:
-    """Read the threads of a process that have run, and return the threads that prevent a jump.
+    """Read the state of a process's threads that have run; return those that block a clock jump.
 
     ``cpu_ns``, the process's CPU time, is exactly the sum of its threads' CPU times. So once the
     threads that have been read account for its growth, no other thread has run.

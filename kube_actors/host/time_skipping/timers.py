@@ -289,7 +289,7 @@ def _mark_of(timerfd: int) -> int:
 
 
 def _park(timerfd: int, mark: int) -> int:
-    """Set a timerfd to the far future with ``mark`` as its interval; return the previous mark."""
+    """Set a timerfd to the far future, with the ID ``mark`` as its interval; return the old ID."""
     old = _Setting()
     ptrace.checked(ptrace.libc.timerfd_settime(timerfd, 0, packed(mark) + _PARKED, old))
     return int(old[0] * SECOND + old[1])

@@ -1,7 +1,7 @@
 """The tracer process, which advances the shared clock whenever every traced thread waits.
 
-The tracer is a child of the root, the process that it traces, and reads the root's requests from a
-socket.
+The root is the process that asked to skip time. The tracer is its child, traces it, and reads its
+requests from a socket.
 """
 
 import ctypes
@@ -47,7 +47,7 @@ _HOLD_REQUESTED: Final = "asked"
 
 
 def _target(exact_ns: int, waits: list[Wait]) -> int:
-    """Choose the time to jump to, so that one jump ends as many waits as possible.
+    """Choose the time for the clock to jump to, so that one jump ends as many waits as possible.
 
     The result is not after ``exact_ns``, and ends no wait later than that wait's slack allows.
     """
@@ -75,7 +75,7 @@ class Tracer:
         self._is_over = self._is_root_waiting = False
 
     def run(self) -> None:
-        """Run the loop until the root process requests a stop or exits."""
+        """Skip idle time until the process that started the tracer requests a stop or exits."""
         self._await_quiet_root()
         self._tree.root.shift_clocks()
         self._channel.send(b'""')
@@ -95,7 +95,7 @@ class Tracer:
             waker = woken.si_signo if woken else None
 
     def finish(self) -> None:
-        """End the descendants, and give the root the machine's clock again."""
+        """Kill the descendants of the tracer's parent, and return the parent to the real clock."""
         tree, end_ns = self._tree, time.monotonic_ns() + _ORPHANS_NS
         while not self._is_root_waiting and tree.processes and time.monotonic_ns() < end_ns:
             tree.handle_events()
@@ -106,7 +106,7 @@ class Tracer:
         tree.handle_events()
 
     def _await_quiet_root(self) -> bool:
-        """Wait a moment for all threads of the root to sleep, so that its vDSO can be changed."""
+        """Wait briefly until all threads of the tracer's parent sleep, so its vDSO can change."""
         for _ in range(200):
             self._tree.handle_events()
             with suppress(FileNotFoundError, ProcessLookupError):
@@ -116,7 +116,7 @@ class Tracer:
         return False
 
     def _still_works(self, *, has_resumed: bool) -> bool:
-        """Check cheaply whether a thread is still working; False if a full read is due."""
+        """Check cheaply whether any thread is still running; False if it is time to reread all."""
         periods = 1 if self._clock.now() >= self._due_ns else self._relaxation
         if time.monotonic_ns() >= self._read_ns + periods * _READ_ALL_NS:
             return False
@@ -127,7 +127,10 @@ class Tracer:
         return has_resumed
 
     def _round(self) -> str:
-        """Jump if all threads wait, and end the due waits. Return what prevented a jump, or ""."""
+        """Advance the clock if all threads wait, and wake those whose timeouts are due.
+
+        Returns what prevented a jump of the clock, or "".
+        """
         hold = self._read_threads()
         timed = [thread for thread in self._tree.all_threads if thread.wait.due_ns != NEVER]
         if self._relaxation > 1:
@@ -142,7 +145,7 @@ class Tracer:
         return hold
 
     def _read_threads(self) -> str:
-        """Read the threads of each process that has run. Return what prevents a jump, or ""."""
+        """Read the thread states of each process that has run. Return what blocks a jump, or ""."""
         self._read_ns, self._working, reason = time.monotonic_ns(), [], ""
         for pid, process in self._tree.processes.items():
             try:
@@ -221,7 +224,7 @@ class Tracer:
         return self._tree.timers.fire(now_ns) or bool(due)
 
     def _serve(self) -> bool:
-        """Carry out the root's pending requests, and return whether there were any."""
+        """Carry out the pending requests of the tracer's parent; return whether there were any."""
         had_any = False
         while not self._is_over:
             try:

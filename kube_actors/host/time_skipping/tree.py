@@ -1,4 +1,4 @@
-"""The tree of traced processes: the root and its descendants, followed through ptrace events."""
+"""The tree of traced processes: the tracer's parent (the root) and its descendants."""
 
 import os
 import signal
@@ -77,7 +77,7 @@ class Tree:
             thread.is_delayed, thread.process.cpu_ns = is_delayed, -1
 
     def prepare_counters(self) -> str:
-        """Prepare the cycle counters for a jump. Return what prevents the jump, or ""."""
+        """Prepare each process's cycle counter for a clock jump. Return what blocks it, or ""."""
         for process in self.processes.values():
             try:
                 if hold := self.counters.prepare_jump(process, self.threads[process.pid].values()):
@@ -87,7 +87,7 @@ class Tree:
         return ""
 
     def kill_descendants(self) -> None:
-        """Kill every process except the root, and wait until all have exited."""
+        """Kill every traced process except the tracer's parent, and wait until all have exited."""
         while others := self.processes.keys() - {self.root.pid}:
             for pid in others:
                 with suppress(OSError):
@@ -180,7 +180,7 @@ class Tree:
         return ptrace.CONT
 
     def _correct(self, thread: Thread, registers: ptrace.Registers) -> None:
-        """Handle the exit of a call whose result may hold a time."""
+        """Add the skipped time to any timestamps in the result of a finished system call."""
         call, process = registers.words[ptrace.ORIG_RAX], thread.process
         # This syscall stop takes the place of the stop for PTRACE_INTERRUPT.
         if registers.words[ptrace.RAX] in INTERRUPTIONS:
@@ -199,7 +199,7 @@ class Tree:
             self.timers.count_awaited_overruns(process, registers.arguments[1])
 
     def _answer(self, thread: Thread, registers: ptrace.Registers) -> int:
-        """Handle a call that the filter reported; return the ptrace request to resume with."""
+        """Handle a system call that seccomp trapped; return the ptrace request to resume with."""
         call, process = registers.words[ptrace.ORIG_RAX], thread.process
         if call in seccomp.POLLS or call in seccomp.RECEIVES or call == Syscall.RT_SIGTIMEDWAIT:
             thread.enters_poll(registers.arguments)

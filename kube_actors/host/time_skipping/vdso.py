@@ -77,12 +77,12 @@ class Adjustment(NamedTuple):
         return 1 + self.drift / _ONE
 
     def read(self, shared_ns: int, *, is_wall: bool) -> int:
-        """Return what the process reads when the shared clock of that kind shows ``shared_ns``."""
+        """Convert ``shared_ns``, a wall or monotonic time, to what this skewed process reads."""
         base, offset = self[3:] if is_wall else self[1:3]
         return shared_ns + offset + ((shared_ns - base) * self.drift >> 32)
 
     def changed(self, skipped_ns: int, offset_s: float, rate: float) -> "Adjustment":
-        """Return an adjustment with a new wall offset and rate. Monotonic clocks do not step."""
+        """Return a copy with a new wall-clock offset and rate; monotonic clocks stay continuous."""
         steady_ns, wall_ns = time.monotonic_ns() + skipped_ns, time.time_ns() + skipped_ns
         gained_ns = self.read(steady_ns, is_wall=False) - steady_ns
         drift = round((rate - 1) * _ONE)
@@ -172,7 +172,7 @@ class ShiftedClocks:
         self.syscall_at, self.scratch_at = self._stub + _SYSCALL, self._stub + _SCRATCH
 
     def _inherit(self, parent: "ShiftedClocks") -> bytes:
-        """Return the stub and its data if they are at the parent's address, or empty bytes."""
+        """Return the clock stub and its data, if inherited from ``parent``; else empty bytes."""
         self._start: int = parent._start
         self._stub: int = parent._stub
         with suppress(OSError):
@@ -181,7 +181,7 @@ class ShiftedClocks:
         return b""
 
     def _install(self, pid: int) -> bytes:
-        """Make the vDSO's functions jump to the stub, and return the stub and its data."""
+        """Patch the vDSO's time functions to jump to our stub; return the stub and its data."""
         layout, self._start = _layout(), _mapping(pid).start
         if self.read(self._start, 64) != layout.image[:64]:
             raise OSError("the process is not a 64-bit one")
@@ -194,13 +194,14 @@ class ShiftedClocks:
         return found
 
     def skip_to(self, skipped_ns: int) -> None:
-        """Set all clocks ``skipped_ns`` ahead of the machine's. No thread may be running."""
+        """Set the process's clocks ``skipped_ns`` ahead of the machine's. No thread may run."""
         os.pwrite(self._memory, skipped_ns.to_bytes(8, "little"), self._stub + _SKIPPED)
 
     def adjust(self, adjustment: Adjustment) -> None:
         """Set the skew and drift of the clocks.
 
-        The unused copy is written and then selected, so no thread reads a half-written value.
+        The process has two copies of these values. The unused copy is written and then selected, so
+        no thread reads a half-written value.
         """
         self._selected ^= _ADJUSTMENT.size
         self.write(self._stub + _ADJUSTMENTS + self._selected, _ADJUSTMENT.pack(*adjustment))

@@ -1,7 +1,7 @@
 """Decodes a sleeping thread's system call into its deadline and the result of its timeout.
 
-The shared clock is never behind the machine's, so the timeout that a program gave the kernel is an
-upper bound. No argument has to be changed: the tracer only ends waits early.
+Skipping time only moves the clock ahead, so the kernel's own timeout never fires too early. No
+argument has to be changed: the tracer only ends waits early.
 """
 
 import ctypes
@@ -52,7 +52,7 @@ _FUTEX_WAIT_REQUEUE_PI, _FUTEX_LOCK_PI2 = 11, 13
 
 
 class Wait(NamedTuple):
-    """A wait of one thread.
+    """A thread's blocking system call: when it times out, and what it then returns.
 
     Attributes:
         due_ns: When the wait times out.
@@ -80,7 +80,7 @@ WORKING: Final = Wait(hold=WORKS)
 
 
 def not_understood(process: Process, call: int, detail: str = "") -> Wait:
-    """Return a wait that prevents jumps, so that the kernel ends the call at the right time."""
+    """Describe an unknown blocking call: it prevents clock jumps, so the kernel times it out."""
     name = syscall_name(call)
     return Wait(hold=f"{process.name} waits in {name}{detail}, which is not understood")
 
@@ -193,7 +193,7 @@ def _has_timeout(process: Process, call: int, descriptor: int) -> bool:
 
 
 def _has_unknown_deadline(process: Process, call: int, arguments: Arguments) -> bool:
-    """Check for a call with several steps, of which only some may be subject to a timeout."""
+    """Check for a call such as ``splice``, whose timeout applies to only some of its steps."""
     if call == Syscall.SPLICE:
         ends = ((Syscall.READ, arguments[0]), (Syscall.WRITE, arguments[2]))
         return any(_has_timeout(process, *end) for end in ends)
@@ -223,7 +223,7 @@ def _transfer(process: Process, call: int, descriptor: int, foreign: Collection[
 
 
 def survives_interruption(call: int, arguments: Arguments) -> bool:
-    """Check that a stop cannot make a call return with only a part of its data transferred."""
+    """Check that a ptrace stop cannot make a call return with only part of its data transferred."""
     if call == Syscall.RECVFROM:
         return not arguments[3] & socket.MSG_WAITALL
     return call not in _WRITES and call not in (Syscall.RECVMSG, Syscall.RECVMMSG)
@@ -239,7 +239,7 @@ def restarted_call(sleeps_in: bytes, arguments: Arguments) -> int:
 
 
 def decode(process: Process, call: int, arguments: Arguments, foreign: Collection[str]) -> Wait:
-    """Decode a wait that has just begun. Raises OSError or ValueError if the wait has ended.
+    """Decode a blocking call that has just begun. Raises OSError or ValueError if it has ended.
 
     ``foreign`` names the pipes, sockets and terminals that lead outside the traced processes.
     """

@@ -35,7 +35,7 @@ _CERTIFICATE_DIRECTORY = "/tmp/k8s-webhook-server/serving-certs"
 
 @frozen
 class Deployment:
-    """An operator's installation; ``read_deployment`` creates it.
+    """The manifests that install an operator, ready to apply; ``read_deployment`` creates it.
 
     Attributes:
         objects: What is applied before the operator starts. Its own workload has no replicas.
@@ -46,7 +46,7 @@ class Deployment:
         notes: The differences from a real installation.
         no_args: Whether the container's arguments are kept from the operator.
         host_network: Whether a ``Command`` shares this machine's network.
-        origin: The arguments of ``read_deployment`` that made this installation.
+        origin: The arguments of ``read_deployment`` that made this object.
         whole_pod: ``pod`` with all its containers, of which the operator's is the first.
         program_notes: The ``notes`` that do not apply to the operator's own image.
         workload: The operator's Deployment or StatefulSet as it ships.
@@ -65,7 +65,7 @@ class Deployment:
     workload: Object | None = field(default=None, repr=False)
 
     def for_image(self) -> "Deployment":
-        """Return the installation for an ``OperatorImage``. Raises ValueError if it has no pod."""
+        """Adapt this deployment to run the operator's image. Raises ValueError without a pod."""
         if not self.whole_pod or self.host_network:
             lack = "leave out --host-network" if self.pod else "the manifests have no Deployment"
             raise ValueError(lack)
@@ -106,7 +106,7 @@ def read_deployment(
     host_network: bool = False,
     certificates: Sequence[str] = (),
 ) -> Deployment:
-    """Render an operator's installation, and find the operator in it.
+    """Render the manifests that install an operator, and find the operator's workload in them.
 
     Args:
         source: A Helm chart, a kustomization, manifests, or a sequence of these.
@@ -164,7 +164,7 @@ def read_deployment(
 
 
 def with_namespaces(objects: Sequence[Object], more: Sequence[str | None] = ()) -> list[Object]:
-    """Prepend the missing Namespaces that the objects use, or that ``more`` names."""
+    """Prepend any missing Namespace that the objects use, or that is named in ``more``."""
     metadata = [(obj["kind"], obj.get("metadata") or {}) for obj in objects]
     needed = dict.fromkeys([*more, *(meta.get("namespace") for _, meta in metadata)])
     existing = {
@@ -193,7 +193,7 @@ def _describe(obj: Object) -> str:
 
 
 def _validate_and_prune(obj: Object) -> str:
-    """Reject fields of the wrong type early, since we read them before the API does.
+    """Reject manifest fields of the wrong type early, since we read them before the API does.
 
     Unknown fields are removed, as the API does without strict validation; the result names them.
     """
@@ -264,7 +264,7 @@ def _find_workload(objects: Sequence[Object], name: str) -> Object | None:
 
 
 def _installable(objects: Sequence[Object], namespace: str) -> tuple[list[Object], list[str]]:
-    """Give objects the namespace, and leave out the objects that need other software."""
+    """Default the objects' namespace, and leave out the objects that need other software."""
     specs = [obj.get("spec") or {} for obj in objects if obj["kind"] == "CustomResourceDefinition"]
     scopes = {
         (spec.get("group"), (spec.get("names") or {}).get("kind")): spec.get("scope")
@@ -346,7 +346,7 @@ def _likelihood(container: Object, workload: Object) -> tuple[bool, ...]:
 
 
 def _companions(pod: Object, objects: Sequence[Object]) -> Iterator[Object]:
-    """Yield the default service account, and a simulated pod if the operator may read its pod."""
+    """Yield the default service account if needed, and the pod if the operator may look it up."""
     spec = pod["spec"]
     (container,) = pod["spec"]["containers"]
     account = _object("ServiceAccount", name="default", namespace=pod["metadata"]["namespace"])
@@ -366,7 +366,7 @@ def _companions(pod: Object, objects: Sequence[Object]) -> Iterator[Object]:
 def _provide_certificates(
     objects: Sequence[Object], pod: Object, paths: Sequence[str]
 ) -> tuple[list[Object], dict[str, bytes]]:
-    """Make webhooks trust our authority; return the missing TLS Secrets and the pod's files."""
+    """Make webhooks trust the test's CA; return the missing TLS Secrets and the pod's files."""
     configs = list(client_configs(objects))
     namespace = pod["metadata"]["namespace"]
     keys_by_secret: dict[tuple[str, str], list[str]] = {}

@@ -15,7 +15,7 @@ _FREE_FORM = ("data", "stringData", "annotations", "labels", "matchLabels", "sel
 
 
 def fill_placeholders(objects: Sequence[Object], namespace: str) -> list[str]:
-    """Fill the placeholders of built-in ``objects`` in place; return a note if there were any."""
+    """Replace placeholders in built-in ``objects`` in place; return a note on the fields filled."""
     filled = [
         f"{field} of {obj['kind']}"
         for obj in objects

@@ -132,7 +132,7 @@ class Pod:
             self._stage.tasks.start_soon(self._sync_volumes, pod)
 
     def _resolve_volumes(self, pod: Object, sources: Sources) -> dict[str, bytes]:
-        """Return the volumes' files for a local program; an image gets real volumes instead."""
+        """Return the files of the pod's volumes; none for an image, which gets real volumes."""
         if self._stage.pod:
             self._stage.pod.resolve(sources)
         return {} if self._stage.pod else volume_files(pod, sources)
@@ -156,7 +156,7 @@ class Pod:
     async def follow_files(
         self, report: Callable[[dict[str, str]], None], period_s: float, ignored: Sequence[str]
     ) -> None:
-        """Keep reporting the files that the operator writes, except the ``ignored`` patterns."""
+        """Periodically ``report`` the files that the operator wrote, except ``ignored`` paths."""
 
         def is_compared(path: str) -> bool:
             return path not in self._files and not any(fnmatchcase(path, glob) for glob in ignored)
@@ -176,13 +176,13 @@ class Pod:
         return {path: digest for path, digest in hashes.items() if path not in self._files}
 
     def life(self) -> OperatorInstance:
-        """Return a new instance of the operator, in this pod."""
+        """Create a new instance of the operator in this pod, for its next start."""
         self._instance = self._operator.life(self._stage)
         self._instance_count = self._instance_count + 1
         return self._instance
 
     def suspend(self) -> bool:
-        """End the operator's process before a fork; return whether ``resume`` can follow."""
+        """End the operator's process before the run is forked; True if ``resume`` is possible."""
         # Only the last instance is rebuilt, so the files of an earlier one would be missing.
         suspended = isinstance(self._instance, Resumable) and self._instance.suspend()
         return self._instance_count == (1 if suspended else 0)

@@ -1,4 +1,4 @@
-"""The files that the operator has written to its volumes, as objects that runs can compare."""
+"""Reads the files that the operator has written to its volumes, to compare them between runs."""
 
 import hashlib
 import os
@@ -25,7 +25,7 @@ def writable_mounts(pod: Object) -> list[str]:
 
 
 def unseen_mounts(pod: Object, *, is_process: bool) -> list[str]:
-    """Return the writable mount paths at which the operator sees the host's directory instead."""
+    """Return the writable mount paths that show a host directory instead of the pod's volume."""
     return [
         path for path in _writable(pod) if path == "/tmp" or (is_process and os.path.isdir(path))
     ]
@@ -42,7 +42,7 @@ def _writable(pod: Object) -> list[str]:
 
 
 def move_shared_tmp(container: Object, containers: Sequence[Object]) -> list[str]:
-    """Remount a shared output volume from /tmp to another path; return a note if it moved.
+    """Move a volume that containers share at /tmp to another path; return a note if it moved.
 
     The machine's /tmp must stay visible. The container's variables and arguments are changed to
     match.
@@ -69,7 +69,7 @@ def move_shared_tmp(container: Object, containers: Sequence[Object]) -> list[str
 
 
 def summarize(content: bytes) -> str:
-    """Return the part of a file that runs compare: a hash, since the file may hold a secret.
+    """Return what is compared of a file between runs: a hash, since the file may hold a secret.
 
     The bytes of a log or a database depend on how the state was reached, so they are not compared.
     """

@@ -1,4 +1,4 @@
-"""The files and network access that each discovered build needs outside the sandbox."""
+"""Sandboxes the command that builds an operator, allowing only the files and network it needs."""
 
 import os
 import re
@@ -17,7 +17,7 @@ _COMPILED = r"(\.[cm]?js|\.d\.ts)(\.map)?"
 
 
 class _Needs(NamedTuple):
-    """A build's needs: ``outputs`` matches the files that it replaces, and ``text`` names them."""
+    """What a build may change: ``outputs`` matches its output files; ``text`` describes them."""
 
     outputs: str
     text: str
@@ -81,7 +81,7 @@ def _go_caches() -> list[str]:
 
 
 def _typescript_outputs(folder: Path) -> str:
-    """Match the JavaScript in a project's output directories, or else beside its sources."""
+    """Return a pattern for the JavaScript files that compiling a TypeScript project writes."""
     repository = Repository()
     settings = "".join(map(repository.text, repository.named(r"tsconfig.*\.json")))
     declared = re.findall(r'"outDir"\s*:\s*"([^"]+)"', re.sub(r"(?m)^\s*//.*", "", settings))

@@ -1,4 +1,4 @@
-"""Ranks the values that a repository offers for each option that the user has not given."""
+"""Ranks the ways to run a repository's operator, to fill in options that the user left out."""
 
 import re
 import shlex
@@ -46,7 +46,7 @@ _IMAGE = Choice("operator-image", True, "there is no source to run")
 
 @frozen
 class Candidate:
-    """One way to run the operator. ``extras`` are the further options of its cluster and pod."""
+    """One way to run the operator, as options for its manifests, its program and any ``extras``."""
 
     installation: Sequence[Choice]
     program: Sequence[Choice]
@@ -55,7 +55,7 @@ class Candidate:
 
     @property
     def choices(self) -> list[Choice]:
-        """All options of the candidate."""
+        """All ``kube-actors test`` options for this way to run the operator."""
         return [*self.installation, *self.program, *self.extras]
 
     @property
@@ -100,7 +100,7 @@ class Candidates:
         self.needs_inputs = not (has_inputs or any(map(has_custom_group, self.setup)))
 
     def ranked(self, passed_over: Callable[[str], None]) -> Iterator[Candidate]:
-        """Yield the candidates; ``passed_over`` gets the error of each chart that does not render.
+        """Yield the candidates, best first; ``passed_over`` gets each chart's rendering error.
 
         Raises:
             NotDiscovered: No program was found.
@@ -154,7 +154,7 @@ class Candidates:
         return Candidate(installation, [_IMAGE], extras, deployment)
 
     def image_advice(self, candidate: Candidate) -> str:
-        """Return the commands that test the image of a candidate whose source does not run."""
+        """Suggest commands that test the operator's image, for when its source does not run."""
         pod = candidate.deployment.pod if candidate.deployment else None
         image = pod["spec"]["containers"][0].get("image", "") if pod else ""
         options = [choice[:2] for choice in candidate.installation if pod]
@@ -171,7 +171,7 @@ class Candidates:
         return "\n  ".join([heading, *map(shlex.join, commands)])
 
     def _of_named_program(self, deployment: Deployment | None) -> list[list[Choice]]:
-        """List the sets of options to try with the user's program, ending with the empty set."""
+        """List the sets of extra options to try with the user's program; the last is empty."""
         option = "python" if "python" in self.given else "operator"
         found: list[list[Choice]] = []
         with suppress(NotDiscovered):
@@ -230,7 +230,7 @@ class Candidates:
 
 
 def discover(given: Mapping[str, Any], *, as_process: bool = False) -> Iterator[Choice]:
-    """Yield the likeliest options that ``given`` lacks, without running anything.
+    """Yield the likeliest test options that the user has not given, without running anything.
 
     ``given`` has the values of the user's options, by their names without dashes. With
     ``as_process``, a Python operator is run by ``--operator``.
@@ -260,7 +260,7 @@ def discover(given: Mapping[str, Any], *, as_process: bool = False) -> Iterator[
 
 
 def no_installation(errors: Sequence[str]) -> NotDiscovered:
-    """Return the error for a repository in which no installation can be rendered."""
+    """Return the error for a repository in which the operator's manifests cannot be rendered."""
     problem = errors[0] if errors else "no chart or Deployment was found"
     return NotDiscovered(
         f"{problem}; --set and --values pass values, and --from names other manifests"
@@ -268,7 +268,10 @@ def no_installation(errors: Sequence[str]) -> NotDiscovered:
 
 
 def _expected_observation(candidates: Candidates, candidate: Candidate) -> Observation:
-    """Guess what a trial would see. An operator without CRDs is assumed to install them."""
+    """Guess the served kinds and the operator's watches, without running the operator.
+
+    If the operator's manifests have no CRDs, the operator is assumed to install them itself.
+    """
     deployment = candidate.deployment
     objects = [*(deployment.objects if deployment else ()), *candidates.setup]
     if not _has_definitions(objects):

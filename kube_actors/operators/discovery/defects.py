@@ -16,7 +16,7 @@ _OF_THIS_MACHINE = ("PYTHONPATH", "ENABLE_WEBHOOKS")
 
 
 class Defects:
-    """Rejects workarounds that would hide an error in the manifests. ``found`` lists the errors."""
+    """Rejects automatic fixes that would hide an error in the manifests; ``found`` lists errors."""
 
     def __init__(self, deployment: Deployment | None, inputs: Inputs) -> None:
         self.found: dict[str, None] = {}
@@ -26,7 +26,7 @@ class Defects:
         self._inputs = inputs
 
     def allows_option(self, choice: Choice, record: Record) -> bool:
-        """Check whether an option that the trial in ``record`` suggests may be added."""
+        """Check that adding an option to fix the run ``record`` would hide no manifest error."""
         name = str(choice.value).partition("=")[0]
         if choice.option == "setup":
             return all(self.allows_object(obj, record) for obj in render(str(choice.value)))
@@ -44,7 +44,10 @@ class Defects:
         return True
 
     def allows_object(self, obj: Object, record: Record, of_input: Collection[str] = ()) -> bool:
-        """Check whether a missing object may be supplied; the input refers to ``of_input``."""
+        """Check that creating a missing object for the operator would hide no manifest error.
+
+        ``of_input`` has the names to which the sample object under test refers.
+        """
         kind, name, own = obj["kind"], obj["metadata"]["name"], self._deployment
         served = served_kinds(list(record.end.values()))
         plurals = [each.plural for each in served if each.kind == kind]
@@ -63,7 +66,7 @@ class Defects:
         return True
 
     def _allows_variable(self, name: str) -> bool:
-        """Check whether the pod leaves a variable blank, or may read it from a user's object."""
+        """Check that the pod leaves an environment variable blank, or to a user's own object."""
         for variable in self._container.get("env") or ():
             if variable.get("name") == name:
                 return not (variable.get("value") or "valueFrom" in variable)

@@ -1,4 +1,4 @@
-"""Ranks the sample objects that may give an operator work, and adapts them to its watches."""
+"""Ranks the sample objects that may give an operator work, and adapts them to what it watches."""
 
 import json
 import re
@@ -60,12 +60,12 @@ class Input:
 
     @property
     def is_made_up(self) -> bool:
-        """True if the input is generated, since the repository has no such sample."""
+        """True if the objects are generated, since the repository has no such sample."""
         return not self.sample.path.parts
 
     @property
     def update(self) -> list[Object]:
-        """A second step for built-in kinds: new data in ConfigMaps and Secrets, or a rollout."""
+        """Changed built-in objects for a second test step: new config data, or a new rollout."""
         objects = () if has_custom_group(self.main) or self.wait_s else self.objects
         changed = [
             obj | {"data": obj["data"] | {"added": "Mg=="}}
@@ -100,7 +100,7 @@ def inline(objects: Sequence[Object]) -> str:
 
 
 def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
-    """Yield the options that apply an input; their reason lists the other ``ranked`` kinds."""
+    """Yield the test options that apply the ``chosen`` objects; mention other ``ranked`` kinds."""
     kind, sample = chosen.main["kind"], chosen.sample
     is_whole = sample.is_file and chosen.objects == sample.objects
     value = sample.path.as_posix() if is_whole else inline(chosen.objects)
@@ -129,7 +129,7 @@ def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
 
 
 class Inputs:
-    """The inputs that a repository offers. ``samples`` finds and caches samples by kind."""
+    """Finds and ranks a repository's sample objects for the operator; ``samples`` caches them."""
 
     def __init__(self, repository: Repository) -> None:
         self.repository = repository
@@ -137,7 +137,7 @@ class Inputs:
         self._is_marker = cache(self._source_names)
 
     def custom(self, seen: Observation) -> list[Input]:
-        """Rank the samples of custom resources, and then objects generated from their schemas."""
+        """Rank the repository's sample custom resources, then objects generated from the CRDs."""
         kinds = [kind for kind in seen.kinds if kind.definition]
         kinds = [kind for kind in kinds if seen.watches_of(kind)] or kinds
         samples = self._of_kinds(kinds) + [
@@ -206,7 +206,7 @@ class Inputs:
 
     @cached_property
     def _markers(self) -> list[dict[str, str]]:
-        """The operator's labels and annotations, with the documented value or else "true"."""
+        """The labels and annotations that may trigger the operator, as documented or "true"."""
         repository = self.repository
         docs = sorted(repository.named(DOCS), key=lambda path: path.stem != "README")
         found: dict[str, str] = {}
@@ -247,7 +247,7 @@ class Inputs:
 
 
 def _made_up(kinds: dict[str, str], marker: dict[str, str], seen: Observation) -> Iterator[Input]:
-    """Yield an input of generated objects, with the operator's labels and annotations."""
+    """Yield generated objects of ``kinds``, labelled and annotated with ``marker`` if given."""
     labels = {
         key: text for key, text in marker.items() if re.fullmatch(r"\w([\w.-]{,61}\w)?", text)
     }
@@ -282,7 +282,7 @@ def _installs(sample: Sample) -> bool:
 
 
 def _varied(ranked: Sequence[Input]) -> list[Input]:
-    """Interleave the kinds, so that a kind with many samples does not use up the trials."""
+    """Interleave samples by kind, so that a kind with many samples does not use up the attempts."""
     counts: Counter[tuple[str, bool]] = Counter()
 
     def turn(candidate: Input) -> int:
@@ -336,7 +336,7 @@ def _on_existing_node(obj: Object) -> Object:
 
 
 def _selected(labels: dict[str, str], selector: str) -> dict[str, str]:
-    """Change labels so that a selector matches them."""
+    """Change labels so that a label selector matches them."""
     labels = dict(labels)
     with suppress(StatusError):
         for term in parse_label_selector(selector).requirements:

@@ -26,9 +26,9 @@ Reader = Callable[[Sequence[Choice]], Deployment]
 def find_installations(
     repository: Repository, read: Reader, passed_over: Callable[[str], None]
 ) -> Iterator[list[Choice]]:
-    """Yield the options of each installation; a workload without roles comes last.
+    """Yield the options for each set of manifests that installs the operator; without RBAC last.
 
-    ``passed_over`` gets the error of each installation that cannot be rendered.
+    ``passed_over`` gets the error of each set that cannot be rendered.
     """
     unbound: list[Choice] = []
     has_found = False
@@ -65,7 +65,7 @@ def find_installations(
 
 
 def _own_image(repository: Repository) -> str:
-    """Return the pattern of an image that is named after the project."""
+    """Return a regular expression for image names that are named after the project."""
     modules = re.findall(r"(?m)^module \S*?([\w.-]+)(?:/v\d+)?$", repository.text(Path("go.mod")))
     names = "|".join(map(re.escape, [Path.cwd().name, *modules]))
     return rf"(\S*/)?(?i:{names})\b"
@@ -77,14 +77,14 @@ def _has_own_image(repository: Repository, source: Path) -> bool:
 
 
 def has_roles(deployment: Deployment) -> bool:
-    """Check whether an installation has a role or a binding."""
+    """Check whether the operator's manifests have an RBAC role or role binding."""
     return any(re.fullmatch("(Cluster)?Role(Binding)?", obj["kind"]) for obj in deployment.objects)
 
 
 def missing_access(deployment: Deployment, *, is_example: bool) -> list[Object]:
-    """Return the service account that an installation lacks, and a binding to all permissions.
+    """Return the service account and the cluster-admin binding that the manifests may lack.
 
-    An installation with roles gets neither, as a mistake in its roles must not be hidden. The
+    Manifests with roles get neither, as a mistake in the roles must not be hidden. The
     exception is an example, which may expect its reader to bind the roles.
     """
     if has_roles(deployment) and not is_example:
@@ -106,7 +106,7 @@ def missing_access(deployment: Deployment, *, is_example: bool) -> list[Object]:
 def _renderable(
     repository: Repository, choices: list[Choice], read: Reader
 ) -> Iterator[list[Choice]]:
-    """Yield the options that render a chart, with its required values, for each likely workload."""
+    """Yield ``choices`` plus any values that a chart requires, once per possible workload."""
     try:
         read(choices)
     except AmbiguousWorkload as error:
@@ -165,7 +165,7 @@ def _candidates(repository: Repository) -> Iterator[list[Path]]:
 
 
 def _with_neighbours(repository: Repository, workload: Path) -> list[Path]:
-    """Add the files beside a workload that hold only its roles or similar supporting objects."""
+    """Add the files next to a workload's manifest that hold only RBAC or similar objects."""
 
     def names(path: Path) -> set[tuple[str, str]]:
         return {(obj["kind"], obj["metadata"]["name"]) for obj in repository.objects(path)}

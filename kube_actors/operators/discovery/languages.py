@@ -28,9 +28,10 @@ _JARS = ("*/quarkus-app/quarkus-run.jar", "target/*.jar", "build/libs/*.jar")
 
 
 def find_other_programs(layout: Layout, command: Sequence[str]) -> Iterator[list[Choice]]:
-    """Yield the options of each program, ending with ``operator``. ``command`` is the image's.
+    """Yield the test options for each Rust, Java, Node.js or script program in the repository.
 
-    Raises NotDiscovered at the end if a project lacks its dependencies or its build.
+    ``command`` is the image's command. The last option is always ``operator``. Raises NotDiscovered
+    at the end if a project lacks its dependencies or its build.
     """
     repository, problems = layout.repository, []
     for pattern, find in (

@@ -39,7 +39,7 @@ class Layout:
                 self.copies.append((PurePosixPath(target, name), local))
 
     def copied(self, name: str) -> Path | None:
-        """Return the file or directory that the Dockerfile copies to a path."""
+        """Return the repository's file or directory that the Dockerfile copies to an image path."""
         path = PurePosixPath(self.image.working_dir, name)
         for target, source in self.copies:
             if not path.is_relative_to(target):
@@ -50,7 +50,7 @@ class Layout:
         return None
 
     def file(self, name: str) -> Path | None:
-        """Return the file that is copied to a path, or else the file with the most similar path."""
+        """Return the repository's file for an image path, or the file with the closest path."""
         if (local := self.copied(name)) and local.is_file():
             return local
         parts = PurePosixPath(name).parts
@@ -73,7 +73,7 @@ class Layout:
 
 
 def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:
-    """Yield options that provide the image's files whose paths the source or ``mentions`` name."""
+    """Yield ``--copy`` options for the image's files that the source or ``mentions`` refer to."""
     repository = layout.repository
     texts = [
         repository.source,

@@ -122,7 +122,7 @@ def schema_of(api_version: str, crd: Object) -> Object:
 
 
 def _plausible(value: Any, year: str) -> Any:
-    """Point generated references at a Deployment, and move generated dates to the given year."""
+    """Make a generated object realistic: references name a Deployment, dates are in ``year``."""
     if isinstance(value, str):
         return re.sub(rf"^{_YEAR}(?=-\d\d-\d\d)", year, value)
     if isinstance(value, list):
@@ -149,7 +149,7 @@ def mended(value: Any, schema: Object, path: Sequence[str]) -> Any:
 
 
 def consumer(claim: Object) -> Object:
-    """Return a pod that uses a claim, since a claim may stay unbound until a pod uses it."""
+    """Return a pod that mounts a PersistentVolumeClaim, which may stay unbound until then."""
     metadata = claim["metadata"]
     pod = minimal("v1", "Pod", {key: metadata[key] for key in metadata.keys() & {"namespace"}})
     volume = {"name": "data", "persistentVolumeClaim": {"claimName": metadata["name"]}}

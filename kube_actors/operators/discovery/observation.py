@@ -1,4 +1,4 @@
-"""The facts that a trial learns from the running operator, and the grade of its reaction. Pure."""
+"""What a short trial run learns about the operator, and a grade for how it reacted. Pure."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -102,7 +102,7 @@ def served_kinds(objects: Sequence[Object]) -> list[Served]:
 
 
 class Grade(IntEnum):
-    """How well an operator reacted to an input. ``UNFINISHED`` and better are worth testing."""
+    """How well an operator reacted to sample objects; from ``UNFINISHED`` up, they suit a test."""
 
     REJECTED = 0
     IDLE = 1
@@ -119,7 +119,7 @@ class Grade(IntEnum):
 
 
 class Reaction(NamedTuple):
-    """A grade with its evidence, and the part of the run in which it was seen.
+    """The operator's graded reaction to sample objects, with the evidence from the run.
 
     ``complaint`` is the error that the operator or the cluster gave, if any.
     """
@@ -131,19 +131,19 @@ class Reaction(NamedTuple):
 
 
 def work_in(record: Record) -> list[Work]:
-    """Return an operator's real work, except its own installation; status changes come last."""
+    """Return the operator's effects, except bookkeeping and its own installation; statuses last."""
     work = (w for w in real_work(record.moments) if not _INSTALLATION.fullmatch(w.key.resource))
     return sorted(work, key=lambda each: each.is_status)
 
 
 def denied_requests(record: Record) -> list[Traced]:
-    """Return the forbidden requests, without bookkeeping and probes for CRDs."""
+    """Return the requests that got a 403, except on Events, Leases or to discover CRDs."""
     denied = (line for line in record.lines if line.code == 403 and line.resource not in NOISE)
     return [line for line in denied if not _PROBE.fullmatch(line.about)]
 
 
 def assess(record: Record) -> Reaction:
-    """Grade the part of a run that followed one input."""
+    """Grade the operator's reaction, from the part of a run after sample objects were applied."""
     work = work_in(record)
     step = record.moments[-1].step if record.moments else 0
     goals = [unmet for unmet in unmet_goals(record, step) if unmet.sign is not Sign.NO_WRITE]
@@ -173,7 +173,7 @@ def assess(record: Record) -> Reaction:
 
 
 def _is_stuck(unmet: Unmet) -> bool:
-    """Check for a sign of unfinished work that a better input, and no real server, may remove."""
+    """Check for unfinished work that better sample objects may fix, without any external server."""
     is_claim = unmet.key is not None and unmet.key.resource == "persistentvolumeclaims"
     return unmet.sign in _STUCK or is_claim or "not found" in unmet.message
 

@@ -71,7 +71,7 @@ def find_programs(repository: Repository, deployment: Deployment | None) -> Iter
 
 
 class _Finder:
-    """Yields the options of the programs that may be the operator of one installation."""
+    """Finds the repository's programs that may be the operator of one set of manifests."""
 
     def __init__(self, repository: Repository, deployment: Deployment | None) -> None:
         container = deployment.pod["spec"]["containers"][0] if deployment and deployment.pod else {}
@@ -88,7 +88,7 @@ class _Finder:
         )
 
     def in_image(self) -> Iterator[list[Choice]]:
-        """Yield the program of the likeliest image only, since other images may be node agents."""
+        """Yield the options for the likeliest image's program; other images may be node agents."""
         is_go = _GO_OPERATOR.search(self._repository.source) or not _PYTHON_OPERATOR.search(
             self._repository.source
         )
@@ -132,7 +132,7 @@ class _Finder:
             yield [*options, last._replace(value=line), *parts, *self._variables(layout)]
 
     def _without_pod_arguments(self, arguments: list[str]) -> list[str] | None:
-        """Drop the pod's arguments from a command; None if the command lacks them."""
+        """Remove the pod's ``args`` from the end of ``arguments``; None if they are not there."""
         count = len(arguments) - len(self._pod_arguments)
         return arguments[:count] if arguments[count:] == self._pod_arguments else None
 
@@ -189,7 +189,7 @@ def _variable_names(container: Object, deployment: Deployment | None) -> set[str
 
 
 def _layouts(repository: Repository, container: Object, env: Mapping[str, str]) -> Iterator[Layout]:
-    """Yield a layout for each Dockerfile, the likeliest first, and then an empty layout."""
+    """Yield each Dockerfile's map of image paths to files, likeliest first, then an empty map."""
     image_name = re.split("[:@]", (container.get("image") or "").rpartition("/")[2])[0]
 
     def rank(path: Path) -> tuple[bool, ...]:

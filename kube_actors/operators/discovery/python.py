@@ -136,7 +136,7 @@ def python_options(
 
 
 def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
-    """Turn the options of a program on virtual time into those of a process."""
+    """Convert the options for ``--python`` (virtual time) to those for an ordinary process."""
     values = {choice.option: str(choice.value) for choice in choices}
     workdir, environment = values.get("workdir", "."), values.get("interpreter")
     python = f"{environment}/bin/python" if environment else sys.executable
@@ -168,7 +168,7 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
 
 
 def _is_needed(copy: str) -> bool:
-    """Check whether to copy a path. The whole repository is copied only if the source names it."""
+    """Return False for a ``--copy`` of the whole repository to a path that no source names."""
     return not copy.startswith(".:") or copy[2:] in Repository().source
 
 

@@ -1,4 +1,4 @@
-"""Supplies what a trial has shown to be missing: objects, CRDs, files, variables and modules."""
+"""Supplies what the operator lacked in a trial run: objects, CRDs, files, variables, modules."""
 
 import os
 import re
@@ -65,7 +65,7 @@ _NO_DEPENDENCY = re.compile(
 def repair_input(
     tried: Input, reaction: Reaction, seen: Observation, inputs: Inputs, defects: Defects
 ) -> Input | None:
-    """Return an input plus the objects or fields that it lacked in a trial, if those are known."""
+    """Return the ``tried`` objects plus the objects or fields that they lacked; None if unknown."""
     main = tried.main
     if reaction.grade is Grade.REJECTED and not has_custom_group(main):
         # Docs often show only the metadata, or a version that is no longer served.
@@ -111,7 +111,7 @@ def repair_input(
 
 
 def _with_missing_key(tried: Input, log: str) -> Input | None:
-    """Add the key that the operator did not find to the supplied ConfigMaps and Secrets."""
+    """Add a data key that the operator logs as missing to our supplied ConfigMaps and Secrets."""
     keys = ["".join(groups) for groups in _NO_KEY.findall(log)]
     objects = [
         obj | {"data": made_up.minimal("v1", obj["kind"], {}, keys)["data"] | obj["data"]}
@@ -158,7 +158,7 @@ def _placed(obj: Object, namespace: str) -> Object:
 def _supply(
     missing: Missing, namespace: str, keys: Sequence[str], inputs: Inputs
 ) -> Iterator[Object]:
-    """Yield the repository's object with a name, or else a similar or a generated object."""
+    """Yield a sample with the ``missing`` object's name, or else a similar or generated object."""
     kind = missing.kind
     samples = [
         obj

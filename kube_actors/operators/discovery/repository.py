@@ -106,7 +106,7 @@ class Repository:
 
     @cached_property
     def source(self) -> str:
-        """The product's source text: only Go and Python, if those have a Kubernetes client."""
+        """The non-test source as one string; only Go and Python if they use a Kubernetes client."""
         text = "\n".join(map(self.text, (*self.sources(".go"), *self.sources(".py"))))
         if re.search(r"k8s\.io/|(import|from) (kopf|kr8s|\w*kube)", text):
             return text
@@ -114,7 +114,7 @@ class Repository:
         return "\n".join([text, *map(self.text, others)])
 
     def sources(self, suffix: str) -> list[Path]:
-        """Return the product's own source files."""
+        """Return the source files, except those of tests, examples and tools."""
         return [path for path in self.files if path.suffix == suffix and not is_auxiliary(path)]
 
 

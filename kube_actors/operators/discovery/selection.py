@@ -1,4 +1,4 @@
-"""Tries the ranked candidates, and keeps the first with which the operator does real work."""
+"""Tries the likeliest ways to run the operator, and keeps the first in which it does real work."""
 
 import math
 import os
@@ -49,7 +49,7 @@ _ISOLATION = Choice(
 
 
 class NothingWorks(NotDiscovered):
-    """No candidate did real work. ``choices`` are the options of the closest candidate."""
+    """The operator did no real work, however it was run. ``choices`` are the closest options."""
 
     def __init__(self, message: str, choices: Sequence[Choice]) -> None:
         super().__init__(message)
@@ -57,7 +57,7 @@ class NothingWorks(NotDiscovered):
 
 
 class _Result(NamedTuple):
-    """The best result of a candidate; ``grade`` is None if the operator did not start."""
+    """The best result of one way to run the operator; ``grade`` is None if it did not start."""
 
     grade: Grade | None
     text: str
@@ -66,7 +66,7 @@ class _Result(NamedTuple):
 
 
 class Selection:
-    """Chooses among candidates by running them.
+    """Chooses among the possible ways to run the operator, by trying each in short runs.
 
     Args:
         candidates: The ranked candidates, with the user's options.
@@ -158,15 +158,16 @@ class Selection:
         return [*process.choices, *best.inputs] if process else None
 
     def _best(self) -> _Result:
-        """Return the best usable result; or else the first that had an input, or that started."""
+        """Return the best usable result; else the first that got sample objects, or started."""
         return max(
             self._results, key=lambda r: (_merit(r.grade), bool(r.inputs), r.grade is not None)
         )
 
     def _is_promising(self, candidate: Candidate) -> bool:
-        """Check whether to try a candidate: not after another reacted, or the manifests were wrong.
+        """Check whether a candidate is still worth running, given the earlier candidates' results.
 
-        After a missing dependency, only the same program in another environment is tried.
+        It is not if the operator has already reacted, or its manifests were wrong. After a missing
+        dependency, only the same program in another environment is tried.
         """
         if candidate.is_image and self._results:
             return False
@@ -201,13 +202,13 @@ class Selection:
         return evolve(candidate, program=list(to_process(candidate.program)))
 
     def _isolated(self, candidate: Candidate) -> Candidate:
-        """Give the user's command the private network that it would get with an installation."""
+        """Give the user's ``--operator`` command a private network, even without manifests."""
         if candidate.deployment or "operator" not in self._candidates.given:
             return candidate
         return evolve(candidate, installation=[_ISOLATION])
 
     def _try(self, candidate: Candidate) -> _Result:
-        """Run a candidate, and rerun it for as long as each trial shows something to supply."""
+        """Run a candidate, and rerun it with more options as long as something proves missing."""
         self._show(f"trying {candidate}")
         search = _InputSearch(self._candidates, candidate, self._show)
         for _ in range(_REPAIRS_MAX):
@@ -239,7 +240,7 @@ class Selection:
         return _Result(None, failure, candidate) if failure else result
 
     def _run(self, search: "_InputSearch") -> str:
-        """Make one trial; return the reason if the operator did not start."""
+        """Run the operator once with ``search``'s options; return why it did not start, or ""."""
         self._runs += 1
         test, record = None, Record(0)
         try:
@@ -293,12 +294,12 @@ def _environment(candidate: Candidate) -> list[str]:
 
 
 class _InputSearch:
-    """Chooses the inputs for the trials of one candidate.
+    """Chooses the inputs (sample objects) to apply while one way to run the operator is tried.
 
     Attributes:
         repairs: The options to add before further inputs are tried.
         is_finished: False while inputs are left, as when an input has ended a trial early.
-        defects: The errors of the installation, which must not be worked around.
+        defects: The errors in the operator's manifests, which must not be worked around.
         is_denied: True once an input needs a permission that the roles lack. That input is kept.
         lacks_definition: True once an image has asked for a kind that nothing defines.
     """
@@ -319,7 +320,7 @@ class _InputSearch:
         self._start: Reaction | None = None
 
     def propose(self, choices: Iterator[Choice], record: Record) -> None:
-        """Add repair options, unless they override a user's variable or hide a defect."""
+        """Add options for the next run, unless they override the user's or hide a manifest bug."""
         given = self._candidates.given.get("env", ())
         variables = tuple(f"{text.partition('=')[0]}=" for text in given)
         for choice in choices:
@@ -342,7 +343,7 @@ class _InputSearch:
         self.propose(repairs.missing_definitions(record, self._candidates.repository), record)
 
     def note_denials(self, record: Record, namespaces: Sequence[str] = ()) -> bool:
-        """Note forbidden requests, optionally only in some namespaces; True if any is new."""
+        """Record 403s, optionally only in ``namespaces``, as RBAC errors; True if any is new."""
         count = len(self.defects.found)
         for line in denied_requests(record) if self.candidate.has_roles else ():
             if not namespaces or line.namespace in namespaces:
@@ -352,7 +353,7 @@ class _InputSearch:
         return len(self.defects.found) > count
 
     def next_input(self, seen: Observation, record: Record) -> Input | None:
-        """Return the likeliest untried input, unless no input can improve on the best reaction."""
+        """Return the likeliest untried sample objects, unless none can get a better reaction."""
         self._seen = seen
         if self._start is None:
             self._start = assess(record)
@@ -389,7 +390,7 @@ class _InputSearch:
         yield from self._custom if is_watched else ()
 
     def report(self, tried: Input, reaction: Reaction, seen: Observation) -> None:
-        """Save a reaction, and queue the same input again with the objects that it lacked."""
+        """Save the operator's reaction to ``tried``, and queue a retry with any missing objects."""
         has_roles = self.candidate.has_roles
         is_our_doing = tried.is_made_up if reaction.record.violations else not has_roles
         if reaction.grade is Grade.FAULTY and is_our_doing:
@@ -412,7 +413,7 @@ class _InputSearch:
             self.propose(variables, record)
 
     def result(self) -> _Result:
-        """Return the best reaction so far."""
+        """Return the operator's best reaction to any of the sample objects tried so far."""
         assert self._start
         assert self._seen
         candidate = self.candidate
@@ -437,7 +438,7 @@ class _InputSearch:
 
 
 def _closeness(tried: Input, reaction: Reaction) -> tuple[int, ...]:
-    """Rank how close an attempt came. An error about a generated object counts for little."""
+    """Rank how near sample objects came to making the operator work; generated ones rank lower."""
     return (
         _merit(reaction.grade),
         bool(reaction.grade),

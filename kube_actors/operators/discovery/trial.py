@@ -1,4 +1,4 @@
-"""A trial: one short run that starts the operator, and offers it one input after another."""
+"""A trial: one short run that starts the operator, and applies one sample after another."""
 
 import re
 from collections.abc import Callable, Sequence
@@ -44,20 +44,21 @@ _IDLE_S, _POLL_S = 6.0, 65.0
 
 
 class Chooser(Protocol):
-    """Decides which inputs a trial applies."""
+    """Decides which sample objects a trial run applies for the operator to act on."""
 
     def next_input(self, seen: Observation, record: Record) -> Input | None:
-        """Return the input to try after the run so far; None ends the trial."""
+        """Return the sample objects to apply next, given the run so far; None ends the run."""
 
     def report(self, tried: Input, reaction: Reaction, seen: Observation) -> None:
-        """Receive the operator's reaction to an input."""
+        """Receive the operator's reaction to the sample objects that were applied."""
 
 
 class Trial(OperatorRun):
-    """A run without faults or oracles, which ends as soon as the chooser has no further input.
+    """A short run without faults or checks, which applies the sample objects that a chooser picks.
 
-    Each input is removed before the next. A crash loop or a hot loop ends the trial early.
-    ``has_started`` says whether the operator called the API and kept running.
+    Each sample is removed before the next, and the run ends when none is left. A crash loop or a
+    hot loop ends the trial early. ``has_started`` says whether the operator called the API and kept
+    running.
     """
 
     def __init__(self, test: OperatorTest, chooser: Chooser) -> None:
@@ -72,7 +73,7 @@ class Trial(OperatorRun):
         self._first_moment = self._first_byte = 0
 
     async def disturb(self) -> None:
-        """Start the operator, and try the inputs."""
+        """Start the operator, and apply one set of sample objects after another."""
         self.cluster.app.faults.request_listeners.append(self._note_watch)
         self._observer.step = 0
         self.tasks.start_soon(self._supervisor.run)
@@ -86,13 +87,13 @@ class Trial(OperatorRun):
         """Do nothing, since a trial checks no final state."""
 
     def outcome(self) -> Record:
-        """Report the reaction to the input that ended the run early, if there is such an input."""
+        """Return the record; if the run ended early, grade the reaction to its last sample."""
         if self._current:
             self._report(assess(self._recent()))
         return super().outcome()
 
     def execute(self) -> Record:
-        """Make the trial, and return its judged record."""
+        """Perform the trial run, and return its record with any violations filled in."""
         return judged(super().execute(), self._expectations)
 
     def _note_watch(self, line: Traced, request: Request, revision: int) -> None:
@@ -178,7 +179,7 @@ class Trial(OperatorRun):
                 return
 
     async def _remove_input(self, existing: set[Key]) -> None:
-        """Delete the last input, with force if its finalizers stay."""
+        """Delete the sample objects that were applied last, with force if their finalizers stay."""
         applied = self._user.applied
         for key in [key for key in applied if key in existing]:
             del applied[key]

@@ -1,4 +1,4 @@
-"""The third stage: derives symptoms, their causes and the exemptions from records.
+"""Analyses recorded operator runs: finds violations, their causes, and reasons to excuse them.
 
 Everything here is a pure function of records, so its tests need no cluster. The package imports
 neither ``run`` nor ``report``.

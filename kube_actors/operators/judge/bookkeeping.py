@@ -42,20 +42,20 @@ def is_redundant(path: str) -> bool:
 
 
 def is_bookkeeping(path: str, *values: object) -> bool:
-    """Check for a field of kopf or kubectl; under a custom prefix, ``values`` identify it."""
+    """Check for a kopf or kubectl field; one with a custom prefix is recognized by ``values``."""
     is_progress = is_annotation(path) and any(_PROGRESS.match(str(value)) for value in values)
     return is_progress or is_redundant(path) or bool(_KOPF.match(path))
 
 
 class _Handling(NamedTuple):
-    """kopf's handling of one change of an object; ``old`` is "" if the object was created."""
+    """An object's versions before and after a change that kopf handled; ``old`` is "" if new."""
 
     old: str
     new: str
 
 
 class _Handled:
-    """The results and the causes of kopf's handlers, as a run's changes show them.
+    """Which kopf handler results a run wrote, and which change of an object caused each.
 
     kopf stores a result along with its own record of the handling, or in its very next write.
 
@@ -82,7 +82,10 @@ class _Handled:
             self._add(key, changes)
 
     def _add(self, key: Key, writes: list[tuple[int, Change]]) -> None:
-        """Add the operator's changes of one object, each with the number of the instance."""
+        """Attribute the operator's writes of one object to the changes that kopf was handling.
+
+        Each write comes with the number of the operator instance that made it.
+        """
         states = [(_state(change.before), _state(change.after)) for _, change in writes]
         moves = [_Handling(_version(before), _version(after)) for before, after in states]
         self.handlings[key] = [move for move in moves if move.old != move.new]
@@ -103,7 +106,7 @@ class _Handled:
 def incomparable_results(
     record: Record, other: Record, differences: list[Difference]
 ) -> list[Difference]:
-    """Return the ``differences`` in the results of kopf handlers that two runs called differently.
+    """Return the ``differences`` that arise because two runs called kopf's handlers differently.
 
     That happens if a run saw two changes of an object at once, or restarted the operator more
     often.
@@ -128,10 +131,10 @@ def incomparable_results(
 
 
 def _follows_merged_steps(field: _Field, one: _Handled, other: _Handled) -> bool:
-    """Check for a field that only creations or only updates wrote, for other versions in each run.
+    """Check whether a kopf handler's result differs because one run saw two changes as one.
 
-    A field is compared if both kinds of handler write it, or if it changes outside a handling, or
-    twice in the same handling.
+    Only creation handlers or only update handlers may have written the field, once for each change
+    that they handled, and for different versions of the object in the two runs.
     """
     key = field[0]
     written = [run.causes.get(field, []) for run in (one, other)]
@@ -154,7 +157,7 @@ def _follows_restart(field: _Field, one: _Handled, other: _Handled) -> bool:
 
 
 def _scenario(record: Record) -> list[object]:
-    """Return the events before the test's own restart and clean-up."""
+    """Return a run's events up to the test's final restart of the operator, or its clean-up."""
     events = (moment.what for moment in record.moments)
     return [
         *takewhile(lambda event: not isinstance(event, RestartRequested | CleanUpStarted), events)
@@ -162,7 +165,7 @@ def _scenario(record: Record) -> list[object]:
 
 
 def _changed_in_status(change: Change) -> Iterator[str]:
-    """Yield the fields at the top of a status that changed, and that may be a handler's result."""
+    """Yield the top-level status fields that changed, and that may hold a kopf handler's result."""
     statuses = ((obj or {}).get("status") for obj in (change.before, change.after))
     before, after = (status if isinstance(status, dict) else {} for status in statuses)
     for name in before | after:
@@ -171,7 +174,7 @@ def _changed_in_status(change: Change) -> Iterator[str]:
 
 
 def _state(obj: Object | None) -> dict[str, object]:
-    """Return the fields in which kopf records its handling of an object."""
+    """Return the fields in which kopf stores its progress on an object."""
     return {path: value for path, value in fields_of(obj) if is_bookkeeping(path, value)}
 
 

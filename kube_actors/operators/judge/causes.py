@@ -76,7 +76,7 @@ class Cause:
 
     @property
     def id(self) -> str:
-        """The finding's ID, which depends on no seed, point, step or value. Users store it."""
+        """The finding's ID, which users store; no seed, fault timing, step or value affects it."""
         situations = sorted({self._situation(point) for point in self.faults})
         text = "\n".join((self.symptom, *situations))
         return f"{self.invariant}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
@@ -105,7 +105,7 @@ class Cause:
         return self.logged_error and self.situation == "a failed request"
 
     def same_trigger(self, other: "Cause") -> bool:
-        """Check whether similar faults made another run fail in a similar way."""
+        """Check whether this cause and ``other`` have similar faults and similar symptoms."""
 
         def alike(point: InjectionPoint, other_point: InjectionPoint) -> bool:
             """Check whether two faults put the operator in the same kind of situation."""
@@ -161,7 +161,7 @@ def cause_of(
 
 
 def _abandoned_write(record: Record, resource: str, errors: Sequence[LoggedError]) -> str:
-    """Describe a resource's last write, if it failed and klog gives the error's source line."""
+    """Describe the last write to ``resource``, if it failed and klog gives the error's line."""
     writes = [line for line in record.lines if is_write(line) and line.resource == resource]
     source = _KLOG_SOURCE.match(errors[-1].text) if errors else None
     if source and writes and writes[-1].code >= 400:
@@ -185,7 +185,7 @@ def _final_exception(errors: Sequence[LoggedError]) -> str:
 
 
 def _interrupted(record: Record, point: InjectionPoint) -> str:
-    """Describe the last successful write of the step in which a fault made a request fail."""
+    """Describe the last successful write before the fault ``point``, if in the same test step."""
     if point.fault in _UNACKNOWLEDGED:
         return " ".join(_request(point))
     last_write = ""

@@ -106,7 +106,7 @@ class Mask:
         return mask.hide(_generated_keys(mask.variations(records)))
 
     def learn_standing(self, record: Record) -> "Mask":
-        """Add the objects that the operator created before the user's first step."""
+        """Return a mask that also lists the objects the operator created before the first step."""
         aliases = self.names.aliases(record.objects)
         startup_changes = (
             moment.what
@@ -141,11 +141,11 @@ class Mask:
         return evolve(self, learned=learned, varying_lines=lines)
 
     def with_reported(self, fields: Iterable[tuple[Key, str]]) -> "Mask":
-        """Return a mask that also has these fields in ``reported``, so that no fault is blamed."""
+        """Return a mask that marks fields as already reported, so no fault is blamed for them."""
         return evolve(self, reported=self.reported.union(f"{key} {path}" for key, path in fields))
 
     def variations(self, records: Sequence[Record]) -> dict[tuple[Key, str], list[str]]:
-        """Return the fields that end differently, with each run's value; "" if it is absent."""
+        """Return the fields whose final values differ between runs, with each run's value or ""."""
         resources = {resource for record in records for resource in written(record)}
         comparison = Comparison(self, records, resources)
         final_states = comparison.final_states(RULES)
@@ -181,7 +181,7 @@ class Mask:
     def between(
         self, record: Record, expected: Record, resources: Collection[str]
     ) -> list[Difference]:
-        """List the ``differences`` in two runs' final states that the records do not explain."""
+        """List how two runs' final ``resources`` differ, except where a rule excuses it."""
         return Comparison(self, (record, expected), resources).differences(RULES)
 
     def compare(self, record: Record, expected: Record) -> list[Difference]:
@@ -198,7 +198,7 @@ class Mask:
         return differences + [each for each in inconsistent if each[:2] not in fields]
 
     def inconsistencies(self, record: Record, expected: Record) -> Iterator[Difference]:
-        """Yield flaws in masked values: unequal copies, repeats, empty values, missed rollouts."""
+        """Yield errors in masked fields: unequal copies, duplicates, blanks, missed rollouts."""
         yield from diverged_copies(self.copies, record, expected, self.names, self.ignored)
         yield from self.lists.repeats(
             record, expected, self.names, self.given, self.ignored, self.learned | self.reported
@@ -217,7 +217,7 @@ class Mask:
         return next(map(str, self.differences(state, wanted, resources)), "")
 
     def matters(self, change: Change) -> bool:
-        """Check whether a change alters anything that is compared."""
+        """Check whether a change of an object alters any field that is compared between runs."""
         if change.before is None or change.after is None:
             return True
         view = View(self, {change.key: change.after})
@@ -227,7 +227,7 @@ class Mask:
     def divergence(
         self, record: Record, fault_free: Record, differences: Sequence[Difference] = ()
     ) -> Change | None:
-        """Find the first change that the fault-free run did not make, or made less often.
+        """Find a run's first change that the fault-free run did not make, or made less often.
 
         With ``differences``, only changes to those fields count.
         """
@@ -257,7 +257,7 @@ class Mask:
         return None
 
     def _periodic_fields(self, record: Record) -> Iterator[tuple[Key, str]]:
-        """Yield the fields that changed repeatedly in a step, and still did at its end."""
+        """Yield the fields that were still changing periodically when a test step ended."""
         resources = written(record)
         updates: dict[tuple[int, Key], list[tuple[float, Object, Object]]] = defaultdict(list)
         step_ends_s: dict[int, float] = defaultdict(lambda: record.moments[-1].at_s)
@@ -284,7 +284,7 @@ class Mask:
 
 
 def _goes_on(times_s: Sequence[float], end_s: float) -> bool:
-    """Check whether changes at these times are periodic, so that another may follow ``end_s``."""
+    """Check whether changes at these times are periodic, and so may continue after ``end_s``."""
     if len(times_s) < 3:
         return False
     # The factors allow for exponential back-off, but not for a burst and one late write.
@@ -295,7 +295,7 @@ def _goes_on(times_s: Sequence[float], end_s: float) -> bool:
 def exempted_differences(
     mask: Mask, record: Record, expected: Record, resources: Collection[str]
 ) -> Iterator[Exempted]:
-    """Yield each difference that ``Mask.between`` leaves out, with the first rule that hides it."""
+    """Yield each difference between two runs that the mask hides, with the first rule that does."""
     comparison = Comparison(mask, (record, expected), resources)
     remaining = {
         f"{key} {path}" for key, path, *_ in comparison.differences(()) if not _IDENTITY.match(path)
@@ -309,7 +309,7 @@ def exempted_differences(
 
 
 def is_checked(mask: Mask, change: Change, objects: State) -> bool:
-    """Check whether any part of a change to one of a run's ``objects`` is compared under a mask."""
+    """Check whether a change alters anything that the mask leaves to be compared between runs."""
     alias = mask.names.aliases(objects, [change.key])[change.key]
     return f"{alias} {COUNT}" not in mask.learned | mask.reported and mask.matters(change)
 

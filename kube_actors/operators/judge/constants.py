@@ -1,4 +1,4 @@
-"""Finds the parts of masked values that are equal in all fault-free runs, to compare them. Pure."""
+"""Finds the constant parts of values that vary between runs, so these are still compared. Pure."""
 
 import sys
 from collections.abc import Mapping, Sequence
@@ -28,7 +28,7 @@ VaryingLines = Mapping[str, Lines]
 
 
 def constant_values(records: Sequence[Record]) -> set[str]:
-    """Return the times and UUIDs that runs of different seeds all write, for ``Mask.given``.
+    """Return the times and UUIDs that runs of different seeds all write; these are not masked.
 
     The operator derives these from its input, since neither the clock nor chance would repeat them.
     """
@@ -53,7 +53,7 @@ def _unissued_values(record: Record) -> set[str]:
 
 
 def is_setting(path: str) -> bool:
-    """Check for a field whose text is compared word by word, unlike a message in a status."""
+    """Check for a field under ``data`` or ``spec``, whose text is compared word by word."""
     return path.startswith((".data.", ".spec."))
 
 
@@ -66,7 +66,7 @@ def lines_of(value: Any, secret_lines: Mapping[str, Sequence[str]]) -> Sequence[
 def varying_lines(
     values: Sequence[Sequence[str]], *, by_word: bool, known: Lines | None = None
 ) -> Lines:
-    """Return the parts of each line that agree in all ``values``, and in what is ``known``."""
+    """Count for each line the leading and trailing words that agree in ``values`` and ``known``."""
     if len({len(lines) for lines in values}) != 1:
         return ()
     columns = list(zip(*values, strict=True))

@@ -97,7 +97,7 @@ def _disagreements(values: dict[Field, _Value]) -> Iterator[Difference]:
 
 
 def _is_generated(field: Field, ends: Sequence["_End"]) -> bool:
-    """Check that neither the clock nor the cluster is the reason why a field differs between runs.
+    """Check that a field varies between runs by chance, not due to the clock or the cluster.
 
     Times, revisions, counters and addresses differ only in their digits.
     """
@@ -111,7 +111,7 @@ def _is_generated(field: Field, ends: Sequence["_End"]) -> bool:
 
 
 class _End:
-    """The final strings in the objects that an operator wrote, or that ``keys`` names."""
+    """The final string fields of the objects that the operator wrote, or that ``keys`` names."""
 
     def __init__(self, record: Record, names: Names, keys: Collection[Key] = ()) -> None:
         self._objects = record.objects
@@ -148,7 +148,7 @@ class _End:
 
 
 def _may_be_copy(key: Key, path: str) -> bool:
-    """Check that a field is neither a past state nor about one write, as a reconcile ID is."""
+    """Check whether a field may hold a shared value, unlike a history or a reconcile ID."""
     if path.startswith(".status."):
         return is_custom(key) and "[" not in path and not is_annotation(path)
     if path.startswith(".metadata."):
@@ -166,7 +166,7 @@ def _read(key: Key, path: str, text: str) -> _Value:
 
 
 def _words(path: str, value: _Value, record: Record) -> list[_Value]:
-    """Split a setting that has several words, such as a file or a URL with a password."""
+    """Split a ``data`` or ``spec`` value, such as a config file or a URL, into its words."""
     text = "\n".join(lines_of(value.text or value.hash, record.secret_lines))
     words = WORD.findall(text)
     if not is_setting(path) or words == [value.text or value.hash]:

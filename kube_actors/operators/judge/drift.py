@@ -13,14 +13,14 @@ DRIFT = "drift"
 
 
 class Drift(NamedTuple):
-    """A step's damage to the object ``key``: it sets the field ``path``, or deletes the object."""
+    """A deliberate edit of the field ``path`` of the operator's object ``key``, or its deletion."""
 
     key: Key
     path: tuple[str, ...] = ()
     value: Any = None
 
     def shows_in(self, obj: Object) -> bool:
-        """Check whether an object is being deleted, or has the edited value."""
+        """Check whether an object still shows this drift: it is terminating, or has the edit."""
         found: Any = obj
         for name in self.path:
             found = found.get(name) if isinstance(found, dict) else None
@@ -28,7 +28,7 @@ class Drift(NamedTuple):
 
 
 def is_repaired(record: Record, drift: Drift, step: int, by_step: int) -> bool:
-    """Check whether the drift that ``step`` made is gone at the end of ``by_step``.
+    """Check whether an object edited or deleted in ``step`` is restored by the end of ``by_step``.
 
     Intact objects are counted, since a replacement may have another name and new generated values.
     """
@@ -36,7 +36,7 @@ def is_repaired(record: Record, drift: Drift, step: int, by_step: int) -> bool:
 
 
 def judge_repair(record: Record, drift: Drift, step: int, waited_s: float) -> Ruling:
-    """Judge a run in which ``step`` makes the drift, and a wait and a restart follow."""
+    """Judge whether the operator undid the drift of ``step`` after a wait, a restart, or never."""
     symptom = Symptom(DRIFT, Flaw.ONLY_RESTART_REPAIRS, ".".join(drift.path), key=drift.key)
     symptom = evolve(symptom, count=round(waited_s))
     if is_repaired(record, drift, step, step + 1):

@@ -101,14 +101,14 @@ class Failure:
 
     @property
     def ids(self) -> list[str]:
-        """``id``, and the IDs that the finding's other runs would have as separate findings."""
+        """This finding's ID, and the IDs that its other failed runs would have on their own."""
         return list(dict.fromkeys(cause.id for cause in self.causes))
 
     @cached_property
     def causes(self) -> list[Cause]:
-        """The finding's ``cause``, and the causes of its other runs whose faults are minimal.
+        """The cause of this finding, and the causes of its other runs with at most one fault.
 
-        An exception is kept only if the ``reference`` shows that a passing run lacks the exception.
+        A logged exception is part of a cause only if the passing run ``reference`` lacks it.
         """
         others = (run.cause for run in self.also if run.cause and len(run.faults) <= 1)
         causes = (self.cause, *others)
@@ -172,14 +172,14 @@ def index_of_cause(findings: Sequence[Failure], finding: Failure) -> int | None:
 
 
 def _follows_from_stuck_deletion(known: Failure, finding: Failure) -> bool:
-    """Check whether a state differs only because of an object whose deletion is known to hang."""
+    """Check whether ``finding`` is only an effect of the stuck deletion that ``known`` reports."""
     stuck = [key for key, path, *_ in finding.differences if path == ".metadata.deletionTimestamp"]
     is_lasting = known.invariant == "finalizers" and not known.faults
     return is_lasting and known.symptom.key in stuck
 
 
 def _subject(finding: Failure) -> tuple[object, ...]:
-    """Return the key that groups path-dependence findings, whichever field was changed."""
+    """Return the key that groups findings in which updating and creating a spec end differently."""
     if not finding.differences:
         return (finding.cause.symptom,)
     key, _, actual, expected = finding.differences[0]

@@ -40,7 +40,7 @@ _WORKLOADS = ("ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "Cr
 
 
 class Comparison:
-    """The final states of several runs, compared under some of the ``RULES``."""
+    """Compares the final states of several runs, tolerating what the given ``RULES`` excuse."""
 
     def __init__(
         self, mask: Masking, records: Sequence[Record], resources: Collection[str]
@@ -54,7 +54,7 @@ class Comparison:
         self._orphans = [orphans(record) if has_varying_counts else set() for record in records]
 
     def final_states(self, rules: Collection[Exemption]) -> list[dict[Key, list[Fields]]]:
-        """Group each run's compared fields by alias, which several generated names may share.
+        """Group each run's final objects by alias: the name with ``*`` for its generated part.
 
         If the number of such objects varies, only the objects that outlive their owner are kept.
         """
@@ -104,7 +104,7 @@ class Comparison:
         other: int,
         rules: Collection[Exemption],
     ) -> Iterator[Difference]:
-        """Pair up two runs' objects that have the given alias, and yield the fields that differ."""
+        """Pair up two runs' objects whose names match ``key``, and yield the fields that differ."""
         issued, given, ignored = self._issued, self._mask.given, self._mask.ignored
         for fields, expected in _match_objects(states[run][key], states[other][key]):
             ends = (fields, self._records[run]), (expected, self._records[other])
@@ -149,7 +149,7 @@ def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> b
 
 
 def _match_objects(actual: list[Fields], expected: list[Fields]) -> Iterator[tuple[Fields, Fields]]:
-    """Pair up the objects of one alias: by equality first, then owner, then similarity."""
+    """Pair up two runs' objects with generated names: by equality, then owner, then similarity."""
     candidates = list(expected)
     unmatched = []
     for fields in actual:

@@ -99,7 +99,7 @@ class Unmet(NamedTuple):
 
     @property
     def is_from_log(self) -> bool:
-        """True if the sign is only in the operator's log, and so cannot excuse a difference."""
+        """True if the sign is only in the operator's log, so too weak to excuse a difference."""
         return self.sign in (Sign.LOGGED_GIVING_UP, Sign.LOGGED_LAST, Sign.LOGGED_REPEATEDLY)
 
 
@@ -128,9 +128,10 @@ def unmet_goals(record: Record, steps: int) -> list[Unmet]:
 
 
 def obstacles(record: Record, steps: int) -> list[Unmet]:
-    """List the ``unmet_goals`` that may excuse a difference; a log's wording alone excuses none.
+    """List the signs of unfinished work that are strong enough to excuse a different final state.
 
-    A logged error counts only if it came in the last step, and the operator's work ended there.
+    A log line that merely speaks of giving up does not count. A logged error counts only if it came
+    in the last step, and the operator's work ended there.
     """
     goals = [each for each in unmet_goals(record, steps) if each.sign is not Sign.LOGGED_GIVING_UP]
     last_step = [index for index, moment in enumerate(record.moments) if moment.step == steps]
@@ -149,15 +150,16 @@ def is_probe(text: str) -> bool:
 
 
 def without_probes(lines: Sequence[LogLine]) -> list[LogLine]:
-    """Drop the lines for which ``is_probe`` holds."""
+    """Drop the log lines in which kopf harmlessly complains that it may not list CRDs."""
     return [line for line in lines if not is_probe(line.text)]
 
 
 def unfinished_work(record: Record, steps: int) -> list[Unmet]:
-    """List a run's ``unmet_goals``, unready pods, first endless retry, and early denied writes.
+    """List the signs that the operator did not finish, such as unready pods or endless retries.
 
-    Retries do not count if all goals are met and every custom object says that it is ready: the
-    failing request is then taken to be optional.
+    They also include ``unmet_goals`` and writes denied at the start. Retries do not count if all
+    goals are met and every custom object says that it is ready: the failing request is then taken
+    to be optional.
     """
     problems = unmet_goals(record, steps)
     problems += _unready_real_pods(record, {unmet.key for unmet in problems})
@@ -248,7 +250,7 @@ def _all_ready(record: Record) -> bool:
 
 
 def _idleness(record: Record) -> Unmet:
-    """Return the sign that the operator did nothing, with the first object that it did not find."""
+    """Report that the operator did nothing, naming the first object that it did not find."""
     reads = [
         line for line in record.lines if line.verb == "get" and line.resource not in ("", *NOISE)
     ]
@@ -273,7 +275,7 @@ def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
 
 
 def _blocking_denials(record: Record) -> set[str]:
-    """Name the requests that were denied only after changes that then led to no work."""
+    """Name the requests that got a 403 only in test steps where the operator achieved nothing."""
     blocking: set[str] = set()
     harmless: set[str] = set()
     for step, group in groupby(record.moments, lambda moment: moment.step):
@@ -328,7 +330,7 @@ def outside_calls(record: Record) -> set[str]:
 
 
 def _bystanders(record: Record) -> set[Key]:
-    """Return the setup's built-in objects that the operator never wrote, and their dependents."""
+    """Return the set-up's built-in objects that the operator never wrote, and what they own."""
     created_after_setup = {change.key for change in record.changes if change.before is None}
     by_uid = {obj["metadata"].get("uid"): key for key, obj in record.end.items()}
 

@@ -21,13 +21,13 @@ _LEADING_TIME = re.compile(r"(\w+=)?([^a-z]|(?<=[A-Z])[a-z]{2}\b)*\d\d:\d\d:\d\d
 
 
 class History(NamedTuple):
-    """The index of a history's newest entry, and the fields that refer to the entry before it."""
+    """How to compare a history list: its newest entry's index, and that entry's fields to skip."""
 
     newest: int
     relative: frozenset[str] = frozenset()
 
     def latest(self, value: Any) -> Any:
-        """Return the part of a history that is compared."""
+        """Return a history's newest entry, without the fields that depend on earlier entries."""
         if not (entries := entries_in(value)):
             return value
         entry = entries[self.newest]
@@ -48,7 +48,7 @@ class _Version(NamedTuple):
 def find_histories(
     records: Iterable[Record], resources: Collection[str], given: Collection[str]
 ) -> Histories:
-    """Find the fields that grew as a history in some run, and were rewritten in no run."""
+    """Find the list fields that grew like a history in some run, and were rewritten in no run."""
     histories: dict[tuple[str, str], History] = {}
     rewritten = set()
     for record in records:
@@ -125,7 +125,7 @@ def _growing_end(old: list[Any], new: list[Any]) -> int | None:
 
 
 def _is_amended(old: list[Any], new: list[Any]) -> bool:
-    """Check whether only the newest entry changed, as when it gets its outcome or a new time."""
+    """Check whether only a list's newest entry changed, as when it gets a result or a new time."""
     overlap = len(old) - 1
     return len(new) > overlap and (
         new[:overlap] == old[:-1] or new[len(new) - overlap :] == old[1:]

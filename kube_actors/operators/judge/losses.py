@@ -13,7 +13,7 @@ from kube_actors.operators.record import (
 
 
 class Loss(NamedTuple):
-    """An object that was deleted ``times`` times with faults, and ``allowed`` times without."""
+    """An object that was recreated ``times`` times with faults, but ``allowed`` times without."""
 
     key: Key
     times: int

@@ -33,7 +33,7 @@ class Names:
     fixed: frozenset[Key] = frozenset()
 
     def aliases(self, objects: State, keys: Iterable[Key] | None = None) -> dict[Key, Key]:
-        """Return the alias of each object, or of ``keys``. A name that is not generated is kept."""
+        """Return each object's key (or only ``keys``), with ``*`` for a name's generated part."""
         by_uid = {obj["metadata"].get("uid"): key for key, obj in objects.items()}
         namespaces: dict[str, str] = {}
 
@@ -83,7 +83,7 @@ class Names:
         return names
 
     def _generalize(self, key: Key) -> Key:
-        """Replace a name with the longest learned glob that matches, unless it is ``fixed``."""
+        """Replace a name with the longest learned glob that matches, unless the name is stable."""
         matching = [
             pattern
             for resource, pattern in self.patterns
@@ -94,7 +94,7 @@ class Names:
         return key._replace(name=max(sorted(matching), key=len))
 
     def _owners(self, objects: State) -> dict[Key, Key | None]:
-        """Map each object's alias to the alias of its first owner."""
+        """Map each object to its first owner, with ``*`` for the generated parts of both names."""
         aliases = self.aliases(objects)
         by_uid = {obj["metadata"].get("uid"): aliases[key] for key, obj in objects.items()}
         owners = {}

@@ -20,12 +20,12 @@ class Replacement(NamedTuple):
 
     @property
     def field(self) -> str:
-        """The field in the form of ``Mask.learned``."""
+        """The Secret's key and the field's path as one string, as in ``Mask.learned``."""
         return f"{self.difference.key} {self.difference.path}"
 
 
 def replaced_passwords(record: Record, names: Names) -> Iterator[Replacement]:
-    """Yield each replacement of a password in the Secret of a user's resource."""
+    """Yield each password that the operator changed in a Secret of a user's custom resource."""
     aliases: dict[Key, Key] = {}
     values: dict[tuple[Key, str], tuple[str, int]] = {}
     start_step = 0

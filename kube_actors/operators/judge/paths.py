@@ -64,7 +64,7 @@ def compare_paths(changed: Record, direct: Record, mask: Mask) -> Comparison:
 
 
 def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exempted]:
-    """Yield the differences between update and direct creation that do not count as errors."""
+    """Yield the tolerated differences between updating to a spec and creating it directly."""
     yield from exempted_differences(mask, changed, direct, written(changed) | written(direct))
     for (key, path, *_), exemption, _ in _classify(changed, direct, mask):
         if exemption:
@@ -74,10 +74,11 @@ def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exem
 def judge_path_dependence(
     record: Record, fault_free: Record, direct: Record, mask: Mask
 ) -> tuple[Ruling, Mask]:
-    """Judge the fields in which the fault-free run is wrong, rather than the faulty run ``record``.
+    """Judge whether the fault-free run, not the faulty run ``record``, ended in a wrong state.
 
-    These are the fields in which ``record`` agrees with ``direct``. A fault can hide a step from
-    the operator, which must then reach the same state without the step. The returned mask has them.
+    It did in the fields where ``record`` agrees with ``direct``, a run that created the final spec
+    at once. A fault can hide a step from the operator, which must then reach the same state without
+    the step. The returned mask marks those fields as reported.
     """
     if not (fields := _agreed_fields(record, fault_free, direct, mask)):
         return Ruling(), mask
@@ -91,10 +92,11 @@ def judge_path_dependence(
 def _agreed_fields(
     record: Record, fault_free: Record, direct: Record, mask: Mask
 ) -> set[tuple[Key, str]]:
-    """Return the fields in which a run differs from the fault-free run, but not from ``direct``.
+    """Return the fields in which ``record`` agrees with ``direct`` but not with ``fault_free``.
 
-    A string that holds a history is compared by its entries only beside a run in which it grew.
-    So one comparison may name ``.data.items``, and the other ``.data.items[0].charge``.
+    A string that holds a list is split into entries only if it grew in one of the two runs
+    compared. One comparison may therefore name ``.data.items``, and the other
+    ``.data.items[0].charge``.
     """
     # A resource that only the fault-free run wrote can differ between the other two runs as well.
     disputed = mask.compare(record, direct)
@@ -126,7 +128,7 @@ def dependent_fields(
 def _classify(
     changed: Record, direct: Record, mask: Mask
 ) -> Iterator[tuple[Difference, Exemption | None, bool]]:
-    """Yield each difference, its exemption or None, and whether it deserves a warning."""
+    """Yield each difference, the reason to tolerate it or None, and whether to warn of it."""
     # No operator can bring back what the user supplied, nor whatever it derives from that.
     consumed = has_consumed(changed, direct)
     # A stuck deletion is reported by ``finalizers``, and explains whatever follows.
@@ -167,7 +169,7 @@ def cannot_satisfy(record: Record, steps: int, example: Record, example_steps: i
 
 
 def _work_done(record: Record, steps: int) -> Counter[tuple[str, bool]]:
-    """Count the objects, and the statuses, of each resource that the first ``steps`` led to."""
+    """Count by resource the objects and statuses that the operator wrote in the first ``steps``."""
     moments = [moment for moment in record.moments if moment.step <= steps]
     done = {(work.key, work.is_status) for work in real_work(moments)}
     return Counter((key.resource, is_status) for key, is_status in done)

@@ -24,7 +24,7 @@ def is_insisted_on(key: Key, path: str, patterns: Collection[str]) -> bool:
 
 
 def matched_patterns(test: OperatorTest, record: Record, known: Collection[str] = ()) -> set[str]:
-    """Return the patterns that match something in a run, except the patterns in ``known``."""
+    """Return the ``ignore`` patterns that match a field or file of a run, except ``known`` ones."""
     return {
         pattern
         for pattern in _patterns(test)
@@ -36,7 +36,7 @@ def matched_patterns(test: OperatorTest, record: Record, known: Collection[str] 
 def unmatched_patterns(
     test: OperatorTest, fault_free: Record, matched: Collection[str]
 ) -> dict[str, str]:
-    """Map each pattern that matched in no run to a similar pattern that would match, or to ""."""
+    """Map each ``ignore`` pattern that matched nothing to a similar one that would match, or ""."""
     matched = {*matched, *matched_patterns(test, fault_free, matched)}
     return {
         pattern: _near_miss(pattern, sorted(set(_subjects(fault_free, pattern))))

@@ -74,14 +74,14 @@ def past_values(record: Record, resource: str, path: str) -> Iterator[tuple[int,
 
 
 class Issued:
-    """The values that the cluster issued in one run."""
+    """The revisions, generations, UIDs and addresses that the cluster assigned in one run."""
 
     def __init__(self, record: Record, names: Names) -> None:
         self._record = record
         self._names = names
 
     def explains(self, difference: Difference, other: "Issued", given: Collection[str]) -> bool:
-        """Check whether this run's value is equivalent to the value in the run ``other``."""
+        """Check whether two runs' values differ only in parts that the cluster assigned."""
         key, path, *values = difference
         texts = [str(value) for value in values]
         if not all(map(_NUMBER.search, texts)):
@@ -112,7 +112,7 @@ class Issued:
     def _without_deadlines(
         self, other: "Issued", texts: list[str], given: Collection[str]
     ) -> list[str]:
-        """Replace times with ``*`` if they are near each other, or equally far from the clocks."""
+        """Replace two runs' times with ``*`` if close, absolutely or relative to their clocks."""
         parts, other_parts = (re.split(f"({TIME})", text) for text in texts)
         for index in range(1, min(len(parts), len(other_parts)), 2):
             numbers = parts[index], other_parts[index]
@@ -127,7 +127,7 @@ class Issued:
         return clock_of(self._record.end) or 0
 
     def _without_assigned(self, other: "Issued", actual: str, expected: str) -> list[str]:
-        """Replace the words that both runs assigned for the same purpose with ``*``."""
+        """Replace with ``*`` the UIDs, addresses etc. that play the same role in two runs."""
         known = {word for word in (*self._assigned, *other._assigned) if word in actual + expected}
         words = "|".join((*map(re.escape, sorted(known, key=len, reverse=True)), _WORD))
         parts, other_parts = (re.split(rf"\b({words})\b", text) for text in (actual, expected))
@@ -139,7 +139,7 @@ class Issued:
 
     @cached_property
     def _assigned(self) -> Mapping[str, set[Hashable]]:
-        """The purposes of each assigned value. A deleted pod's address has its own purpose."""
+        """Map each assigned value, such as a pod IP, to its uses; past and current uses differ."""
         current = set(_assignments(self._record.end.items()))
         past = _assignments((change.key, change.before or {}) for change in self._record.changes)
         purposes: dict[str, set[Hashable]] = defaultdict(set)
@@ -161,7 +161,7 @@ class Issued:
         return {self._aliases.get(key, key) for key in keys}
 
     def _keys_with_generation(self, key: Key, path: str, parts: list[str], index: int) -> set[Key]:
-        """Return the objects whose latest spec has the generation ``parts[index]``."""
+        """Return the objects whose latest spec has the generation number ``parts[index]``."""
         end, changes = self._record.end, self._record.changes
         versions = [
             (change.revision, change.key, change.after) for change in changes if change.after

@@ -35,7 +35,7 @@ _WORD = re.compile(r"[\w+/-]+")
 
 @frozen
 class Lists:
-    """The histories outside a status, as the fault-free runs had them.
+    """How the history lists outside ``status`` vary between the fault-free runs.
 
     Attributes:
         uneven: The histories whose entries vary in number, as when a timer adds them.
@@ -89,14 +89,17 @@ class Lists:
 
 
 def _only(words: Collection[str] | None, entries: list[str]) -> list[str]:
-    """Replace each word outside a vocabulary with ``*``; a vocabulary of None keeps every word."""
+    """Replace each word of ``entries`` that is not in ``words`` with ``*``; None keeps them all."""
     if words is None:
         return entries
     return [_WORD.sub(lambda word: word[0] if word[0] in words else "*", each) for each in entries]
 
 
 def _uninterrupted_counts(entries: Sequence[str], known: Collection[str]) -> Counter[str]:
-    """Count the ``known`` entries, anew after any other entry: ``up, down, up`` is no repeat."""
+    """Count how often each ``known`` entry occurs without an unknown entry in between.
+
+    If only ``up`` is known, ``up, down, up`` counts once, and so is not a repeat.
+    """
     highest: Counter[str] = Counter()
     counts: Counter[str] = Counter()
     for entry in entries:
@@ -109,7 +112,7 @@ def _uninterrupted_counts(entries: Sequence[str], known: Collection[str]) -> Cou
 
 
 class _Ledgers:
-    """The final histories outside a status in several runs, without times and generated words."""
+    """Several runs' final history lists outside ``status``, without times and generated words."""
 
     def __init__(
         self,

@@ -20,7 +20,7 @@ def may_be_slow(record: Record) -> bool:
 
 
 def exempted_by_rerun(record: Record, rerun: Record) -> Iterator[Exempted]:
-    """Yield the violations of a run that its repetition with a longer wait does not have."""
+    """Excuse as slowness each violation that disappears in a rerun with a longer wait."""
     for invariant in sorted(failures(record) - rerun.violations.keys()):
         yield symptom_of(record.violations[invariant]).exempted_as(SLOW)
 
@@ -49,7 +49,7 @@ def recovery_s(record: Record, rerun: Record, steps: int, *, real_time: bool) ->
 def judge_unrepeated(
     unrepeated: Sequence[_F], *, has_recovered: bool
 ) -> tuple[list[_F], list[_F], list[Exempted]]:
-    """Sort the failures that did not recur into findings, warnings and exemptions.
+    """Sort the failures that a rerun did not reproduce into findings, warnings and exemptions.
 
     A violation of safety needs no repetition, unless coarse jumps of the clock may have caused it.
     """

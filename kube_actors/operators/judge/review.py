@@ -1,4 +1,4 @@
-"""Lists the exemptions that a run needed, and checks that some work is left to compare. Pure."""
+"""Lists the anomalies that a run was excused for, and checks that anything was compared. Pure."""
 
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto
@@ -33,7 +33,7 @@ _REASON_MAX = 60
 
 
 def exempted_in(record: Record, mask: Mask) -> Iterator[Exempted]:
-    """Yield an exemption for each suspicious event of a run that violated no invariant."""
+    """Yield the exemption for each tolerated exit, logged Secret value or leftover object."""
     if "alive" not in record.violations:
         exits = (remark for remark in record.remarks if isinstance(remark, Exited))
         yield from (Exempted(RESTARTED, truncated(each.reason, _REASON_MAX)) for each in exits)
@@ -73,7 +73,7 @@ def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> It
 
 
 def exempted_as_late(record: Record, fault_free: Record, mask: Mask) -> Iterator[Exempted]:
-    """Exempt the differences of a run that matches a fault-free run with a longer wait."""
+    """Excuse a run's differences, because a fault-free run that waited longer ended the same."""
     return (Exempted(VARIES, f"{key} {path}") for key, path, *_ in mask.compare(record, fault_free))
 
 
@@ -113,7 +113,7 @@ def find_gap(
     injected: int,
     timed_out: bool = False,
 ) -> Gap | None:
-    """Return why a search proves nothing, given the runs in which a fault was ``injected``."""
+    """Return why a search without findings proves nothing, such as no injected fault; or None."""
     if wanted_faults and not injected:
         return Gap.OUT_OF_TIME if timed_out else Gap.NO_FAULT
     compares = injected and not (test.expect or test.always or "final-state" in test.without)

@@ -49,7 +49,7 @@ def missed_rollouts(
 ) -> Iterator[Difference]:
     """Yield the workloads whose pods keep an old configuration, unlike in ``expected``.
 
-    If a rollout changes a field that ``matters``, the comparison of final states sees its absence.
+    Rollouts that change a compared field (``matters``) are left to the final-state check.
     """
     usual = [each for each in rollouts(expected.moments) if each.change.key in record.end]
     for key, (_, last, (_, path, *_)) in {each.change.key: each for each in usual}.items():

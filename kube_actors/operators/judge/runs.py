@@ -65,17 +65,17 @@ class Expectations:
     def of(
         cls, test: OperatorTest, fault_free: Record | None = None, mask: Mask | None = None
     ) -> "Expectations":
-        """Return the expectations of a test. By default only its ignored fields are masked."""
+        """Return a test's pass criteria; by default only its ``ignore`` fields are masked."""
         mask = mask or Mask(test.uncompared, given=test.given)
         real_time = test.operator.real_time
         return cls(fault_free, mask, len(test.steps), test.without, real_time, test.logged_keys)
 
     def matters(self, change: Change) -> bool:
-        """Check whether a change alters anything that is compared."""
+        """Check whether a change of an object alters any field that is compared between runs."""
         return self.mask.matters(change)
 
     def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
-        """Check whether the condition that ``wait`` awaits holds now, so that the run can go on."""
+        """Check whether the state that ``wait`` is for has been reached, so the run can go on."""
         return all(each.invariant in self.without for each in self._pending(record, wait))
 
     def may_stop_run(self, record: Record) -> bool:
@@ -84,7 +84,10 @@ class Expectations:
         return symptom is not None and symptom.invariant not in WARNINGS
 
     def symptoms(self, record: Record) -> Iterator[tuple[Symptom, Incident]]:
-        """Yield symptoms up to the first failure; later, only logged secrets and voided runs."""
+        """Yield the run's symptoms, each with the incident that shows it.
+
+        After the first failure, only logged secrets and incidents that invalidate the run count.
+        """
         has_failed = False
         for incident in record.incidents:
             if has_failed and incident.type not in (*_VOIDS_RUN, IncidentType.SECRET_LOGGED):
@@ -108,7 +111,7 @@ class Expectations:
         return None
 
     def _pending(self, record: Record, wait: Incident) -> Iterator[Symptom]:
-        """Yield the symptoms at the end of a wait, which a longer wait may remove."""
+        """Yield what is still wrong at the end of a wait, though a longer wait may fix it."""
         if wait.stuck:
             yield Symptom("finalizers", Flaw.STUCK_DELETION, key=wait.stuck, names=wait.names)
         if wait.type is IncidentType.FINAL_STATE_AWAITED:
@@ -122,7 +125,7 @@ class Expectations:
             yield Symptom("no-leak", Flaw.LEAK, key=leaks[0])
 
     def _lasting(self, record: Record, incident: Incident) -> Iterator[Symptom]:
-        """Yield the symptoms of an incident that no wait can remove."""
+        """Yield the violations that an incident shows, and that waiting longer cannot fix."""
         kind = incident.type
         if kind in _VIOLATES:
             if not (incident.logged and incident.logged[0].name in self.logged_keys):
@@ -142,7 +145,7 @@ class Expectations:
             yield from self._replaced_under_faults(record, self.fault_free)
 
     def _changed_by_restart(self, record: Record) -> Iterator[Symptom]:
-        """Compare the state after the test's final restart of the operator with ``end``."""
+        """Yield a symptom if the test's final restart of the operator changed the final state."""
         events = [moment.what for moment in record.moments]
         position = events.index(RestartRequested())
         state = dict(record.end)
@@ -165,7 +168,8 @@ class Expectations:
     def _replaced_under_faults(self, record: Record, fault_free: Record) -> Iterator[Symptom]:
         """Find a password that changes under a fault, and never does without faults.
 
-        Without a restart, only a masked value counts: ``final-state`` compares the others.
+        Unless a restart preceded the change, only masked passwords are reported here. The
+        ``final-state`` check compares the others.
         """
         mask = self.mask
         for replacement in replaced_passwords(record, mask.names):

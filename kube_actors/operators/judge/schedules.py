@@ -24,7 +24,7 @@ Variations = dict[tuple[Key, str], list[str]]
 
 
 def learn_variations(mask: Mask, runs: Sequence[Record]) -> tuple[Mask, Variations]:
-    """Return a mask with the volatile fields of passing runs, and the fields that may be races."""
+    """Split the fields that vary between passing runs into a mask and possible races."""
     mask = mask.learn_volatile(runs)
     varying = mask.variations(runs)
     racy = {field: values for field, values in varying.items() if _has_few_outcomes(field, values)}
@@ -61,14 +61,14 @@ def race_between(record: Record, expected: Record, mask: Mask, racy: Variations)
 def difference_from(
     record: Record, fault_free: Record, mask: Mask, *, has_faults: bool = True
 ) -> Symptom | None:
-    """Compare a run's final state with the fault-free run's. Without faults, report a race."""
+    """Report a final state unlike the fault-free run's; as a race if the run had no faults."""
     differences = tuple(mask.compare(record, fault_free))
     invariant = "final-state" if has_faults else "race"
     return Symptom(invariant, Flaw.DIFFERENCE, differences=differences) if differences else None
 
 
 def fault_free_symptoms(record: Record, *, is_first: bool) -> Iterator[Symptom]:
-    """Yield a run's symptoms. A failure of a later run is a race, since the first run passed."""
+    """Yield a fault-free run's symptoms; they count as races if the first such run passed."""
     for name, violation in record.violations.items():
         yield evolve(symptom_of(violation), is_race=not is_first and name not in WARNINGS)
 
@@ -80,7 +80,7 @@ def exempted_as_rotation(symptom: Symptom, long_run: Record, mask: Mask) -> list
 
 
 def doubted_images(record: Record, without: Collection[str]) -> Iterator[Symptom]:
-    """Yield the images of a run for which Docker or Podman may have a newer build."""
+    """Yield a symptom for each image of a run of which Docker or Podman may have a newer build."""
     if "current-image" not in without:
         for image, doubt in record.image_doubts.items():
             yield Symptom("current-image", Flaw.STALE_IMAGE, image, doubt)
@@ -93,7 +93,7 @@ def unreached_goal(first: Record, steps: int) -> Symptom | None:
 
 
 def missed_work(record: Record, first: Record, steps: int) -> Symptom | None:
-    """Return the resources that the operator wrote in the first run, but not in a passing run."""
+    """Report the resources that the operator wrote in the ``first`` run, but not in ``record``."""
     moments = [moment for moment in first.moments if moment.step <= steps]
     missed = {work.key.resource for work in real_work(moments) if not work.is_status}
     missed &= written(first) - written(record)

@@ -20,7 +20,7 @@ from kube_actors.operators.record import (
 
 
 class Flaw(Enum):
-    """The kinds of symptom that the judge derives. An incident can also be a symptom by itself."""
+    """The kinds of symptom found by analysing a run; others are named by their ``IncidentType``."""
 
     STATED = auto()
     """A program has described the violation in its own words, with ``Record.violate``."""
@@ -42,7 +42,7 @@ class Flaw(Enum):
 
 
 class Doubt(Enum):
-    """A reason why a symptom may be no bug, which makes it a warning."""
+    """A reason why a symptom may not be a bug, which turns it into a warning."""
 
     OFFLINE = auto()
     NEEDS_SERVER = auto()
@@ -86,7 +86,7 @@ class Symptom:
         return self.invariant in WARNINGS and self.kind is not Flaw.REPLACED_PASSWORD
 
     def exempted_as(self, exemption: Exemption) -> Exempted:
-        """Return the record that an exemption was used for this symptom."""
+        """Return an entry for the report, saying that ``exemption`` excused this symptom."""
         place = self.differences[0][:2] if self.differences else filter(None, [self.key])
         return Exempted(exemption, " ".join(map(str, (self.invariant, *place))))
 

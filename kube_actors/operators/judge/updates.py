@@ -1,4 +1,4 @@
-"""Judges a generated scenario's fault-free runs, and compares them with direct creation. Pure."""
+"""Judges generated scenarios: updating to a spec must end like creating it directly. Pure."""
 
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
@@ -59,14 +59,14 @@ class Obstacle(Enum):
 
 
 class Unmeasured(NamedTuple):
-    """A scenario that was not compared with direct creation, even at the second attempt."""
+    """A scenario whose updates could not be compared with creating its final spec, in two tries."""
 
     obstacle: Obstacle
     scenario: str
 
     @property
     def exempted(self) -> list[Exempted]:
-        """The exemption for the skipped comparison; none if the operator wrote nothing."""
+        """The exemption to report for the skipped comparison, if the operator wrote anything."""
         return [] if self.obstacle is Obstacle.NO_WORK else [Exempted(OTHER_INPUT, self.scenario)]
 
 
@@ -101,7 +101,7 @@ def _is_in_use(key: Key, record: Record) -> bool:
 
 
 def judge_long_run(first: Symptom, long_run: Record) -> Ruling:
-    """Judge a difference from direct creation that disappears in a run with a longer wait."""
+    """Judge a rerun with a longer wait, in which the symptom ``first`` has disappeared."""
     exempted = frozenset([first.exempted_as(SLOW)])
     if not (failed := scenario_failures(long_run)):
         return Ruling(exempted=exempted)
@@ -110,7 +110,7 @@ def judge_long_run(first: Symptom, long_run: Record) -> Ruling:
 
 
 def doubted(symptom: Symptom, doubt: Doubt, servers: Iterable[str] = ()) -> Ruling:
-    """Turn a finding into a warning."""
+    """Return a ruling that reports a symptom only as a warning, with the reason for doubt."""
     exempted = frozenset([symptom.exempted_as(_EXEMPTION_OF.get(doubt, NEEDS_SERVER))])
     return Ruling(evolve(symptom, doubt=doubt, names=tuple(sorted(servers))), True, exempted)
 
@@ -121,7 +121,7 @@ def is_offline(example: Record, steps: int) -> bool:
 
 
 def has_reacted(record: Record, steps: Sequence[Step], creation_step: int, mask: Mask) -> bool:
-    """Check whether the operator changed, or was forbidden to reach, anything after creation."""
+    """Check whether the operator changed other objects, or got a 403, after ``creation_step``."""
     user_objects = final_specs(record, steps)
     moments = [moment for moment in record.moments if creation_step < moment.step <= len(steps)]
     if any(isinstance(event, Traced) and event.code == 403 for *_, event in moments):
@@ -183,7 +183,7 @@ class TwoWays:
         return [*created, created[-1]]
 
     def judge(self, mask: Mask) -> Ruling:
-        """Compare the ends of the runs, unless their specs differ."""
+        """Compare the final states after updating and after direct creation, if the specs match."""
         if self.obstacle is Obstacle.OTHER_SPEC:
             return Ruling()
         exempted = frozenset(exempted_paths(self.changed, self.direct, mask))
@@ -207,7 +207,7 @@ class TwoWays:
         return None
 
     def doubt(self, symptom: Symptom) -> Ruling | None:
-        """Make a finding a warning if the update needs a server or kopf stopped retrying."""
+        """Make a symptom a mere warning if the update needs a server or kopf stopped retrying."""
         if calls := outside_calls(self.changed) - outside_calls(self.direct):
             has_real_pods = self.changed.images is not None
             return doubted(
@@ -219,7 +219,7 @@ class TwoWays:
         return None
 
     def _missed_goal(self) -> Unmet | None:
-        """Return a goal that the updates miss, although direct creation meets all goals."""
+        """Return work that is unfinished after the updates, but finished after direct creation."""
         also_direct = unmet_goals(self.direct, len(self.direct_steps))
         if not all(unmet.is_from_log for unmet in also_direct):
             return None

@@ -74,7 +74,7 @@ class Masking(Protocol):
 
     @property
     def given(self) -> frozenset[str]:
-        """The values in the user's manifests."""
+        """The values in the user's manifests, which are compared even if they look generated."""
 
 
 class View:

@@ -1,4 +1,4 @@
-"""The first stage: the user's test, its injection points, and the order and waits of its runs.
+"""Defines an operator test, and plans its runs: where to inject faults and how long to wait.
 
 This package reads the user's files, and learns from fault-free records where to inject and how long
 to wait. It judges nothing.

@@ -165,7 +165,7 @@ class OperatorTest:
         return (*self.ignore, *(VARYING_FIELDS if self.runtime else ()))
 
     def _plan(self, installed: list[Object], setup: Any, steps: Any, example: Any) -> None:
-        """Divide the objects between the set-up and the steps."""
+        """Decide which objects are applied before the operator starts, and which in test steps."""
         if self.runtime and self.deployment:
             installed = [unscheduled(obj, self.deployment.pod) for obj in installed]
         setup_objects = _read_argument(
@@ -235,7 +235,7 @@ def _as_iterable(value: Any) -> Iterable[Any]:
 
 
 def _select_names(name: str, value: Iterable[str], known: Collection[str]) -> frozenset[str]:
-    """Validate the names in an argument. A name without a colon selects all its variants."""
+    """Validate the names given for the argument ``name``; ``X`` also selects every ``X:…``."""
     words = {current_word(known, item) for item in _as_iterable(value)}
     variants = {name for name in known if name.partition(":")[0] in words}
     expanded = {name.partition(":")[0] for name in variants}

@@ -122,7 +122,7 @@ class InjectionPoint:
         return self.injected(hit).text
 
     def injected(self, hit: str) -> Injected:
-        """Return the event that records this fault."""
+        """Return the run event saying that this fault was injected at ``hit``."""
         steps = f"step {self.step}"
         if self.span:
             back = self.fault == "time-travel"
@@ -185,7 +185,7 @@ def find_points(
 
 
 def random_points(seed: int, possible: Sequence[InjectionPoint]) -> tuple[InjectionPoint, ...]:
-    """Pick up to four injection points for a run; each kind of fault is equally likely."""
+    """Pick up to four random faults for a run; each kind of fault is equally likely."""
     # The string is part of the seed: a saved --seed keeps its faults.
     rng = Random(f"{seed}/mishaps")
     counts = Counter(point.fault for point in possible)

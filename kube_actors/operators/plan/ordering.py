@@ -86,7 +86,7 @@ class Site(NamedTuple):
 
 
 def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
-    """Find the object that each point of a fault-free run is about."""
+    """Find the object that each injection point hits in the fault-free run ``record``."""
     names = defaultdict(list)
     deleted: dict[Key, int] = {}
     recreations: dict[int, set[Key]] = defaultdict(set)
@@ -117,7 +117,7 @@ def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
     }
 
     def site(point: InjectionPoint) -> Site:
-        """Look up the object that a point hits, and the known patterns of bugs that it fits."""
+        """Look up the object that an injection point hits, and the known bug patterns it fits."""
         hit_names = names[point.step, point.verb, point.resource]
         name = hit_names[point.nth - 1] if 0 < point.nth <= len(hit_names) else ""
         last_step = point.step if point.fault == "time-travel" else point.step + point.span
@@ -136,7 +136,7 @@ def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
 
 
 def kind_of(point: InjectionPoint) -> tuple[str, str]:
-    """Return the fault and the verb under which the findings of a point are counted."""
+    """Return the (fault, verb) pair by which injection points are grouped to estimate success."""
     return point.fault, _VERBS.get(point.verb, point.verb)
 
 
@@ -149,7 +149,7 @@ class Yields:
         self._seen: set[Hashable] = set()
 
     def estimate(self, site: Site) -> float:
-        """Score how likely a run at this site is to find a bug; only the scores' order matters."""
+        """Score how likely a fault at ``site`` is to find a bug; only the scores' order matters."""
         fault, kind, request, target = _groups(site)
         prior = _measured_yield(*kind_of(site.point))
         rate = (prior * _PRIOR_RUNS + self._rewards[kind]) / (_PRIOR_RUNS + self._tried[kind])
@@ -166,7 +166,7 @@ class Yields:
         return rate * weight * _PATTERN_WEIGHT**patterns / repetition
 
     def take(self, site: Site) -> None:
-        """Count a run that this search starts, or that an earlier search has made."""
+        """Count an injection point as tried, whether by this search or by an earlier search."""
         self._tried.update(_groups(site))
 
     def observe(self, record: Record, point: InjectionPoint | None = None, found: int = 0) -> None:
@@ -188,7 +188,7 @@ def _measured_yield(fault: str, verb: str) -> float:
 
 
 def _groups(site: Site) -> tuple[Hashable, ...]:
-    """Return the groups of similar injection points that contain a site, the widest first."""
+    """Return a key for each group of similar injection points that ``site`` is in, widest first."""
     point = site.point
     kind = kind_of(site.point)
     target = site.name if point.resource else point.step
@@ -204,14 +204,14 @@ def _behaviour(record: Record) -> Iterator[Hashable]:
 
 
 def name_of(plan: Plan) -> str:
-    """Name a run by its seed and its faults, since the numbers of points can change."""
+    """Name a run by its seed and faults, which are stable, unlike injection point numbers."""
     return " ".join(map(str, (plan.seed, *plan.faults)))
 
 
 class PlanQueue:
-    """The pending runs: injection points, the likeliest to find a bug first, and then the seeds.
+    """The pending runs: single faults, the likeliest to find a bug first, then random faults.
 
-    ``turn`` ranks a run by what earlier searches did, and takes precedence.
+    ``turn`` takes precedence: it says how often earlier searches made a run; fewest go first.
     """
 
     def __init__(
@@ -230,7 +230,7 @@ class PlanQueue:
 
     @property
     def adapts(self) -> bool:
-        """True if the outcomes of runs can change the order."""
+        """True if the results of finished runs can change the order of the pending runs."""
         return bool(self._sites)
 
     def pop(self) -> Plan:

@@ -1,4 +1,4 @@
-"""The checks and adjustments of a test whose pods run their real images."""
+"""Validates and adjusts an operator test whose pods run real container images."""
 
 from contextlib import suppress
 from typing import Final
@@ -38,7 +38,7 @@ def check_runtime(
 
 
 def unscheduled(obj: Object, own_pod: Object | None) -> Object:
-    """Make the operator's placeholder pod unschedulable; return any other object unchanged."""
+    """Make the pod that stands for the local operator unschedulable; keep any other object."""
     if own_pod and obj["kind"] == "Pod" and obj["metadata"] == own_pod["metadata"]:
         return obj | {"spec": obj["spec"] | {"schedulerName": NO_SCHEDULER}}
     return obj

@@ -24,7 +24,7 @@ def initial_timing(test: OperatorTest) -> Timing:
 
 
 def extended(test: OperatorTest, timing: Timing) -> Timing:
-    """Return the longer timeouts of a run that confirms a violation."""
+    """Return longer timeouts, for a rerun that confirms a violation."""
     return evolve(timing, settle_s=timing.settle_s * (4 if test.operator.real_time else 5))
 
 

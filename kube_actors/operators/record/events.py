@@ -1,4 +1,4 @@
-"""The events of a run besides requests. Logic reads their types and fields, never their text."""
+"""The types of event in a run's record, besides API requests. Code never parses their text."""
 
 from collections.abc import Mapping
 from typing import Any, NamedTuple
@@ -112,7 +112,7 @@ class Injected(Remark):
 
 @frozen
 class UnmatchedCall(Remark):
-    """The operator makes an HTTP or ``exec`` call for which no stand-in has a rule."""
+    """The operator makes an HTTP or ``exec`` call for which the test scripts no response."""
 
     verb: str
     target: str
@@ -155,7 +155,7 @@ REMARKS = (
 
 
 def redact_remark(remark: Remark, secret: str, replacement: str) -> Remark:
-    """Redact a secret in every string field of a remark."""
+    """Redact a secret in every string field of a recorded event."""
     given = {each.name: getattr(remark, each.name) for each in fields(type(remark)) if each.init}
     redacted: dict[str, Any] = {
         name: value.replace(secret, replacement)

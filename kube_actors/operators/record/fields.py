@@ -92,7 +92,7 @@ class Subtree:
 
 @frozen(repr=False)
 class Copy:
-    """A placeholder for the ``value`` that a field should share with a field of another object."""
+    """The expected value in a ``Difference``: the same as the field ``path`` of object ``key``."""
 
     value: str
     key: Key
@@ -104,7 +104,7 @@ class Copy:
 
 @frozen(repr=False)
 class Renewed:
-    """A placeholder for the new value that a field should get when the object ``key`` changes."""
+    """The expected value in a ``Difference``: any new value, since the object ``key`` changed."""
 
     key: Key
 
@@ -114,7 +114,7 @@ class Renewed:
 
 @frozen(repr=False)
 class Repeated:
-    """A placeholder for a list that contains an entry ``times`` times."""
+    """The value in a ``Difference`` for a list that contains an entry ``times`` times."""
 
     entry: str
     times: int
@@ -124,7 +124,7 @@ class Repeated:
 
 
 def collapse(differences: Sequence[Difference], actual: State, expected: State) -> list[Difference]:
-    """Merge the differences below a path that a state lacks into a single difference."""
+    """Merge the differences into a single row wherever a whole subtree is missing or extra."""
     groups: dict[tuple[Key, str, bool], list[Difference]] = {}
     for difference in differences:
         key, path = difference.key, difference.path
@@ -146,7 +146,7 @@ def collapse(differences: Sequence[Difference], actual: State, expected: State) 
 
 
 def _absent_root(alias: Key, path: str, state: State) -> str:
-    """Return the shortest prefix of a path that no object with this alias has."""
+    """Return the shortest prefix of a field path that no object matching ``alias`` has."""
     objects = [obj for key, obj in state.items() if all(map(fnmatchcase, key, alias))]
     fields = [field for obj in objects for field, _ in fields_of(obj)]
     present = {root for field in fields for root in _roots(field)}

@@ -22,7 +22,7 @@ class SecretValue(NamedTuple):
 
 
 class IncidentType(StrEnum):
-    """The kinds of ``Incident``. Those that end in ``AWAITED`` mark the end of a wait."""
+    """The kinds of ``Incident``. Names that end in ``AWAITED`` mark the end of a run's wait."""
 
     HOT_LOOP = auto()
     NO_QUIESCENCE = auto()
@@ -49,7 +49,7 @@ class IncidentType(StrEnum):
 
 @frozen
 class Incident:
-    """One observation of a run.
+    """Something noticed during a run that may violate an invariant, such as an operator's exit.
 
     Attributes:
         subject: The request, step or kind, or the message of an error or of a user's check.

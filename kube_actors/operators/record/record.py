@@ -92,13 +92,13 @@ def mask_volatile(
 
 
 def given_forms(text: str) -> set[str]:
-    """Return the times and UIDs in a user's string, in the form that ``is_given`` looks up."""
+    """Return the times and UIDs in a user's string, and each time also as ``@UNIX_SECONDS``."""
     found = find_volatile(text) | set(_UUID.findall(text.lower()))
     return found | {f"@{instant}" for instant in map(instant_of, found) if instant is not None}
 
 
 def is_given(value: str, given: Collection[str]) -> bool:
-    """Check whether the user has ``given`` a value, or the same instant in another spelling."""
+    """Check whether a value, or the same time in another format, is among the user's ``given``."""
     return bool(given) and (value in given or f"@{instant_of(value)}" in given)
 
 
@@ -108,7 +108,7 @@ def find_volatile(text: str) -> set[str]:
 
 
 def has_time(text: str, given: Collection[str]) -> bool:
-    """Check whether a string contains a time that the user has not ``given``."""
+    """Check whether a string contains a time other than the user's own ``given`` times."""
     return any(not is_given(match[0], given) for match in re.finditer(TIME, text))
 
 
@@ -191,7 +191,7 @@ class Timing:
 
 
 class Facts(NamedTuple):
-    """The typed facts of a violation that a program states itself, with ``Record.violate``.
+    """The structured details of a violation that a caller adds with ``Record.violate``.
 
     Attributes:
         detail: The end of the text, if that varies between runs with one cause.
@@ -211,13 +211,13 @@ NO_FACTS = Facts()
 
 @frozen
 class OperatorViolation(Violation):
-    """A violation with its ``facts``."""
+    """A violation in an operator test, with structured details in ``facts``."""
 
     facts: Facts = field(default=NO_FACTS, repr=False)
 
 
 def facts_of(violation: Violation) -> Facts:
-    """Return the facts of a violation, or empty facts if it was given none."""
+    """Return a violation's structured details, which are empty if it was given none."""
     return violation.facts if isinstance(violation, OperatorViolation) else NO_FACTS
 
 
@@ -234,7 +234,7 @@ def _violations(violations: Mapping[str, Violation | str]) -> dict[str, Violatio
 class Record:
     """Everything that was observed in one run of an operator test.
 
-    ``violations``, ``leaks`` and ``hot_loop`` are a view of what the judge made of the run.
+    ``violations``, ``leaks`` and ``hot_loop`` are filled in when the run is judged.
 
     Attributes:
         moments: The requests, watch events, store changes and remarks, in order.
@@ -312,7 +312,7 @@ class Record:
 
     @property
     def remarks(self) -> list[Remark]:
-        """The events that are neither requests nor changes."""
+        """The run's events other than requests and store changes, such as steps and restarts."""
         return [moment.what for moment in self.moments if isinstance(moment.what, Remark)]
 
     @property
@@ -368,7 +368,7 @@ def reactions(moments: Sequence[Moment], matters: Callable[[Change], bool]) -> I
 
 
 def written(record: Record) -> set[str]:
-    """Return the resources that the operator wrote. Only these are compared."""
+    """Return the resources that the operator wrote; only these are compared between runs."""
     outside = {change.key.resource for change in record.changes}.intersection(OUTSIDE_API)
     return outside | {key_of(line).resource for line in record.lines if is_write(line)}
 

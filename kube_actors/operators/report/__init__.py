@@ -1,4 +1,4 @@
-"""The last stage: the verdict as text, as a page, as JUnit XML and as pytest tests.
+"""Reports an operator test's result as text, as an HTML page, as JUnit XML and as pytest tests.
 
 All formats show the same findings; this package makes no decisions.
 """

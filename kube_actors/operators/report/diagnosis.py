@@ -1,4 +1,4 @@
-"""Builds the findings and ``Record.violations`` that users read, from typed symptoms. Pure."""
+"""Turns the symptoms of failed runs into the findings and violations that users read. Pure."""
 
 from collections import Counter
 from typing import Any
@@ -65,7 +65,7 @@ class Diagnosis(Failure):
         return lines
 
     def to_finding(self) -> Finding:
-        """Return the finding that a campaign reports."""
+        """Convert this to the generic ``Finding`` that all kinds of fault search report."""
         record = self.record
         violation = evolve(record.violations[self.invariant], faults=tuple(record.injected))
         details = map(str, self.differences)
@@ -139,7 +139,7 @@ def diagnose(symptom: Symptom, record: Record, **details: Any) -> Diagnosis:
 
 
 def _violation(symptom: Symptom, record: Record) -> JudgedViolation:
-    """Return the violation of a symptom that shows at the end of a record."""
+    """Return the violation, with its text, for a symptom that shows at the end of a record."""
     at_s, step = record.moments[-1][:2] if record.moments else (0.0, 0)
     text, faults = describe(symptom), tuple(record.injected)
     return JudgedViolation(symptom.invariant, text, at_s, step, faults=faults, symptom=symptom)

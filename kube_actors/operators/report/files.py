@@ -107,7 +107,7 @@ def _exemptions(verdict: Verdict) -> Block:
 
 
 def _log_kind(trace: Path) -> FileKind:
-    """Return which file a log may overwrite: only a log whose run's trace we also wrote."""
+    """Return what a log may overwrite: any file if we wrote ``trace``, else only an empty file."""
     try:
         check_output(trace, output_kinds.PERFETTO)
     except FileExistsError:
@@ -141,7 +141,7 @@ def junit_xml(verdict: Verdict, title: str = "operator") -> str:
 
 
 def _cases(verdict: Verdict) -> list[junit.Case]:
-    """Return a test case for each run, and for each finding that is in no run's case."""
+    """Return a JUnit case for each run, and for each finding that no run's case reports."""
     findings = verdict.findings
     warnings = [line for warning in verdict.warnings for line in ("warning:", *warning.lines())]
     summary = [*warnings, *verdict.coverage]
@@ -226,7 +226,7 @@ def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]
 
 
 def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
-    """List a run's events, folding those that are far from a fault, divergence or exception."""
+    """List a run's events for the page, collapsing those far from a fault, difference or error."""
     entries = entries_of(finding.record)
     output = finding.record.output
     error = finding.error
@@ -260,7 +260,7 @@ def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
 
 
 def _last_relevant(entries: Sequence[Entry], finding: Diagnosis) -> int:
-    """Return where a fault-free run's page opens: at a logged secret or the last user change."""
+    """Return the entry to show first on a fault-free run's page: a logged secret or last step."""
     for number, (_, _, event, _) in reversed(list(enumerate(entries))):
         if (
             isinstance(event, LogLine)

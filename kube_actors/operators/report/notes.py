@@ -39,12 +39,12 @@ def stopped_early(limit: Limit) -> str:
 
 
 def new_symptom(number: int, cause: Cause) -> str:
-    """Say why a finding fails the test although its ID is accepted."""
+    """Say that a finding fails the test despite its accepted ID, as its symptom or fault is new."""
     return f"finding {number} is accepted, but has a new symptom or fault: {cause.id}"
 
 
 def unseen(accepted_ids: Collection[str]) -> str:
-    """List the accepted findings that a search did not show."""
+    """List the IDs of the findings that the user has accepted, but that no run reproduced."""
     return f"accepted, but not seen in these runs: {', '.join(sorted(accepted_ids))}"
 
 
@@ -84,7 +84,7 @@ def learned_fields(mask: Mask) -> list[str]:
 
 
 def learned(mask: Mask) -> str:
-    """List the ``learned_fields``, and say how to turn their variation into a finding."""
+    """List the fields masked for varying without faults, and say how to compare them anyway."""
     if not (fields := learned_fields(mask)):
         return ""
     override = f"if a field must not vary, say so as in --ignore '!{fields[0]}'"
@@ -98,7 +98,7 @@ def unmatched(pattern: str, similar: str) -> str:
 
 
 def waits(timing: Timing) -> str:
-    """Describe in one line how long the runs waited, and why."""
+    """Describe in one line how long the runs waited for the operator, and why."""
     learned = {
         "poll period": max(timing.polls_s.values(), default=0),
         "lease": timing.lease_s,

@@ -76,7 +76,7 @@ def describe_start_failure(record: Record, test: OperatorTest) -> str:
 
 
 def _useless_options(test: OperatorTest) -> set[str]:
-    """Return the options that the test has already, or that do not apply to its operator."""
+    """Return the options not to suggest: those already set, or not for this kind of operator."""
     operator, deployment = as_given(test.operator), test.deployment
     is_useless = {
         "--from": deployment,

@@ -58,7 +58,7 @@ def changed_fields(change: Change) -> list[tuple[str, Any, Any]]:
 
 
 def recording_of(record: Record, divergence: Change | None = None) -> Recording:
-    """Convert a run for the simulator's timeline page and for Perfetto."""
+    """Convert a run's record to the format of the HTML timeline and the Perfetto trace."""
     recording = Recording("operator test", record.seed)
     recording.lane("user", "operator", "API", "store")
     for number, (at_s, _, event, _) in enumerate(_merged(record)):

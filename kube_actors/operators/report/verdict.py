@@ -124,7 +124,7 @@ class Verdict:
         self.doubt_images(record)
 
     def match_patterns(self, record: Record) -> None:
-        """Add the ``matched_patterns`` of a further run."""
+        """Add the ``ignore`` patterns that match something in this run to ``matched_patterns``."""
         if self.test:
             self.matched_patterns |= matched_patterns(self.test, record, self.matched_patterns)
 
@@ -142,7 +142,7 @@ class Verdict:
 
     @property
     def exemptions(self) -> list[Exempted]:
-        """All uses of exemptions: ``exempted``, and the fields that ``mask`` has learned."""
+        """Every tolerated anomaly with its reason, including fields masked because they vary."""
         return sorted(self.exempted.union(review.exempted_by_mask(self.mask, self.fault_free)))
 
     @property
@@ -292,7 +292,7 @@ class OperatorBroken(AssertionError):
 
 
 def _describe_scratch_files(record: Record) -> str:
-    """Name the files of an operator that seems to write nothing."""
+    """Name the files in the operator's volumes, if it wrote nothing that counts as work."""
     if record.wrote or not record.files:
         return ""
     files = notes.abbreviate([*record.files], ", ")

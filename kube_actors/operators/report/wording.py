@@ -1,4 +1,4 @@
-"""The sentences for what the judge finds. Pure."""
+"""Turns the symptoms found in operator runs into sentences for the user. Pure."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence

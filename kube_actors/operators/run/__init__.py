@@ -1,4 +1,4 @@
-"""The second stage: drives a fresh cluster, the operator and its faults, and records what happens.
+"""Executes one run: drives a fresh cluster, the operator and its faults, and records events.
 
 A run does not know how runs are compared. It gets a ``Judge`` from the search, and asks the judge
 only whether to stop waiting.

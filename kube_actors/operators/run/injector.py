@@ -50,7 +50,7 @@ class Injector:
             stage.servers.stand_ins.fault_at = self._fault_at
 
     def _fault_at(self, call: Traced) -> str:
-        """Count a call to a stand-in, and return the fault that hits it, if any."""
+        """Count an HTTP or ``exec`` call to a mock server; return the fault that hits it, or ""."""
         armed = [point for point in self._calls_left if point.verb == call.verb]
         for point in armed:
             self._calls_left[point] -= 1
@@ -77,7 +77,7 @@ class Injector:
                 self._tasks.start_soon(self._touch, line)
 
     async def _touch(self, line: Traced) -> None:
-        """Really change the object, since an operator may rely on the watch event of a conflict."""
+        """Modify an object after an injected conflict: the operator may await its watch event."""
         group, resource, namespace, name = key_of(line)
         with suppress(ActorError, StatusError):
             for value in ("touched", None):

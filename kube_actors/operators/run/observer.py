@@ -101,7 +101,7 @@ class Observer:
         return self._clock() - self._began_s
 
     def set_elapsed(self, elapsed_s: float) -> None:
-        """Set the run's clock back, to leave out the time that its cluster was paused."""
+        """Set the run's elapsed time, to leave out the time its cluster was paused for forking."""
         self._began_s = self._clock() - elapsed_s
 
     def next_change(self, *resources: str) -> anyio.Event:
@@ -120,7 +120,7 @@ class Observer:
             self.scenario.cancel()
 
     def remark(self, remark: Remark) -> None:
-        """Record an event outside the API, such as a restart. A note does not count as activity."""
+        """Record an event outside the API, such as a restart; all but notes count as activity."""
         self._add_moment(remark, is_activity=remark.who != "note")
 
     def note(self, text: str) -> None:
@@ -187,7 +187,7 @@ class Observer:
             await anyio.sleep(_RECONNECT_S)
 
     def set_outside(self, resource: str, contents: Mapping[str, str]) -> None:
-        """Replace the state of a resource of ``OUTSIDE_API`` with these contents, by name."""
+        """Record non-API state, such as volume files, as objects of the pseudo-``resource``."""
         previous = self._outside.get(resource, {})
         self._outside[resource] = dict(contents)
         for name in sorted({name for name, _ in previous.items() ^ contents.items()}):
@@ -203,7 +203,7 @@ class Observer:
             )
 
     def public_secrets(self) -> dict[str, SecretValue]:
-        """Return the ``secrets`` that the run's objects show to be public, not credentials."""
+        """Return the Secret values that are not credentials, such as host names and public keys."""
         objects = {**self._record.objects, **self.state} if self.secrets else {}
         public = public_values([*self.secrets], objects)
         for text, (name, key) in self.secrets.items():

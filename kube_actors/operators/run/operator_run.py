@@ -78,17 +78,17 @@ class Judge(Protocol):
         """The run whose final state and timing this run must match, if there is one."""
 
     def matters(self, change: Change) -> bool:
-        """Check whether a change alters anything that is compared."""
+        """Check whether a change of an object alters any field that is compared between runs."""
 
     def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
-        """Check whether the condition that ``wait`` awaits holds now, so that the run can go on."""
+        """Check whether the state that ``wait`` is for has been reached, so the run can go on."""
 
     def may_stop_run(self, record: Record) -> bool:
         """Check whether the run's latest incident makes the rest of the scenario useless."""
 
 
 class Variant(NamedTuple):
-    """The settings of a run that shares only the cluster's boot with the fault-free run."""
+    """The steps, judge and timing of a run that is forked from an already booted cluster."""
 
     steps: Sequence[Step] | None
     judge: Judge
@@ -106,7 +106,7 @@ def _latency_rules(schedule: int, quiet_s: float) -> list[FaultRule]:
 
 
 class OperatorRun(ClusterRun[Record]):
-    """The state of one run; ``run_once`` describes the arguments."""
+    """One run of an operator test on a fresh cluster; ``run_once`` describes the arguments."""
 
     input_errors = (InvalidTest,)
 
@@ -149,7 +149,7 @@ class OperatorRun(ClusterRun[Record]):
             add_incident(self.record, Incident(IncidentType.LIVELOCK, str(error)))
 
     def logged(self, record: logging.LogRecord) -> None:
-        """Record a crash in the cluster."""
+        """Record an exception or API server error that the cluster logged, redacting secrets."""
         if record.levelno < logging.ERROR:
             return
         if record.exc_info and record.exc_info[1]:
@@ -165,23 +165,23 @@ class OperatorRun(ClusterRun[Record]):
         add_incident(self.record, Incident(IncidentType.CLUSTER_ERROR, text))
 
     def suspend(self) -> bool:
-        """End the operator's process, and remove the operator's files of this fork."""
+        """Before the run is forked, end the operator's process and delete its temporary files."""
         suspended = bool(self._pod and self._pod.suspend())
         if self._fork_directory:
             shutil.rmtree(self._fork_directory, ignore_errors=True)
         return suspended
 
     def resume(self) -> bool:
-        """Rebuild the operator's process by replaying its input."""
+        """In a forked run, rebuild the operator's process by replaying its recorded input."""
         self._fork_directory = mkdtemp(dir=runs_directory(self._test.operator))
         return bool(self._pod and self._pod.resume(Path(self._fork_directory)))
 
     async def _before_start(self) -> None:
-        """Offer a checkpoint after the set-up, from which other runs can be forked."""
+        """Let other runs be forked from this run, just before the operator first starts."""
         self._before_step(0)
 
     def _before_step(self, step: int) -> None:
-        """Offer a checkpoint before a step. A fork continues with its own faults and variant.
+        """Let other runs be forked from this run before a step, each with its own faults.
 
         That is sound because nothing so far has depended on the faults from this step on.
         """
@@ -287,8 +287,8 @@ class OperatorRun(ClusterRun[Record]):
     def _servers(self, namespace: str) -> Servers | None:
         """Create the servers that the operator can reach besides the API; None if there are none.
 
-        These are scripted stand-ins, and operands: pods that run the test's ``images``. The
-        stand-ins also answer ``exec``. Real pods need no such server.
+        These are stand-ins (scripted mock servers), and operands: pods that run the test's
+        ``images``. The stand-ins also answer ``exec``. Real pods need no such server.
         """
         test, cluster = self._test, self.cluster
         if not (test.stand_ins or (test.images and not test.runtime)):
@@ -387,7 +387,10 @@ class OperatorRun(ClusterRun[Record]):
             injector.release(observer.step)
 
     async def _await_reaction(self, waited_s: float) -> None:
-        """Wait as long as the step took without faults, less ``waited_s``, then until quiet."""
+        """Wait for the operator to go quiet, and at least as long as the step took without faults.
+
+        ``waited_s`` of that time has passed already.
+        """
         waiter = self._waiter
         step = self._observer.step
         steps_s = self._timing.steps_s
@@ -466,7 +469,7 @@ class OperatorRun(ClusterRun[Record]):
         )
 
     def _wait_of(self, kind: IncidentType) -> Incident:
-        """Return the incident that ends a wait, with the user's unfinished deletion if any."""
+        """Build the incident for the end of a wait, naming any object stuck in deletion."""
         stuck = self._stuck_deletion()
         finalizers = self._observer.state[stuck]["metadata"].get("finalizers", ()) if stuck else ()
         return Incident(kind, stuck=stuck, names=tuple(finalizers))

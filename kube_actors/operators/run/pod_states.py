@@ -1,4 +1,4 @@
-"""Reads transitions and image problems from the status of a real pod. Pure."""
+"""Reads from a real pod's status whether it is still changing, or its image is unusable. Pure."""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -21,7 +21,7 @@ def container_statuses(pod: Object) -> Iterator[Object]:
 
 
 def transition(pod: Object) -> str:
-    """Name the transition that a pod is in and will finish by itself; "" if the pod is stable."""
+    """Name a pod's temporary state, which will end by itself; "" if the pod is stable."""
     status = pod.get("status") or {}
     if not pod["spec"].get("nodeName") or status.get("phase") in ("Succeeded", "Failed"):
         return ""
@@ -37,7 +37,7 @@ def transition(pod: Object) -> str:
 
 
 def open_questions(pod: Object) -> Iterator[tuple[str, float]]:
-    """Yield each transition of a pod that a run should wait for, with its timeout.
+    """Yield each reason to keep waiting for a pod to become stable, with its timeout.
 
     Restart counts are not compared, so a restarted container must outlast its previous run: a
     slow crash loop would otherwise pass for a healthy pod.

@@ -54,7 +54,7 @@ def pod_network_of(test: OperatorTest) -> PreferPrivate:
 
 
 class RealPods:
-    """Follows the pods on a cluster's real nodes, and notes their images in the record.
+    """Watches the pods that run real containers, and notes their image IDs in the run's record.
 
     ``is_reordered`` means that the run repeats a passing run with another schedule.
     """
@@ -70,7 +70,7 @@ class RealPods:
         self._is_pulling = False
 
     async def admit(self, tasks: TaskGroup, namespace: str) -> RealNetwork:
-        """Open the pods' network to an operator, for as long as ``tasks`` run. Raises OSError."""
+        """Let the operator's process join the pod network while ``tasks`` run. Raises OSError."""
         wiring = self._cluster.wiring
         assert wiring.fabric
         entry = await wiring.admit_clients(tasks, self._cluster.client)
@@ -79,7 +79,7 @@ class RealPods:
         )
 
     async def dial(self, namespace: str, host: str, port: int) -> ByteStream:
-        """Connect to a pod or Service as ``Servers.dial_real`` does, for a pod of ``namespace``."""
+        """Connect to a real pod or Service, resolving ``host`` as a pod in ``namespace`` would."""
         assert self._cluster.wiring.fabric
         cidrs = list(map(ip_network, self._cluster.wiring.fabric.routes))
         for record in await self._resolve(namespace, host):
@@ -103,7 +103,7 @@ class RealPods:
         return ()
 
     def script_exec(self, stand_ins: StandIns) -> None:
-        """Let the stand-ins' rules answer ``exec`` before a container does."""
+        """Answer ``exec`` calls from the test's scripted rules first, and else in the container."""
         from kube_actors.node.runtimes import ProcessRuntime  # It needs Linux.
 
         for machine in self._cluster.faults.machines.values():
@@ -112,7 +112,7 @@ class RealPods:
                 runtime.on_exec = partial(stand_ins.exec, is_real=True)
 
     def are_changing(self) -> bool:
-        """Check whether an image is being pulled, or a pod is in a transition worth waiting for."""
+        """Check whether an image is being pulled, or a pod is still expected to become stable."""
         now_s = self._observer.elapsed_s - self._observer.pulled_s
         current = {
             (pod["metadata"]["uid"], question): now_s + wait_s
@@ -123,7 +123,7 @@ class RealPods:
         return self._is_pulling or now_s < max(self._deadlines_s.values(), default=-math.inf)
 
     async def follow(self) -> None:
-        """Keep the clock from jumping during pulls, until cancelled. Raises ImageUnusable."""
+        """Watch the pods' images, and skip no time during a pull. Raises ImageUnusable."""
         observer = self._observer
         one_user = ""
         if not has_other_ids():

@@ -168,7 +168,7 @@ class User:
         return [key for _, _, key in ranked]
 
     async def _patch(self, patch: Object, subresource: str) -> None:
-        """Merge a patch into its object. With faults, first wait for the operator to create it."""
+        """Apply a merge patch. In a run with faults, first wait for the object to be created."""
         kind, metadata = await self._client.kind_of(patch), dict(patch["metadata"])
         key = _key(kind, metadata.pop("name"), metadata.pop("namespace", self._test.namespace))
         if self._faults and not self._matching(key):
@@ -239,7 +239,7 @@ class User:
         self.deleted.add(key)
 
     async def _retrying(self, request: Callable[[], Awaitable[_T]]) -> _T:
-        """Repeat a request while a webhook is down, and end the faults that may keep it down."""
+        """Retry a request while a webhook is down, and heal the faults that may keep it down."""
         pace = self._test.operator.pace
         deadline_s = anyio.current_time() + (_START_S + self._test.settle_s) * pace
         while True:

@@ -195,7 +195,7 @@ class Waiter:
             await anyio.sleep(seconds * self._pace)
 
     async def until(self, may_stop: Callable[[], bool]) -> None:
-        """Wait for a quiescent state in which the run ``may_stop`` waiting.
+        """Wait until the operator is quiet and ``may_stop`` returns True.
 
         An operator that backs off is quiet too, so ``may_stop`` is asked again for up to
         ``settle_s``.
@@ -280,7 +280,7 @@ class Waiter:
         return self._real_pods is not None and self._real_pods.are_changing()
 
     async def _doze(self) -> None:
-        """Wait on skipped time until anything is recorded, for at most two quiet periods."""
+        """Wait for the next recorded event, for up to twice ``quiet_s``, skipping idle time."""
         observer, quiet_s = self._observer, self._test.quiet_s
         is_silent = anyio.current_time() >= observer.last_work_s + quiet_s
         self._record.has_coarse_jumps |= is_silent and self.stride_s > 0

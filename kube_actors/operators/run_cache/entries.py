@@ -1,4 +1,4 @@
-"""The files of the cache: a directory for each fingerprint, with its runs and its progress."""
+"""Stores the run cache: a directory for each hash of test inputs, with its runs and progress."""
 
 import hashlib
 import json
@@ -52,7 +52,7 @@ class Cache:
     def open(
         cls, root: str | Path | None, test: OperatorTest, outputs: Iterable[Path] = ()
     ) -> "Cache":
-        """Find the entries for a test's current inputs, and remove the least recently used."""
+        """Open the cache directory for a test's current inputs; evict the least recently used."""
         if root is None:
             return cls()
         try:
@@ -67,13 +67,13 @@ class Cache:
         return cls(directory)
 
     def slot(self, *settings: object) -> str:
-        """Name the cache slot of the next fault-free run; a repeated run gets a new slot."""
+        """Return the cache key for the next fault-free run; each repetition gets its own key."""
         name = hashlib.sha256(ascii(settings).encode()).hexdigest()[:32]
         self._slot_uses[name] += 1
         return f"{name}-{self._slot_uses[name]}"
 
     def load(self, slot: str) -> Record | None:
-        """Return the run that was saved in a slot, if any."""
+        """Return the run that was saved under a cache key, if any."""
         record = self._read(slot)
         if not isinstance(record, Record):
             return None

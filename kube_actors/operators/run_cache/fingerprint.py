@@ -189,7 +189,7 @@ class _Files:
                         self.add_tree(Path(unquote(urlsplit(origin["url"]).path)))
 
     def add_tree(self, root: Path, without: str = "") -> None:
-        """Add a file, or every file below a directory, except below the name ``without``."""
+        """Add a file, or every file below a directory except under the name ``without``."""
         paths = list(islice(self._walk(os.path.realpath(root), without), _FILES_MAX + 1))
         if len(paths) > _FILES_MAX:
             raise UnknownInputs(f"{root} has more than {_FILES_MAX:,} files")

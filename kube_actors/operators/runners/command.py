@@ -1,4 +1,4 @@
-"""An operator as a process: any language, over HTTPS, in real or skipped time."""
+"""Runs an operator in any language as a child process, in real time or with idle time skipped."""
 
 import math
 import os
@@ -108,7 +108,7 @@ class Command:
         return self._wants_skipping and not skipping_obstacle()
 
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
-        """Run ``main`` in real time, in scaled time, or on skipped time."""
+        """Run ``main`` in real time, on a faster clock (``pace``), or with idle time skipped."""
         self._notes.clear()
         with skipped_time(self._note_real_time) if self._wants_skipping else nullcontext():
             scaled = partial(ScaledTimeLoop, self.pace) if self.pace != 1 else None
@@ -120,7 +120,7 @@ class Command:
         self._notes.append(str(lack._replace(reason=text)) if lack else text)
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
-        """Return no options: a cluster with real sockets must not derive its keys from a seed."""
+        """Return no ``Cluster`` options: with real sockets, keys must not come from the seed."""
         return {}
 
     def life(self, stage: Stage) -> OperatorInstance:
@@ -139,7 +139,7 @@ class Command:
         return Process(namespaces, start, env, stage, self._notes)
 
     def in_real_time(self) -> "Command":
-        """Return this operator with neither a pace nor skipped time."""
+        """Return a copy of this operator that neither speeds up the clock nor skips idle time."""
         return Command(
             self._line, self._env, skip_idle=False, copies=self._copies, sandbox=self._wants_sandbox
         )

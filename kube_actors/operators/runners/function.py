@@ -20,7 +20,7 @@ Main = Callable[[], Awaitable[object]]
 
 
 class _Loop(GuestLoop):
-    """An event loop that reports failed lookups and connections, as a process's runner does."""
+    """An event loop that records the operator's failed DNS lookups and connections."""
 
     def __init__(self, network: OperatorNetwork, stage: Stage) -> None:
         super().__init__(network.host, stage.note)

@@ -92,7 +92,7 @@ class OperatorImage(Command):
         return Process(namespaces, command, {"PATH": os.defpath}, stage, self._notes)
 
     def in_real_time(self) -> "OperatorImage":
-        """Return this operator with neither a pace nor skipped time."""
+        """Return a copy of this operator that neither speeds up the clock nor skips idle time."""
         other = copy(self)
         other.pace, other.linger_s, other._wants_skipping = 1.0, 0.0, False
         return other

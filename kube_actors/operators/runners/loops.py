@@ -29,7 +29,7 @@ class ScaledTimeLoop(asyncio.SelectorEventLoop):
 
 
 class ForkableLoop(CoalescingLoop):
-    """An event loop that keeps running in a forked process, but without its sockets."""
+    """An event loop that can keep running in a forked process, though without its sockets."""
 
     _selector: selectors.BaseSelector
     _ssock: socket.socket

@@ -65,7 +65,7 @@ class Namespaces:
         return [*entry, *prefix, *script, "sandbox", *words]
 
     def environment(self) -> dict[str, str]:
-        """Return the proxy variables that lead to stand-ins; the proxy shares the API's port."""
+        """Return the proxy variables that route HTTP calls to the test's mock servers, if any."""
         if self._proxy:
             return proxy_environment(self._stage, self._proxy.getsockname()[1])
         has_proxy = self._stage.servers and self._private
@@ -97,7 +97,7 @@ class Namespaces:
             yield
 
     def _write_hosts(self) -> None:
-        """Write a hosts file with the API Service's names, unless the operator needs that port."""
+        """Write a hosts file with the API Service's names, unless the operator needs port 443."""
         stage = self._stage
         (hosts := stage.directory / "hosts").unlink(missing_ok=True)
         if not (stage.uses_port_443 or b"ddress already in use" in stage.output.getvalue()):
@@ -154,8 +154,8 @@ class Namespaces:
     async def _serve_connection(self, accepted: socket.socket) -> None:
         """Serve the API on a connection from the operator's network namespace.
 
-        The proxy for stand-ins shares that port, and gets the connections that do not begin with
-        TLS.
+        The HTTP proxy for mock servers shares that port, and gets the connections that do not begin
+        with TLS.
         """
         with accepted, suppress(*STREAM_ERRORS):
             if self._stage.servers:

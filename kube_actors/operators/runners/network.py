@@ -36,7 +36,7 @@ API_NAMES: Final = {
 
 
 class OperatorNetwork(Fabric):
-    """Connects ``host`` to the API server, whose connections ``serve`` gets, and to ``servers``."""
+    """Links the operator's simulated ``host`` to the API server (``serve``) and to ``servers``."""
 
     def __init__(
         self,
@@ -87,7 +87,7 @@ class OperatorNetwork(Fabric):
         return self._delayed(await connect(self._api, _OPERATOR_IP, port))
 
     def resolve(self, source: Host, name: str) -> list[str]:
-        """Resolve the names of the ``kubernetes`` Service, of stand-ins and of operands."""
+        """Resolve the names of the ``kubernetes`` Service, of mock servers and of managed pods."""
         hostname = name.rstrip(".")
         servers = self._servers
         if hostname in API_NAMES:
@@ -100,7 +100,7 @@ class OperatorNetwork(Fabric):
         return super().resolve(source, name)
 
     def route(self, source: Host, protocol: str, to: Endpoint) -> Endpoint | None:
-        """Assign a gateway port that identifies a connection to a stand-in or an operand."""
+        """Route a connection to a mock server or a pod through a gateway port of its own."""
         if self._servers and protocol == "TCP" and to[0] not in source.network.hosts:
             name = next((name for name, ip in self._names.items() if ip == to[0]), to[0])
             if handler := self._servers.find(name, to[1]):

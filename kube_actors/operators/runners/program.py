@@ -157,7 +157,7 @@ class Program:
             raise determinism.Nondeterminism(str(error)) from None
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
-        """Return the options of a cluster without sockets, on the seed's clock."""
+        """Return ``Cluster`` options: no real sockets, and a start time derived from the seed."""
         return {"listen": None, "seed": seed, "clock": Clock(epoch_of(seed, self._date_s))}
 
     def life(self, stage: Stage) -> OperatorInstance:
@@ -188,7 +188,7 @@ class Program:
 
 
 def at_date(operator: Operator, date_s: float | None) -> Operator:
-    """Return an operator whose runs start at a Unix time. Only a ``Program`` has its own clock."""
+    """Return an operator whose runs start at a Unix time; only a ``Program`` supports that."""
     if date_s is None or not isinstance(operator, Program):
         return operator
     dated = copy(operator)
@@ -213,7 +213,7 @@ def as_command(operator: Operator) -> Operator:
 
 
 def as_given(operator: Operator) -> Operator:
-    """Undo ``as_command``."""
+    """Return the ``Program`` that ``as_command`` wrapped, or any other operator unchanged."""
     return operator.program if isinstance(operator, _ProgramAsCommand) else operator
 
 

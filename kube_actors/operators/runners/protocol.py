@@ -49,7 +49,7 @@ class Ports:
         """Set while the operator is running."""
 
     async def open(self, port: int) -> ByteStream:
-        """Open a connection. A ``Program`` gets plain text, even for a TLS server.
+        """Connect to a port of the operator; for a ``Program``, without TLS even if it serves TLS.
 
         Raises:
             OSError: The operator is down, or does not listen on that port.
@@ -60,7 +60,7 @@ class Ports:
 
     @contextmanager
     def served_by(self, dial: Callable[[int], Awaitable[ByteStream]]) -> Iterator[None]:
-        """Pass connections to ``dial`` inside the block."""
+        """Inside the block, open connections to the operator's ports by calling ``dial``."""
         self.dial = dial
         try:
             yield
@@ -211,7 +211,7 @@ class Resumable(OperatorInstance, Protocol):
     """An instance that can be ended before a run is forked, and rebuilt in each copy of the run."""
 
     def suspend(self) -> bool:
-        """End the process without the cluster noticing; return whether ``resume`` can follow."""
+        """End the operator's process unnoticed by the cluster; True if ``resume`` is possible."""
 
     def resume(self, directory: Path) -> bool:
         """Rebuild the instance in ``directory``; return whether its state is restored."""

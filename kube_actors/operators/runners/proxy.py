@@ -1,4 +1,4 @@
-"""An HTTP proxy through which an operator's process reaches stand-ins and operands.
+"""An HTTP proxy through which an operator's process reaches mock servers and its managed pods.
 
 The proxy connects to nothing outside the cluster. Unless the server is a real pod, the proxy
 terminates TLS, with a certificate from the cluster's authority.

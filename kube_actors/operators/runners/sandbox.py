@@ -27,7 +27,7 @@ def _warn_once(obstacle: str) -> None:
 
 
 def shared_directory(owner: object) -> str:
-    """Make a temporary directory that lasts as long as ``owner`` does in this process."""
+    """Make a temporary directory that is removed when ``owner`` is garbage-collected."""
     directory = mkdtemp(prefix="kube-actors-runs-")
     weakref.finalize(owner, _remove, Path(directory), os.getpid())
     return directory

@@ -1,4 +1,4 @@
-"""The servers that an operator reaches besides the API: stand-ins, and pods that run programs."""
+"""The servers that an operator reaches besides the API: scripted mocks, and pods with programs."""
 
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
@@ -19,7 +19,7 @@ STREAM_ERRORS = (OSError, anyio.BrokenResourceError, anyio.ClosedResourceError)
 
 @frozen
 class Servers:
-    """Finds the server at a name or address. A stand-in's rule takes precedence over a pod.
+    """Finds the server at a name or address: a scripted mock (stand-in) first, or else a pod.
 
     ``operands`` is a host on the cluster's simulated network, if any pod runs a program.
     ``dial_real`` connects to a real pod by a name or address. It raises ``socket.gaierror`` if the
@@ -32,11 +32,11 @@ class Servers:
     dial_real: Callable[[str, int], Awaitable[ByteStream]] | None = None
 
     def has_stand_in(self, name: str) -> bool:
-        """Check whether a stand-in may answer at a host name."""
+        """Check whether a scripted mock server may answer at a host name."""
         return self.stand_ins.answers_all or self.stand_ins.serves(name)
 
     async def serve_script(self, stream: AnyByteStream) -> None:
-        """Serve a connection to a stand-in."""
+        """Serve a connection with the scripted responses of a mock server."""
         await serve_connection(self.stand_ins, stream)
 
     def addresses(self, name: str) -> list[str]:
@@ -46,7 +46,7 @@ class Servers:
         return []
 
     def find(self, host: str, port: int) -> Handler | None:
-        """Return the function that serves a connection; None if it would be refused."""
+        """Return the handler for connections to a host and port; None if they would be refused."""
         if self.stand_ins.serves(host, port):
             return self.serve_script
         for ip in self.addresses(host):

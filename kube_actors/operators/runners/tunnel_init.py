@@ -1,8 +1,8 @@
 """A script that runs before a Python operator in real time, and routes its sockets to the proxy.
 
-On virtual time every client reaches stand-ins and operands. This script does the same in real time
-for clients that ignore $HTTP_PROXY, such as aiohttp or a database driver. It runs in the operator's
-own interpreter.
+On virtual time every client reaches the mock servers and the managed pods. This script does the
+same in real time for clients that ignore $HTTP_PROXY, such as aiohttp or a database driver. It runs
+in the operator's own interpreter.
 """
 
 from __future__ import annotations

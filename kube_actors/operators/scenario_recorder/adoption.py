@@ -1,4 +1,4 @@
-"""Lets a recorded client install what the test has installed already.
+"""Lets a client that is being recorded install the operator, although the test already has.
 
 An end-to-end test usually begins with ``helm install``, ``kubectl create`` or ``kubectl apply``.
 These commands would fail on objects that exist, that belong to no release, or whose fields have

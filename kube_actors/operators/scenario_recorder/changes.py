@@ -53,7 +53,7 @@ def meets(obj: Object | None, condition: str) -> bool:
 
 
 def condition_of(before: Object | None, seen: Object | None, later: Object | None) -> str:
-    """Return the most specific condition that holds in ``seen`` and ``later``, but not ``before``.
+    """Return the most specific condition that is true of ``seen`` and ``later``, not ``before``.
 
     The result has the syntax of ``kubectl wait --for``, or is "".
     """

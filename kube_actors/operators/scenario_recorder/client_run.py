@@ -1,4 +1,4 @@
-"""A run in real time in which another program is the operator's user."""
+"""A real-time run in which an external client, such as an e2e test, acts as the operator's user."""
 
 import os
 import subprocess
@@ -65,11 +65,11 @@ class ClientRun(OperatorRun):
         self.exit_code: int | None = None
 
     def execute(self) -> Record:
-        """Make the run, and return its judged record."""
+        """Perform the run, and return its record with any violations filled in."""
         return judged(super().execute(), Expectations.of(self._test))
 
     async def disturb(self) -> None:
-        """Run the command once the operator is ready for it."""
+        """Run the client command that is being recorded, once the operator is ready."""
         self.tasks.start_soon(self._follow_store)
         await super().disturb()
         # A crash loop must not end a person's shell. The search will report it.

@@ -1,4 +1,4 @@
-"""Keeps a recorded client from the user's own clusters, even if it ignores ``$KUBECONFIG``.
+"""Keeps a client that is being recorded off the user's clusters, even if it ignores $KUBECONFIG.
 
 The client gets a substitute for ``~/.kube``, which lies inside the real directory. Afterwards only
 our own unchanged files are deleted. Other files are moved to ``~/.kube``, or kept.
@@ -109,7 +109,7 @@ def _identity(path: Path) -> _Identity | None:
 
 
 def _dissolve(directory: Path, original: Path, ours: Mapping[Path, _Identity | None]) -> None:
-    """Delete our unchanged entries, and move all others to ``original``."""
+    """Dismantle a substitute directory: delete our unchanged files, move others to ``original``."""
     for path, identity in reversed(list(ours.items())):  # A directory follows its entries.
         # Below a link that the client has made, the same name is not ours.
         is_inside = Path(os.path.realpath(path.parent)).is_relative_to(directory.resolve())
@@ -125,7 +125,7 @@ def _dissolve(directory: Path, original: Path, ours: Mapping[Path, _Identity | N
 
 
 def _merge(directory: Path, target: Path, caches: tuple[Path, ...]) -> None:
-    """Move the entries that can be moved, and note each move except of kubectl's ``caches``."""
+    """Move a directory's entries into ``target``, and report each move outside ``caches``."""
     with suppress(OSError):
         for source in sorted(directory.iterdir()):
             wanted = target / source.name
@@ -151,7 +151,7 @@ def _move(source: Path, wanted: Path) -> Path | None:
 
 
 def _mirror(trail: list[Path], covers: Mapping[str, str], target: Path) -> None:
-    """Copy the last directory of ``trail``, with its kubeconfigs replaced and without caches.
+    """Copy the directory ``trail[-1]`` to ``target``, replacing kubeconfigs and omitting caches.
 
     ``trail`` has the real paths from ``.kube`` down. Other files outside ``.kube`` are linked, not
     copied.

@@ -116,7 +116,7 @@ def render(entries: Sequence[Entry], date_s: float | None = None) -> str:
 
 
 def _leave_out_unmet_waits(test: OperatorTest, entries: Sequence[Entry]) -> None:
-    """Replay the steps, and drop waits that time out: the awaited state may be transient."""
+    """Replay the steps, and drop wait steps that time out, as their state may be transient."""
     while any(map(_is_wait, kept := _kept(entries))):
         steps = [*test.steps, *(parse_entry(entry.step) for entry in kept)]
         try:

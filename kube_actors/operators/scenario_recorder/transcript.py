@@ -53,7 +53,7 @@ class Transcript:
         return next(obj for _, obj in reversed(self.versions[key]) if obj)
 
     def targets(self, call: Call) -> list[Key]:
-        """List the objects that a call names or selects, even if they do not exist at that time."""
+        """List the objects that a request names or selects, even if they did not exist then."""
         named = key_of(call.line)
         if named.name:
             return [named] if named in self.versions else []

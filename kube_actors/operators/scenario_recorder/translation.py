@@ -144,7 +144,7 @@ class _Translation:
             self._entries.append(Entry({"apply": [manifest]}))
 
     def _add_waits(self, until: int, until_s: float) -> None:
-        """Add a wait for each object read by name, and for the last change in each collection.
+        """Turn the client's reads into wait steps: per named object, and per list's last change.
 
         The time from when the client saw these changes until ``until_s`` becomes a pause. The
         client may have slept, or waited for something that no condition describes.

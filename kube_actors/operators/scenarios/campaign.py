@@ -161,7 +161,7 @@ def _require_example(test: OperatorTest) -> None:
 class _Campaign:
     """Runs the generated scenarios and their injection points until a limit is reached.
 
-    Each point gets one cheap run; only a failure is confirmed as by ``search``.
+    Each injection point gets a single run; only a failed run is repeated to confirm it.
     """
 
     def __init__(
@@ -255,7 +255,7 @@ class _Campaign:
             verdict.notes.append(notes.stopped_early(self._limits.reached))
 
     def _start_early(self) -> None:
-        """Try the likeliest points of the user's scenario before the remaining fault-free runs.
+        """Inject the most promising faults into the user's scenario before all fault-free runs end.
 
         A run that fails is judged after the fault-free runs, since it may show a race that needs no
         fault.
@@ -313,10 +313,11 @@ class _Campaign:
         self._update_coverage()
 
     def _next_batch(self) -> list[Scenario | Injection]:
-        """Choose the next runs: scenarios, each with its share of injections.
+        """Choose the next runs: new scenarios without faults, each followed by a few fault runs.
 
-        While high-priority scenarios wait, the share is small, as they may bring better injection
-        points. Injections that resemble an earlier injection wait until no scenario is left.
+        While high-priority scenarios wait, few fault runs are added, as those scenarios may bring
+        better injection points. Injections that resemble an earlier injection wait until no
+        scenario is left.
         """
         queue = self._queue
         batch: list[Scenario | Injection] = []
@@ -373,7 +374,7 @@ class _Campaign:
             self._add_reference(scenario, record, probe.mask or self._verdict.mask)
 
     def _add_reference(self, scenario: Scenario, record: Record, mask: Mask) -> None:
-        """Keep a scenario's fault-free run; the first time, queue its injection points too."""
+        """Save a scenario's fault-free run for comparisons, and queue its injection points once."""
         test = variant(self._test, scenario.steps)
         mask = evolve(mask, leaks=self._verdict.mask.leaks | record.leaks)
         is_new = scenario.name not in self._judge.references
@@ -407,7 +408,7 @@ class _Campaign:
 
 
 def _belongs_to_scenario(point: InjectionPoint, scenario: Scenario) -> bool:
-    """Check whether a point should be tried in this scenario.
+    """Check whether an injection point should be tried in this scenario.
 
     A generated scenario shares its first steps with the user's scenario, which covers those steps'
     points.

@@ -22,7 +22,7 @@ _EDITED = "edited"
 
 
 def drift_scenarios(test: OperatorTest, record: Record, names: Names) -> list[Scenario]:
-    """Return a deletion, and perhaps an edit, for each resource that the test's steps lead to."""
+    """Return scenarios that delete or edit one object of each resource the operator creates."""
     if DRIFT in test.without:
         return []
     made: dict[tuple[str, str], Key] = {}

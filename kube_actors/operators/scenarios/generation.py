@@ -96,7 +96,7 @@ class _Example:
         self._name = f"{self.kind.singular}/{self.obj['metadata']['name']}"
 
     def deletions(self, mutations: Sequence[Mutation]) -> Iterator[Scenario]:
-        """Yield the scenarios that delete the object."""
+        """Yield the scenarios that delete the example object."""
         metadata = self.obj["metadata"]
         created = self._creation_steps(self.obj)
         target = (self.kind.group_resource, metadata["name"], metadata.get("namespace"))
@@ -113,7 +113,7 @@ class _Example:
             yield Scenario("recreate-changed", [*deleted, Step(text, direct[-1].applied)], direct)
 
     def creations(self, mutations: Sequence[Mutation]) -> Iterator[Scenario]:
-        """Yield the scenarios that only create the object, with one of its booleans flipped."""
+        """Yield scenarios that just create the example object, each with one boolean flipped."""
         for mutation in mutations:
             if mutation.action == "change" and type(mutation.value) is bool:
                 name = f"create:{mutation.field}={mutation.value_text}"
@@ -121,7 +121,7 @@ class _Example:
                 yield Scenario(name, steps, steps, evolve(mutation, action="create"))
 
     def updated(self, mutation: Mutation) -> Scenario:
-        """Return the scenario that updates the object with one mutation."""
+        """Return the scenario that creates the example object, and then changes one field."""
         action = mutation.action
         field = mutation.field
         value = mutation.value_text

@@ -13,7 +13,7 @@ from kube_actors.operators.search import SEED, Attempt, Baseline, confirm
 
 
 class Judge:
-    """Adds runs to the verdict of ``own``, the baseline of the user's scenario.
+    """Adds the runs of generated scenarios to the verdict of the user's scenario, ``own``.
 
     ``references`` has each scenario's test, and the fault-free run to compare its other runs with.
     """
@@ -94,7 +94,7 @@ class Judge:
         return findings
 
     def _scenario_baseline(self, test: OperatorTest) -> Baseline:
-        """Make a scenario's fault-free runs; in real time, reuse the other scenarios' mask."""
+        """Make a scenario's fault-free runs; in real time, reuse the fields known to vary."""
         if not test.operator.real_time:
             return Baseline(test, self._own.jobs)
         verdict = self._verdict
@@ -104,7 +104,7 @@ class Judge:
         return Baseline(test, self._own.jobs, varying=verdict.mask, doubles=doubles)
 
     def _is_warned_of(self, finding: Diagnosis, scenario: str) -> bool:
-        """Check whether a fault has only shown a path dependence that already has a warning."""
+        """Check whether a ``path-independence`` finding has already been reported as a warning."""
         warnings = [warning for warning in self._verdict.warnings if warning.invariant == ORACLE]
         located = evolve(finding, scenario=scenario)
         return finding.invariant == ORACLE and index_of_cause(warnings, located) is not None

@@ -131,7 +131,7 @@ class _Validator:
         return result.obj
 
     def allows(self, before: Object, after: Object) -> bool:
-        """Check that both versions can be created, and that the update is valid and has effect."""
+        """Check that the API accepts both objects and the update, which must change something."""
         old, new = self._stored(before), self._stored(after)
         return bool(old and new and old != new and not validate_update(self._kind, new, old))
 

@@ -24,8 +24,8 @@ class ScenarioQueue:
     Scenarios about whole objects come first. Next are scenarios that flip a boolean of the example
     or remove a map, alternating with the first drift scenarios. Every other field is changed once
     before any field is changed again. A field loses priority if changes to its sibling fields had
-    no new effect. ``turn`` ranks the scenario of a field or a drift by what earlier searches did,
-    and takes precedence.
+    no new effect. For field and drift scenarios, ``turn`` takes precedence: how often earlier
+    searches ran each.
     """
 
     def __init__(
@@ -78,9 +78,10 @@ class ScenarioQueue:
         self._effects |= effects
 
     def _cost(self, scenario: Scenario) -> tuple[int, float]:
-        """Return a scenario's sort key: its ``turn``, then how well its field is already covered.
+        """Return a scenario's sort key: its runs in earlier searches, then its field's coverage.
 
-        The lowest runs first. Scenarios about whole objects and early families have negative costs.
+        The lowest runs first. Scenarios about whole objects and bug-prone mutations have negative
+        costs.
         """
         if scenario.drift:
             return self._turn(scenario.name), self._run_counts[Drift] / _EARLY_MAX - 1
@@ -95,7 +96,7 @@ class ScenarioQueue:
 
 
 def _early_family(mutation: Mutation) -> str:
-    """Name the family of a mutation that is likelier than others to show a bug, or return ""."""
+    """Name a mutation's category if that often reveals bugs, as flipping a boolean does; or ""."""
     if type(mutation.value) is bool and mutation.action in ("create", "toggle"):
         return f"{mutation.action} a boolean"  # It turns other code of the operator on or off.
     is_map = str(mutation.path[-1]).lower().endswith(("labels", "annotations"))
@@ -128,7 +129,7 @@ class Injection(NamedTuple):
 class InjectionQueue:
     """The injection points that have yet to be tried, across scenarios, the most promising first.
 
-    ``turn`` ranks a run by what earlier searches did, and takes precedence.
+    ``turn`` takes precedence: it says how often earlier searches made a run; fewest go first.
     """
 
     def __init__(self, turn: Callable[[str], int] = lambda run: 0) -> None:
@@ -143,7 +144,7 @@ class InjectionQueue:
 
     @property
     def new(self) -> int:
-        """The number of distinct ``likeness`` values that are queued and were never tried."""
+        """The number of queued groups of similar injections of which none has been tried yet."""
         return sum(turn < 0 or not self._tried[likeness] for turn, likeness in self._waiting)
 
     def add(
@@ -153,7 +154,7 @@ class InjectionQueue:
         points: Iterable[InjectionPoint],
         stable_names: Collection[str] = (),
     ) -> None:
-        """Add the points of a scenario's fault-free run.
+        """Queue the injection points found in a scenario's fault-free run.
 
         A point at the creation of an object of ``stable_names`` is then identified by that name.
         """
@@ -188,9 +189,9 @@ class InjectionQueue:
             self.total += 1
 
     def pop(self) -> Injection:
-        """Remove and return the injection whose ``likeness`` was tried least often.
+        """Remove and return an injection from the group of similar ones that was tried least.
 
-        Ties go to the highest estimated yield.
+        Ties go to the injection that is likeliest to find a bug.
         """
 
         def cost(group: tuple[int, Hashable]) -> tuple[int, int, float]:

@@ -1,4 +1,4 @@
-"""The fault-free runs of a generated scenario, and their comparison with direct creation."""
+"""Runs a generated scenario without faults, and compares it with creating its final objects."""
 
 from collections import deque
 from collections.abc import Sequence
@@ -70,7 +70,7 @@ class Probe:
 
 
 class Prober:
-    """Runs generated scenarios without faults, and compares each with direct creation.
+    """Runs generated scenarios without faults, and compares each with creating its final objects.
 
     It uses the timing and the mask that were learned from ``own``, the run of the user's scenario.
     """
@@ -90,7 +90,7 @@ class Prober:
         self._recent: deque[tuple[Sequence[Step], Record]] = deque(maxlen=_RECENT_MAX)
 
     def probe(self, scenario: Scenario, known: Sequence[Diagnosis] = ()) -> Probe:
-        """Run a scenario and confirm its violation, with fewer reruns for ``known`` findings."""
+        """Run a scenario without faults and confirm any violation, with fewer reruns if known."""
         self._known = known
         self._exempted = set()
         try:
@@ -148,7 +148,7 @@ class Prober:
     def _ruled(
         self, probe: Probe, ruling: Ruling, record: Record, reference: Record | None = None
     ) -> Probe:
-        """Return a probe with the finding or the warning of the judge's ruling on ``record``."""
+        """Return ``probe`` with any finding or warning from the ``ruling`` on ``record``."""
         self._exempted.update(ruling.exempted)
         found = diagnose(ruling.symptom, record, reference=reference) if ruling.symptom else None
         return evolve(probe, warning=found) if ruling.is_warning else evolve(probe, finding=found)
@@ -178,7 +178,7 @@ class Prober:
 
     @property
     def _can_await_resync(self) -> bool:
-        """True if time is virtual or skipped, and the search has no ``drift`` finding yet."""
+        """True if a long wait for a resync is cheap (not real time), and no drift bug is known."""
         operator = self._test.operator
         is_known = any(finding.invariant == DRIFT for finding in self._known)
         return getattr(operator, "skips_idle", not operator.real_time) and not is_known
@@ -191,11 +191,11 @@ class Prober:
         return record
 
     def _learn(self, direct: Record, steps: Sequence[Step]) -> Mask:
-        """Extend the mask with a second run, since a new object may have varying values."""
+        """Rerun ``steps`` with another seed, and mask the values that differ from ``direct``."""
         return self.mask.learn(direct, self._run(steps, seed=1))
 
     def _without_obstacle(self, ways: updates.TwoWays) -> updates.TwoWays:
-        """If the runs cannot be compared, rerun with the same final spec or with a longer wait."""
+        """Rerun with equal specs or a longer wait, if update and creation are not comparable."""
         if ways.obstacle is updates.Obstacle.OTHER_SPEC:
             steps = ways.steps_to_same_spec()
             with suppress(StepRejected):
@@ -261,7 +261,7 @@ class Prober:
         return index_of_cause(self._known, found) is not None
 
     def _with_long_wait(self, ways: updates.TwoWays, mask: Mask) -> updates.TwoWays:
-        """Repeat the updates with a long wait; if they still differ, repeat direct creation."""
+        """Rerun the updates with a long wait; if the states still differ, the creation too."""
         # A handler that is still failing may have asked for a long delay before its retry.
         failing = bool(unmet_goals(ways.changed, len(ways.steps)))
         ways = evolve(ways, changed=self._run(ways.steps, longer=True, longest=failing))
@@ -270,7 +270,7 @@ class Prober:
         return evolve(ways, direct=self._run(ways.direct_steps, longer=True))
 
     def _waits_for_server(self, scenario: Scenario, record: Record) -> bool:
-        """Check whether an operator without its server ignores an update and its reversal."""
+        """Check whether the operator, lacking an external server, ignores an update both ways."""
         mutation = scenario.mutation
         if not (self._is_offline and mutation) or self._reacted(record, scenario.steps):
             return False
@@ -280,7 +280,7 @@ class Prober:
         return True
 
     def _ignores_updates(self, scenario: Scenario, record: Record) -> bool:
-        """Update further fields, until the judge can tell whether the operator reacts to any."""
+        """Update other fields too, to check whether the operator ignores updates in general."""
         if self._is_offline or not scenario.mutation:
             return False
         others = [field for field in self._steps_by_field if field != scenario.mutation.field]

@@ -77,7 +77,7 @@ def _is_count(name: str, value: Any) -> bool:
 
 
 def implied_properties(value: Mapping[str, Any]) -> Schema:
-    """Guess the fields of an object without a schema: a group of pods takes pod metadata."""
+    """Guess fields for a schemaless object: labels and annotations, if it has a replica count."""
     is_group = any(_is_count(name, item) for name, item in value.items())
     return {"annotations": {}, "labels": {}} if is_group else {}
 

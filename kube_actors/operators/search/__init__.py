@@ -1,4 +1,4 @@
-"""The search, which connects the four stages: it plans runs, makes them, and has them judged.
+"""Searches for operator bugs: plans runs, executes them, and has them judged and reported.
 
 Fault-free runs come first, and define the expected state. A run with faults that fails for a new
 cause is shrunk and confirmed before it becomes a finding.

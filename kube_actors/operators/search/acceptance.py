@@ -98,8 +98,8 @@ def count_new(verdict: Verdict, accepted: Collection[str]) -> int:
 def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, searched: bool) -> None:
     """Turn warnings into findings if ``strict``, and set the accepted findings aside.
 
-    If ``searched`` is false, nothing is accepted, since the test would pass without any run with
-    faults.
+    ``searched`` is false if no run with faults could be made. Nothing is accepted then, or the test
+    would pass untested.
     """
     if strict:
         verdict.findings = verdict.findings + verdict.warnings

@@ -140,7 +140,10 @@ class Baseline:
             self.verdict.notes.append(notes.tolerated(failed, self.test.without - test.without))
 
     def _relax(self) -> bool:
-        """Start again without the failed check, keeping its finding; return False if impossible."""
+        """Redo the fault-free runs without the check that failed; return False if impossible.
+
+        The finding of the failed check is kept.
+        """
         earlier = self.verdict
         if len(self._failed_runs) == _RELAXATIONS_MAX:
             return False
@@ -164,7 +167,7 @@ class Baseline:
         return True
 
     def _run_fault_free(self) -> None:
-        """Start a new verdict with the first run, and make the other runs if the first passes."""
+        """Make the first fault-free run for a new verdict, and the other runs if it passes."""
         test = self.test
         self._long_run: Record | None = None
         self._mask_before_schedules: Mask | None = None
@@ -182,7 +185,7 @@ class Baseline:
             self._learn(first)
 
     def _learn(self, first: Record) -> None:
-        """Learn the timing and the mask from the first run, then run the other schedules."""
+        """Learn wait times and varying fields from the first run; try other request orderings."""
         test, verdict = self.test, self.verdict
         verdict.mask = evolve(verdict.mask.learn_volatile([first]), leaks=first.leaks)
         self._timing = learn_timing(test, first, verdict.mask.matters)
@@ -212,18 +215,18 @@ class Baseline:
 
     @property
     def is_finished(self) -> bool:
-        """True unless some schedules are deferred until ``finish``."""
+        """True unless some fault-free runs are deferred until ``finish``."""
         return self._mask_before_schedules is None
 
     def finish(self) -> None:
-        """Run the schedules that were deferred, and add their findings to the verdict."""
+        """Make the fault-free runs that were deferred, and add their findings to the verdict."""
         if self._mask_before_schedules:
             self.verdict.mask, self._mask_before_schedules = self._mask_before_schedules, None
             runs = self._run_schedules(range(2, self.test.schedules + 1))
             self._compare([self.verdict.fault_free, *runs])
 
     def _run_schedules(self, seeds: Sequence[int]) -> list[Record]:
-        """Run the seeds and report their violations; run them serially if parallel runs collide."""
+        """Run each seed without faults and report violations; serially if parallel runs collide."""
         runs = self._run(seeds, self._timing)
         may_collide = self.jobs > 1 and self.test.operator.real_time
         if may_collide and any(_collided(run, self._runs[0]) for run in runs):
@@ -233,7 +236,7 @@ class Baseline:
         return [self._confirm_and_report(run) for run in runs]
 
     def reused(self) -> "Baseline":
-        """Return a copy for a further search, whose verdict has no results yet."""
+        """Return a copy of this baseline with an empty verdict, for use in another search."""
         other = copy(self)
         other.cache = Cache()
         other.verdict = Verdict(self.verdict.fault_free, self.verdict.mask, test=self.test)
@@ -242,8 +245,8 @@ class Baseline:
     def excuses(self, record: Record) -> bool:
         """Check whether a run's final state is also possible without faults.
 
-        The first call tries more schedules. If the run still changed something long after its last
-        step, a fault-free run gets as much time, since the change may be due in any case.
+        The first call tries more request orderings. If the run still changed something long after
+        its last step, a fault-free run gets as much time, since the change may be due in any case.
         """
         test, verdict = self.test, self.verdict
         if not self._tried_more_schedules:
@@ -271,7 +274,7 @@ class Baseline:
         return True
 
     def path_dependence(self, record: Record) -> tuple[Diagnosis | None, Diagnosis | None]:
-        """Return a finding or a warning if ``record`` is right and the fault-free run is wrong."""
+        """Return a (finding, warning) pair if the fault-free run ended wrong, not ``record``."""
         verdict = self.verdict
         if ORACLE in self.test.without or (direct := self._direct_creation_run) is None:
             return None, None
@@ -340,7 +343,7 @@ class Baseline:
         return runs
 
     def _run_against(self, reference: Record, seeds: Sequence[int]) -> list[Record]:
-        """Run schedules that wait longer only while their state differs from ``reference``."""
+        """Run each seed without faults, waiting longer only while it differs from ``reference``."""
         test, mask, timing = self.test, self.verdict.mask, extended(self.test, self._timing)
 
         def run_seed(seed: int) -> Record:
@@ -410,7 +413,7 @@ class Baseline:
         return True
 
     def _long_pairs(self, seeds: Sequence[int]) -> Iterator[tuple[Record, Record]]:
-        """Yield a long-wait run for each seed, paired with the long-wait run of seed 0."""
+        """Rerun each seed with a long wait, and yield that run paired with seed 0's such run."""
         operator, seeds = self.test.operator, list(dict.fromkeys([0, *seeds]))
         # On skipped time a long run is costly, and the first suspect mostly suffices.
         size = min(self.jobs, 2) if getattr(operator, "skips_idle", False) else self.jobs

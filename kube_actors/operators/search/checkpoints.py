@@ -95,7 +95,7 @@ class Checkpoints(runner.Forks[Record]):
 
 
 class _CommandRun(OperatorRun):
-    """A cluster that idles in real time, and whose forks each run a command on skipped time.
+    """Boots a cluster once; each fork of it then runs the operator's command, skipping idle time.
 
     A fork does not inherit the API's listener: it serves the API inside the command's own network.
     """
@@ -123,7 +123,7 @@ class _CommandRun(OperatorRun):
         return super().suspend()
 
     async def _before_start(self) -> None:
-        """Let the controllers react to the set-up, then serve forks until an object changes."""
+        """Let the controllers process the set-up, then fork runs until an object changes."""
         assert self._server
         observer = self._observer
         self._loop.call_later(_SETTLE_S, self._note_settled)
@@ -162,7 +162,7 @@ def _lacked_namespaces(record: Record) -> bool:
 
 
 def worthwhile_steps(planned: Iterable[Sequence[InjectionPoint]]) -> set[int]:
-    """Return the steps at which a checkpoint saves time for the planned runs of ``SEED``."""
+    """Return the steps worth a checkpoint: those where many planned runs have their first fault."""
     runs = Counter(map(_first_step, planned))
     return {step for step, count in runs.most_common(_CHECKPOINTS_MAX) if count >= _RUNS_MIN}
 

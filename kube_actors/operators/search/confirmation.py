@@ -39,7 +39,7 @@ class Outcome:
 def confirm_fault_free(
     record: Record, longer_run: Callable[[], Record], is_suspect: Callable[[Record], object]
 ) -> tuple[Record, set[Exempted]]:
-    """Repeat a suspect run with more time; return the run that counts, and its exemptions."""
+    """Rerun a suspect fault-free run with more time; return the last run and what it excused."""
     if not is_suspect(record):
         return record, set()
     rerun = longer_run()
@@ -55,7 +55,7 @@ class Attempt:
     mask: Mask
 
     def confirm(self, plan: Plan, record: Record, known: Sequence[Cause]) -> Outcome:
-        """Confirm the violations of a plan's run, unless ``known`` causes explain them all."""
+        """Shrink and rerun a failed run to confirm it, unless ``known`` causes explain it fully."""
         findings = list(self.findings(record, plan.faults))
         unexplained = [
             finding
@@ -105,7 +105,7 @@ class Attempt:
                 yield diagnose(symptom, record, faults=injected)
 
     def exempted(self, record: Record) -> Iterator[Exempted]:
-        """Yield the exemptions that a run needs, alone and in comparison with ``fault_free``."""
+        """Yield the tolerated anomalies of a run, including its differences from ``fault_free``."""
         return review.exempted_against(record, self.fault_free, self.mask, self.test)
 
     def _recovery_s(self, record: Record, rerun: Record) -> float:
@@ -115,7 +115,7 @@ class Attempt:
     def _with_recurrence(
         self, findings: Sequence[Diagnosis], faults: Faults, made: Sequence[Record]
     ) -> list[Diagnosis]:
-        """Count how often each violation recurs in ``made``; on skipped time, add reruns."""
+        """Add to each finding how often it recurs in the runs ``made`` and any extra reruns."""
         missing = (
             _REPETITIONS - len(made) if getattr(self.test.operator, "skips_idle", False) else 0
         )

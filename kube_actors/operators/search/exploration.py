@@ -115,7 +115,7 @@ def search(
 def note_gap(
     verdict: Verdict, test: OperatorTest, *, wanted_faults: bool, timed_out: bool = False
 ) -> None:
-    """Record why a finished search proves nothing, if that is so."""
+    """Record in the verdict why a search proves nothing, as when no fault was injected."""
     injected = verdict.runs - verdict.missed
     verdict.gap = review.find_gap(
         test,
@@ -128,7 +128,7 @@ def note_gap(
 
 
 def confirm(baseline: Baseline, point: InjectionPoint) -> Verdict:
-    """Repeat a run with a failing fault as ``search`` would, reusing the fault-free runs."""
+    """Rerun and confirm a failure at one injection point, reusing the fault-free runs."""
     if baseline.usable:
         runs = _Runs(baseline, sys.maxsize, lambda verdict, planned: None)
         runs.make([Plan(0, (point,), f"--inject {point}", is_repetition=True)])
@@ -174,7 +174,7 @@ def _plans(
     explore: bool | Iterable[int],
     option: str,
 ) -> list[Plan]:
-    """Plan a run for each point that ``explore`` selects, and a run with random faults per seed.
+    """Plan a run for each injection point that ``explore`` selects, and a random run per seed.
 
     ``option`` is the prefix of the replay options. Raises InvalidTest if there is no such point.
     """
@@ -204,7 +204,7 @@ def _plans(
 
 
 class _Runs:
-    """Adds the outcomes to the verdict in the order of the plans, whichever worker is faster."""
+    """Makes the runs with faults, and adds their outcomes to the verdict in the planned order."""
 
     def __init__(
         self,
@@ -265,13 +265,13 @@ class _Runs:
             verdict.notes.append(notes.stopped_early(Limit.TIME))
 
     def try_everywhere(self, faults: Collection[str], option: str, budget: int) -> None:
-        """Inject faults at all of their points, since the chosen points were not reached."""
+        """Try ``faults`` at every injection point, as the user's chosen points were not reached."""
         self._verdict.notes.append(notes.POINT_NOT_REACHED)
         plans = _plans(self._test, self._verdict, (), True, option)
         self.make([plan for plan in plans if plan.faults[0].fault in faults], budget)
 
     def _rounds(self, queue: PlanQueue, count: int) -> Iterator[Round[_Task]]:
-        """Take ``count`` plans from the queue."""
+        """Take ``count`` planned runs from the queue, in batches for the workers."""
         # Virtual time promises the same result with any number of workers. So its runs are chosen
         # in rounds, each after all earlier outcomes are known.
         run_count = 0
@@ -323,7 +323,10 @@ class _Runs:
         verdict.results.append(result)
 
     def _unexcused(self, finding: Diagnosis, plan: Plan) -> list[Diagnosis]:
-        """Drop a finding that also occurs without faults, or that matches direct creation."""
+        """Return the findings left after ruling out what also happens in runs without faults.
+
+        A final state that matches creating the final spec directly is blamed on the fault-free run.
+        """
         if finding.invariant == "idempotent" and self._baseline.rotates(finding):
             return []
         if finding.invariant != "final-state":
@@ -341,7 +344,7 @@ class _Runs:
         return findings + self._remaining(finding)
 
     def _remaining(self, finding: Diagnosis) -> list[Diagnosis]:
-        """Describe the differences under the current mask; without faults, they show a race."""
+        """Redo a finding's comparison with the current mask; without faults, it is a race."""
         verdict, record = self._verdict, finding.record
         symptom = schedules.difference_from(
             record, verdict.fault_free, verdict.mask, has_faults=bool(finding.faults)

@@ -24,7 +24,9 @@ _CONSEQUENCES = {
 def make_first_run(
     cache: Cache, test: OperatorTest, varying: Mask
 ) -> tuple[Record, Mask, set[Exempted]]:
-    """Return the first run, a mask of ``varying`` and the standing objects, and exemptions.
+    """Make the first fault-free run; return it, the initial mask, and the exemptions it needed.
+
+    The mask has the fields of ``varying``, and the objects that the operator creates at its start.
 
     Raises:
         InvalidTest: The test cannot be run.
@@ -52,7 +54,7 @@ def make_first_run(
 
 
 def cache_slot(cache: Cache, test: OperatorTest, seed: int, timing: Timing | None) -> str:
-    """Name the entry of the cache for the next fault-free run with these settings."""
+    """Return the cache key for the next fault-free run with these settings."""
     checks = sorted(test.without), sorted(test.logged_keys), len(test.expect), len(test.always)
     return cache.slot(len(test.steps), checks, seed, timing)
 

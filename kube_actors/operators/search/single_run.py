@@ -72,7 +72,7 @@ def check_start(test: OperatorTest, first: Record) -> None:
 
 
 def _needs_mounts(test: OperatorTest) -> bool:
-    """Check whether the operator is to find files other than its credentials."""
+    """Check whether files other than its credentials must be mounted for the operator."""
     deployment = test.deployment
     pod = deployment.pod if deployment else None
     has_volumes = pod and pod["spec"]["containers"][0].get("volumeMounts")
@@ -81,7 +81,7 @@ def _needs_mounts(test: OperatorTest) -> bool:
 
 
 def draft_stand_ins(test: OperatorTest) -> tuple[str, int]:
-    """Make one run in which every HTTP request is answered, and draft a stand-ins file from it.
+    """Run once, answering every HTTP request, and draft a file of mock responses (stand-ins).
 
     Returns:
         YAML with the test's rules and a rule for each unmatched call, and the number of new rules.

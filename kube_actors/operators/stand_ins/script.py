@@ -1,4 +1,4 @@
-"""The stand-ins file: its rules, and the calls that they match."""
+"""Parses the stand-ins file, which scripts responses to the operator's HTTP and ``exec`` calls."""
 
 import json
 import re
@@ -32,7 +32,7 @@ def matches(pattern: str, text: str) -> bool:
 
 @frozen(kw_only=True)
 class Rule:
-    """A response that applies if variables have the values in ``when``; it may set variables."""
+    """A scripted response, used if the script's variables match ``when``; it may ``set`` them."""
 
     when: Mapping[str, Scalar] = Factory(dict)
     set: Mapping[str, Scalar] = Factory(dict)
@@ -51,7 +51,7 @@ class HttpRule(Rule):
 
     @property
     def parts(self) -> tuple[str, str, str]:
-        """The patterns for the host, the port and the path."""
+        """The rule's URL pattern, split into the host, the port and the path."""
         match = _URL.fullmatch(self.url)
         assert match
         return match[1].lower(), match[2] or "*", match[3] or "*"

@@ -1,4 +1,4 @@
-"""Answers and records one run's calls to stand-ins, and injects faults into them."""
+"""Answers the operator's HTTP and ``exec`` calls from a script; records them and injects faults."""
 
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from typing import Any, Protocol, TypeVar
@@ -24,7 +24,7 @@ _EFFECTS = {
 
 
 class Recorder(Protocol):
-    """The part of a run's observer that stand-ins report to."""
+    """The interface through which the mock servers record their calls in a run."""
 
     @property
     def elapsed_s(self) -> float:
@@ -37,11 +37,11 @@ class Recorder(Protocol):
         """Record an event, such as a call that no rule matches."""
 
     def set_outside(self, resource: str, contents: dict[str, str]) -> None:
-        """Record state outside the API."""
+        """Record non-API state, such as the script's variables, as objects of ``resource``."""
 
 
 class StandIns:
-    """The stand-ins of one run: an ASGI app, and ``exec``. Variables outlive the operator.
+    """The mock servers of one run: an ASGI app, and ``exec``. Their state outlives the operator.
 
     With ``answers_all``, every server exists and an unmatched request gets ``{}``, so that the
     operator shows as many of its calls as possible. ``fault_at`` names the fault that hits a call.
@@ -128,7 +128,7 @@ class StandIns:
         return None
 
     def _perform(self, rule: Rule, verb: str, pattern: str, code: int) -> int:
-        """Record a call and set its variables; return the error of a fault, or 0."""
+        """Record a call and set the rule's variables; return an injected error's code, or 0."""
         # The pattern names the call, since its real URL or command may hold a secret.
         at_s = round(self._recorder.elapsed_s, 4)
         call = Traced(at_s=at_s, verb=verb, resource=STAND_IN, name=pattern)

@@ -1,4 +1,4 @@
-"""Drafts a stand-ins file from the calls of a run that no rule matched. Pure."""
+"""Drafts a file of mock responses (stand-ins) for a run's calls that had no response. Pure."""
 
 import re
 
