@@ -1,4 +1,4 @@
-"""Judges pods that fail to start on a damaged disk, and finds power cuts that tested nothing."""
+"""Judges pods that fail to start on a damaged disk, and finds power cuts that risked no data."""
 
 from collections.abc import Iterator
 
@@ -22,7 +22,10 @@ def damaged_pods(record: Record) -> set[str]:
 
 
 def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:
-    """Exempt each member that refused to start, if a fault had damaged its disk."""
+    """Yield an exemption for each pod that could not start because a fault damaged its disk.
+
+    If no fault damaged the pod's disk, yield a failed recovery instead.
+    """
     for member in record.refused_starts:
         if member.damaged_pod in damaged_pods(record):
             yield Exempted(DAMAGED_MEMBER, member.pod)
@@ -32,10 +35,10 @@ def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:
 
 
 def spared_by_power_cuts(plan: Plan, record: Record) -> list[SparedVolume]:
-    """Return the volumes that kept unsynced writes, so that power cuts acted as mere restarts.
+    """Return the volumes on which a run's power cuts could not discard unsynced writes.
 
-    If the application has a disk volume elsewhere, an ``emptyDir`` counts as scratch space and is
-    not returned.
+    For these volumes, a power cut was no more than a restart. If the application has a disk volume
+    elsewhere, an ``emptyDir`` counts as scratch space and is not returned.
     """
     app = record.application
     cuts = [hit for hit in record.hits if hit.fault.name in ("kill", "crash")]

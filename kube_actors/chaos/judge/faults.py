@@ -47,7 +47,7 @@ def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[list[Ex
 
 
 def _excuse(withheld: Withheld, record: Record, real_time: bool) -> Exemption | None:
-    """Return the exemption, if any, for a fault of the user's schedule that was not injected."""
+    """Return the reason, if any, why a scheduled fault that was not injected is no error."""
     fault = withheld.entry.fault
     # A recurring fault may find that its targets have not recovered from the last time.
     if _without_draws(fault) in (_without_draws(hit.fault) for hit in record.hits):

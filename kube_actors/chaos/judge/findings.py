@@ -76,7 +76,10 @@ class StaleReads:
 
 @frozen
 class UnfinishedReads:
-    """The final reads gave no result in time: a read ``failed``, or the results kept changing."""
+    """The reads that check the data after the faults reached no conclusion in time.
+
+    Either a read failed (``failed``), or the values that were read kept changing.
+    """
 
     waited_s: float
     failed: Read | None
@@ -109,7 +112,10 @@ class HistoryAudit:
 
 @frozen
 class WrongHistory:
-    """The pods' history is not linearizable or, without a ``judgement``, could not be judged."""
+    """The operations that the pods logged are not linearizable, or could not be checked.
+
+    In the second case, ``judgement`` is None.
+    """
 
     model: Model
     judgement: Judgement | None
@@ -136,7 +142,7 @@ Detail = (
 
 @frozen
 class RunFinding:
-    """A violation of an invariant by ``object``."""
+    """One failed check of a run: ``object`` violated ``invariant`` at ``time_s``."""
 
     invariant: str
     object: str
@@ -154,7 +160,7 @@ class Stall:
 
 @frozen
 class Starvation:
-    """Pods waited for a CPU during part of an outage, the start or the recovery."""
+    """Pods had to wait for the host machine's CPUs during an outage, the start or the recovery."""
 
     subject: str
     duration_s: float
@@ -172,7 +178,7 @@ class Unstartable:
 
 @frozen
 class Limited:
-    """The application did not start, perhaps because the machine lacks a feature (``lack``)."""
+    """The application did not start, perhaps because the host lacks the feature ``lack``."""
 
     stop: Stop
     lack: str
@@ -180,7 +186,7 @@ class Limited:
 
 @frozen
 class UnusableClient:
-    """The user's client file never succeeded before the faults."""
+    """The functions of the ``--client`` file never succeeded, even before the first fault."""
 
     stop: Stop
 

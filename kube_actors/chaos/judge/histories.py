@@ -1,4 +1,4 @@
-"""Judges the operations of a client file's workload, and the history that pods write."""
+"""Checks the consistency of operation histories, from the ``--client`` file or logged by pods."""
 
 import math
 from collections import Counter
@@ -45,7 +45,10 @@ _NOT_DRAINED: Final = "the final dequeues never found the queue empty"
 
 
 def calls_of(history: OperationHistory) -> list[Call]:
-    """Convert the operations to the checker's ``Call`` type, those of earlier runs first."""
+    """Convert a history to the consistency checker's ``Call`` objects.
+
+    Operations that earlier runs made on the same application come first.
+    """
 
     def call(each: Operation, when: str) -> Call:
         member = f" at {each.member.rpartition('/')[2]}" if each.member else ""
@@ -86,7 +89,10 @@ def _find_anomaly(model: str, calls: Sequence[Call]) -> Anomaly | None:
 
 
 def final_reads_left_s(settle_s: float, history: OperationHistory) -> float:
-    """Return for how much longer the final reads must be repeated; 0 if they have a result."""
+    """Return for how much longer to repeat the reads that check the data after the faults.
+
+    Returns 0 once their result is conclusive.
+    """
     if _missing_final_reads(history):
         return math.inf
     calls = calls_of(history)
@@ -103,7 +109,7 @@ def final_reads_left_s(settle_s: float, history: OperationHistory) -> float:
 
 
 def _may_settle(model: str, calls: Sequence[Call]) -> bool:
-    """Check whether the only anomaly is in the final reads, so that later reads may resolve it."""
+    """Check whether only the reads after the faults show an anomaly, so it may be temporary."""
     if not _find_anomaly(model, calls):
         return False
     return not _find_anomaly(model, [evolve(call, final=False) for call in calls])
@@ -119,7 +125,10 @@ def _missing_final_reads(history: OperationHistory) -> int:
 
 
 def judge_operations(record: Record) -> tuple[HistoryAudit | None, Observations]:
-    """Check the history of a client workload. An undecided result is a finding too."""
+    """Check the client operations of a run for consistency, and return the findings.
+
+    A history that the checker cannot decide is a finding too.
+    """
     history = record.operations
     if history is None or not history.operations:
         return None, []
@@ -163,7 +172,7 @@ def _describe_excused(history: OperationHistory, count: int) -> str:
 
 
 def _doubt(history: OperationHistory, overlapping: int) -> str:
-    """Return why a history without an anomaly proves nothing, or ""."""
+    """Return why a history is too thin to prove anything, such as too few successes; else ""."""
     operations = history.operations
     successes = Counter(each.function for each in operations if each.outcome == "ok")
     if missing := [name for name in history.functions if not successes[name]]:

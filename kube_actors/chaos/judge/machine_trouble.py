@@ -60,7 +60,10 @@ _STARVED_SHARE_FATAL: Final = 0.5
 
 
 def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> Trouble | None:
-    """Return a problem of the machine that may have hidden a finding, or explains all findings."""
+    """Return a problem of the host machine, such as overload, that makes the verdict unreliable.
+
+    That is a problem which may have hidden a failure of the application, or explains all failures.
+    """
     limits = plan.limits
     if plan.client and record.stop and isinstance(record.stop.problem, NoFirstResponse):
         return UnusableClient(record.stop)
@@ -111,7 +114,7 @@ def _starved_until(stop: Stop, record: Record) -> Starvation | None:
 
 
 def _stall_at(finding: RunFinding, record: Record) -> Stall | None:
-    """Return a stall of the load generator that covers all failed requests of a finding."""
+    """Return a pause of the load generator during which all of a finding's failed requests fell."""
     if not isinstance(finding.detail, LongOutage | ManyErrors | CutShort | FewRequests):
         return None
     times = record.traffic[finding.object].failures

@@ -46,7 +46,10 @@ def _is_of_probe(event: Object) -> bool:
 
 
 def _is_within(event: Object, hits: Sequence[Hit], epoch_s: float) -> bool:
-    """Check whether an Event's first and last occurrence in this run were both during faults."""
+    """Check whether an Event first and last occurred while one of the faults ``hits`` was active.
+
+    A first occurrence in an earlier run is ignored.
+    """
     created = event["metadata"]["creationTimestamp"]
     stamps = (event.get(key) or created for key in ("firstTimestamp", "lastTimestamp"))
     first_s, last_s = (datetime.fromisoformat(stamp).timestamp() - epoch_s for stamp in stamps)

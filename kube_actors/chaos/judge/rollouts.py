@@ -18,7 +18,7 @@ _TIED_TO_NODE: Final = re.compile(r"[Vv]olume|match pod affinity")
 
 
 def judge_rollouts(record: Record) -> Observations:
-    """Return a failed recovery for each stuck rollout, unless more nodes would let it finish."""
+    """Report each stuck rollout as a failed recovery, or exempt it if it only lacks more nodes."""
     found: Observations = []
     for name in record.unfinished:
         if record.stop and record.stop.object == name:

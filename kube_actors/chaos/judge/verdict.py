@@ -96,7 +96,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
 
 
 def is_damaged(record: Record, verdict: RunVerdict) -> bool:
-    """Check whether the application must be reinstalled before it can take another fault.
+    """Check whether a run left the application unfit for another fault until it is reinstalled.
 
     Lost or duplicated writes require a reinstall only if the replicas disagree. A damaged disk
     always does, even if its member recovered: the next fault could destroy the only other copy of

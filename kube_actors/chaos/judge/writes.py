@@ -1,4 +1,4 @@
-"""Judges the final reads of every replica against the acknowledged writes."""
+"""Finds lost or duplicated writes, by comparing what each replica returns with the writes sent."""
 
 import math
 from collections.abc import Sequence
@@ -35,7 +35,7 @@ _FULL_S: Final = 5.0
 
 
 def reads_left_s(check: WriteCheck, history: WriteHistory | OperationHistory) -> float:
-    """Return for how much longer the final reads must go on; 0 once their result is conclusive.
+    """Return for how much longer to read the data back after the faults; 0 once it is conclusive.
 
     A loss is conclusive if it persists for ``settle_s`` after the last change. A pass needs
     ``watch_s`` of correct reads, and also ``settle_s`` if a replica returned fewer values than
@@ -69,7 +69,11 @@ def _audit(check: WriteCheck, history: WriteHistory, counts: _Counts | None) -> 
 
 
 def _failed_read(history: WriteHistory) -> Read | None:
-    """Return a failed read of the last round, unless as many failed before the faults."""
+    """Return a failed read from the last round of reads, or None if the failures are expected.
+
+    Standby replicas always refuse reads, so as many reads may fail as did before the faults,
+    provided that one read succeeded.
+    """
     failed = [read for read in history.rounds[-1] if read.counts is None]
     standbys = sum(read.counts is None for read in history.before)
     is_explained = len(failed) <= standbys and len(failed) < len(history.rounds[-1])
@@ -162,7 +166,10 @@ def _judge_answers(
 
 
 def _total(history: WriteHistory, audits: Sequence[WriteAudit]) -> WriteAudit:
-    """Merge the replicas' audits. Writes of earlier runs count only if lost or duplicated."""
+    """Combine the lost and duplicated writes of all replicas into one ``WriteAudit``.
+
+    Writes from earlier runs on the same application count only if they are lost or duplicated.
+    """
     lost = {write for audit in audits for write in audit.lost}
     duplicated = {write for audit in audits for write in audit.duplicated}
     counted = {*history.writes[history.earlier :], *lost, *duplicated}

@@ -91,7 +91,10 @@ class Workload:
 
     @property
     def lost_node_s(self) -> float | None:
-        """The pods' ``tolerationSeconds`` for a lost node: infinite if unset, None if no match."""
+        """The pods' ``tolerationSeconds`` for an unreachable node.
+
+        It is infinite if the toleration sets no limit, and None if there is no such toleration.
+        """
         for found in self.pods[0]["spec"].get("tolerations", ()):
             has_key = found.get("key", "") in ("", "node.kubernetes.io/unreachable")
             if has_key and found.get("effect", "") in ("", "NoExecute"):
@@ -164,7 +167,10 @@ class Application:
         return cls(workloads, services, zones, names, specs, webhooks, provisioners)
 
     def spec_of(self, subject: str) -> Object:
-        """Return the spec of a Service or of a probe's Service; an empty spec for a workload."""
+        """Return the spec of the Service named ``subject``; empty if ``subject`` is a workload.
+
+        For a ``--probe``, return the spec of the probed Service.
+        """
         return self.specs.get(subject.partition(":")[0], {})
 
     @property
@@ -210,7 +216,7 @@ def slices_by_service(objects: Objects) -> Objects:
 
 
 def standby_services(objects: Objects) -> dict[str, str]:
-    """Map each Service that is meant to have no pod to a workload that it selects.
+    """Map each Service that intentionally has no pods to one of the workloads that it selects.
 
     Such a Service selects only workloads with ``replicas: 0``, or Jobs that are suspended, complete
     or not yet due. A DaemonSet without pods does not count, because its node selector may be a
@@ -299,7 +305,10 @@ def _webhooks(objects: Objects) -> dict[str, Webhook]:
 def _without_selector(
     workloads: Mapping[str, Workload], objects: Objects
 ) -> dict[str, tuple[str, ...]]:
-    """Return the workloads behind Services whose endpoints a program writes, as Patroni does."""
+    """Map each Service without a selector to the workloads of the pods in its EndpointSlices.
+
+    A program maintains the endpoints of such a Service, as Patroni does.
+    """
     owners = {pod["metadata"]["uid"]: name for name, w in workloads.items() for pod in w.pods}
     written = {name_of(s) for s in objects.get("services", ()) if not s["spec"].get("selector")}
     found: dict[str, set[str]] = {}
@@ -403,9 +412,9 @@ def rollout_steps_left(objects: Objects) -> dict[str, int]:
 
 
 def crashing_owned_pod(objects: Objects) -> PodState | None:
-    """Return a crashed, not yet restarted server pod that belongs to no ``Workload``, if any.
+    """Return a long-running pod of a custom resource that has crashed and not restarted, if any.
 
-    Such a pod belongs to a custom resource, so ``replica_counts`` does not cover it.
+    Such a pod belongs to no ``Workload``, so ``replica_counts`` does not cover it.
     """
     counted = {name_of(pod) for pods in pods_by_workload(objects).values() for pod in pods}
     for pod in objects.get("pods", ()):

@@ -1,4 +1,7 @@
-"""Plans disk faults for one member of a store. Real pods get them only on request. Pure."""
+"""Plans disk faults for one member of a data store. Pure.
+
+Real pods get disk faults only if the user asks for them.
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 from random import Random
@@ -37,7 +40,10 @@ _DELAY_S: Final = 0.5
 
 
 def named_disk_faults(plan: Plan) -> set[str]:
-    """Return the pod disk faults that the plan names. ``--fault disk`` includes io-error."""
+    """Return the faults of a pod's disk that the user asked for, by ``--fault`` or a schedule.
+
+    ``--fault disk`` includes io-error.
+    """
     if plan.schedule is not None:
         scheduled = (entry.fault for entry in plan.schedule.entries)
         return {each.name for each in scheduled if each.name in _DISK_FAULTS and _hits_pods(each)}
@@ -53,7 +59,10 @@ def _hits_pods(fault: Fault) -> bool:
 def disk_experiments(
     plan: Plan, app: Application, groups: Sequence[Group], possible: Collection[str], random: Random
 ) -> Iterator[Experiment]:
-    """Yield each named fault for the primary and the last member of each store of real pods."""
+    """Yield experiments that damage the disk of each data store's primary, and of its last member.
+
+    Only real pods get them, and only with the disk faults that the user asked for.
+    """
     wanted = named_disk_faults(plan) if plan.real_time else set()
     for store in _stores(app, groups) if wanted else ():
         has_fuse = all(FUSE_PROVISIONER in app.provisioners[name] for name in store.workloads)
@@ -68,7 +77,10 @@ def disk_experiments(
 
 
 def _stores(app: Application, groups: Sequence[Group]) -> list[Group]:
-    """Return the stores: the smallest replica groups with claims, and workloads with claims."""
+    """Return the application's data stores: the groups of pods that have PVCs.
+
+    These are the smallest replica groups with PVCs, and each other workload with PVCs.
+    """
     stores = [group for group in groups if app.provisioners.keys() >= set(group.workloads)]
     stores = [a for a in stores if not any(set(b.workloads) < set(a.workloads) for b in stores)]
     grouped = {name for store in stores for name in store.workloads}
@@ -107,7 +119,10 @@ def _damages(member: str, random: Random) -> Iterator[tuple[str, list[Entry]]]:
 
 
 def disk_entries(experiments: Sequence[Experiment], seed: int, duration_s: float) -> list[Entry]:
-    """Pick one disk experiment and a random start time, so that a seed damages only one member."""
+    """Pick one disk experiment at random, and return its faults shifted to a random start time.
+
+    A seed thus damages the disk of only one member.
+    """
     if not experiments:
         return []
     random = Random(f"{seed}/disks")

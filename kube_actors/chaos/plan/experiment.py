@@ -10,7 +10,7 @@ _JITTER_S: Final = 2.0
 
 
 class Experiment(NamedTuple):
-    """The faults of one run of the sweep.
+    """The faults of one run in the sweep, which tries each single fault in a run of its own.
 
     Experiments of the same ``group`` differ only in which nodes they hit. ``is_preparation`` marks
     faults that leave too few pods for any system to stay available, or that only move pods: such a
@@ -24,7 +24,10 @@ class Experiment(NamedTuple):
 
 
 def is_wanted(name: str, wanted: Collection[str]) -> bool:
-    """Check whether ``wanted`` names a fault or its group. An empty ``wanted`` selects all."""
+    """Check whether the user's list of faults, ``wanted``, has a fault's name or category.
+
+    An empty list selects all faults.
+    """
     return not wanted or name in wanted or CATALOGUE[name].group in wanted
 
 

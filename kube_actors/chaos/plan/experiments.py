@@ -1,4 +1,4 @@
-"""The faults of a chaos test: a sweep of single faults, and seeded combinations. Pure."""
+"""Chooses a chaos test's faults: each fault alone (the sweep), and random combinations. Pure."""
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from difflib import get_close_matches
@@ -114,7 +114,7 @@ def _is_tolerated(protocol: type[Node], name: str) -> bool:
 
 
 def _store_faults(protocol: type[Node]) -> Iterator[Fault]:
-    """Yield the faults that test the cluster store's protocol: leader loss and a power cut."""
+    """Yield the faults that test the control plane's consensus protocol: leader loss, power cut."""
     for kind in (faults.Kill, faults.Partition, faults.Pause):
         yield kind("master/leader")
     if protocol.recovers:
@@ -134,7 +134,7 @@ def sweep(
     seed: int = 0,
     groups: Sequence[Group] = (),
 ) -> list[Experiment]:
-    """Return one experiment for each node, zone, drain, rollout and workload, and the restarts.
+    """Return the single-fault experiments: one per node, zone, drain, rollout, workload, restart.
 
     The faults of the replica ``groups`` come first. With real pods, the experiments are instead
     sorted by ``urgency``. Faults of a real pod's disk come last, since the application starts anew
@@ -189,9 +189,10 @@ def sweep(
 
 
 def _restarts(plan: Plan, app: Application, begin_s: float) -> Iterator[Experiment]:
-    """Yield a restart of each StatefulSet with several pods and, on virtual time, of everything.
+    """Yield experiments that restart all pods of a StatefulSet, or the whole cluster.
 
-    A container that only restarts would skip admission and scheduling, so the pods are deleted.
+    Only StatefulSets with several pods are restarted, and the whole cluster only on virtual time. A
+    container that only restarts would skip admission and scheduling, so the pods are deleted.
     """
     for name, workload in app.workloads.items():
         if workload.kind == "StatefulSet" and workload.replicas > 1:

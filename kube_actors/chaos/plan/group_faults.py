@@ -1,4 +1,4 @@
-"""Faults for replicated systems, aimed at the members of a replica group by rank. Pure.
+"""Faults for replicated systems, aimed at a group's members by rank; the primary is first. Pure.
 
 The targets and the shapes of the partitions follow Jepsen. Clients, and other pods outside the
 group and its dependencies, still reach both sides of a partition.
@@ -109,7 +109,10 @@ def _partitions(group: Group, name: str, app: Application) -> Iterator[GroupFaul
 
 
 def _all_pods(dependency: str, app: Application) -> str:
-    """Return a rank selector for all pods of a dependency. Labels might also match a member."""
+    """Return a selector ``member … of WORKLOAD`` for all pods of a replica group's dependency.
+
+    A label selector is not used, because it might also match a member of the group itself.
+    """
     if dependency == API:
         return API
     return Group((dependency,), ()).selector(1, len(app.workloads[dependency].pods))
@@ -118,7 +121,10 @@ def _all_pods(dependency: str, app: Application) -> str:
 def group_experiments(
     plan: Plan, app: Application, groups: Sequence[Group], possible: Collection[str], random: Random
 ) -> Iterator[Experiment]:
-    """Yield a power cut of all nodes if there is data to lose, and the faults of each group."""
+    """Yield the experiments for each replica group, and a power cut of all nodes.
+
+    The power cut is left out if there is no data to lose.
+    """
     chosen = [(each, group) for group in groups for each in _possible(group, groups, app, possible)]
     cuts_all = bool(plan.write_check and plan.real_time and app.hosts)
     if cuts_all:
@@ -203,7 +209,7 @@ def _possible(
 
 
 def _has_same_failover(union: Group, part: Group) -> bool:
-    """Check whether both groups' failover partitions isolate the same pod from the same peers."""
+    """Check whether isolating the primary is the same partition for two replica groups."""
     rest = {*part.workloads, *part.dependencies} == {*union.workloads, *union.dependencies}
     return rest and part.members[0] == union.members[0]
 
@@ -211,9 +217,10 @@ def _has_same_failover(union: Group, part: Group) -> bool:
 def group_entries(
     plan: Plan, seed: int, app: Application, groups: Sequence[Group], possible: Collection[str]
 ) -> Iterator[Entry]:
-    """Yield two random faults for each group.
+    """Yield two random faults for each replica group, as entries of a schedule.
 
-    If the plan has a limit, only faults that leave the group available are chosen.
+    If the user has set a limit on outages or errors, or an ``--always`` check, only faults that
+    should leave the group available are chosen.
     """
     random = Random(f"{seed}/groups")
     is_limited = bool(plan.limits.on_requests or plan.always)

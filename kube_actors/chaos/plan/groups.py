@@ -75,7 +75,10 @@ def _has_clear_lead(counts: Counter[str]) -> bool:
 def find_groups(
     app: Application, ever: Packets, lately: Packets, dialled: Collection[tuple[str, str]] = ()
 ) -> tuple[Group, ...]:
-    """Find the replica groups from the packets in ``ever``, and rank their members by ``lately``.
+    """Infer the replica groups from the packets between pods, and put each primary first.
+
+    ``ever`` has all packets so far, and decides the groups. ``lately`` has the recent packets, and
+    decides the order of their members.
 
     A workload whose pods talk to each other is a group. Workloads that talk to each other and run
     the same image, such as a primary and its replicas, also form a group. Two groups are joined if
@@ -132,7 +135,7 @@ def find_groups(
 def find_links(
     app: Application, packets: Packets, known: Mapping[str, Sequence[str]]
 ) -> dict[str, tuple[str, ...]]:
-    """Map each workload to the workloads that it talks to, by ``packets`` and ``known`` links."""
+    """Map each workload to the workloads that it has sent ``packets`` to, added to ``known``."""
     owners = {name_of(pod): name for name, each in app.workloads.items() for pod in each.pods}
     links = {name: set(others) for name, others in known.items()}
     for source, destination in packets:

@@ -1,4 +1,4 @@
-"""Applies the patches of remedies. Pure."""
+"""Applies suggested fixes, given as patches, to the user's manifests. Pure."""
 
 from collections.abc import Iterable, Sequence
 

@@ -157,7 +157,7 @@ class Limits:
 
     @property
     def on_requests(self) -> str:
-        """The name of an outage or error limit that is set; "" if neither is set."""
+        """ "max-outage" or "max-errors" if the user has set that limit; "" if neither is set."""
         if self.outage_s is not None:
             return "max-outage"
         return "" if (self.errors, self.error_share) == (None, None) else "max-errors"
@@ -239,7 +239,10 @@ class Plan:
 
     @property
     def workload(self) -> str:
-        """The workload of the client file, as ``--model`` names it; "" for a set of writes."""
+        """The kind of operations that ``--client`` runs, such as ``register`` or ``lock``.
+
+        It is "" for plain ``write`` and ``read`` functions, and without a client file.
+        """
         return choose_workload(self.client.functions, self.model) if self.client else ""
 
     @property
@@ -255,7 +258,7 @@ class Plan:
 
     @property
     def read_timeout_s(self) -> float:
-        """The time in which the final reads must have a result."""
+        """The timeout for reading the data back after the faults."""
         check = self.write_check
         return self.recover_s + (max(check.settle_s, check.watch_s) if check else 0)
 

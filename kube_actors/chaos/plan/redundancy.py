@@ -36,7 +36,7 @@ def fullest(pods: Sequence[PodState], zones: Mapping[str, str]) -> Iterator[Doma
 
 
 def first_share(workload: Workload, zones: Mapping[str, str], *, is_zone: bool) -> int:
-    """Return the largest number of pods on a single node or zone before the faults."""
+    """Return the most pods that a workload had on one node, or in one zone, before the faults."""
     domains = fullest([state_of(pod) for pod in workload.pods], zones)
     return max((found.pods for found in domains if found.is_zone == is_zone), default=0)
 
@@ -68,7 +68,7 @@ def counts_own_pods(workload: Workload, rule: Object) -> bool:
 
 
 def counts_old_pods(workload: Workload, constraint: Object) -> bool:
-    """Check whether the pods that a rollout is about to delete count towards the skew."""
+    """Check whether a topology spread constraint also counts the old pods during a rollout."""
     keys = constraint.get("matchLabelKeys", ())
     return workload.kind == "Deployment" and "pod-template-hash" not in keys
 

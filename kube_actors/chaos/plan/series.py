@@ -1,4 +1,4 @@
-"""The order and the end of the faults that are injected into one running application. Pure."""
+"""Decides the order and length of faults that hit one running application in turn. Pure."""
 
 from collections import Counter
 from collections.abc import Collection

@@ -43,7 +43,7 @@ class Page(NamedTuple):
     usual_path: str = ""
 
     def change(self, status: int, path: str) -> str:
-        """Describe how a successful response differs from the usual responses, or return ""."""
+        """Describe how a response's status or final path differs from before the faults, or ""."""
         if status < 400 <= min(self.usual_statuses, default=0):
             return ""  # The site was still warming up.
         if status // 100 not in {usual // 100 for usual in self.usual_statuses}:
@@ -67,7 +67,7 @@ class Page(NamedTuple):
 
 @frozen
 class Visit:
-    """The pages that one request of the load fetches from a Service.
+    """The HTTP pages that the load generator fetches from a Service, counted as one request.
 
     Without ``pages``, the request only opens a connection. ``unanswered`` has the paths that are
     skipped, because they got no response before the faults.
@@ -131,9 +131,10 @@ def main_port(service: str, spec: Object, objects: Objects) -> Object | None:
 
 
 def pages_of(pod: Object, port: int, host: str = "", paths: Sequence[str] = ()) -> list[Page]:
-    """Return the page ``/``, and the pages that a pod's HTTP probes get from this port.
+    """Return the pages that the load generator fetches: ``/``, and the pod's HTTP probe paths.
 
-    ``host`` is the site's public name, if it is known, and ``paths`` are further public pages.
+    Only probes of ``port`` count. ``host`` is the site's public name, if it is known, and ``paths``
+    are further public pages.
     """
     probed: dict[str, Page] = {}
     for kind, action in _http_probes(pod, port):
@@ -151,10 +152,10 @@ def pages_of(pod: Object, port: int, host: str = "", paths: Sequence[str] = ()) 
 
 
 def probe_pages(path: str, pod: Object | None, port: int, host: str = "") -> list[Page]:
-    """Return the variants of a ``--probe`` request to try, the strictest first.
+    """Return the alternative ways to send a ``--probe`` request, the strictest first.
 
-    The first has the same ``Host`` header as the default load. The last has the name of the
-    Service.
+    They differ in the ``Host`` header, and in whether redirects are followed. The first has the
+    same ``Host`` header as the default load. The last has the name of the Service.
     """
     public = pages_of(pod, port, host)[0].headers if pod else ()
     public = tuple(pair for pair in public if pair[0].lower() == "host")

@@ -33,11 +33,12 @@ def defined_workloads(functions: Collection[str]) -> list[str]:
 
 
 def choose_workload(functions: Collection[str], model: str) -> str:
-    """Return the workload to run, as ``--model`` names it; "" for ``write`` and ``read``.
+    """Choose the kind of operations for a client file, such as ``register`` or ``lock``.
 
-    A file that defines ``write`` and ``read`` may have helpers with any other names, so it gets
-    another workload only if ``model`` names one. If the file lacks the functions for ``model``, the
-    model applies to the history that the pods log.
+    Returns its name for ``--model``, or "" for plain ``write`` and ``read`` functions. A file that
+    defines ``write`` and ``read`` may have helpers with any other names, so it gets another
+    workload only if ``model`` names one. If the file lacks the functions for ``model``, the model
+    applies to the history that the pods log.
 
     Raises:
         ValueError: The functions fit no workload or several, or not the model.
@@ -98,9 +99,10 @@ def checker_class(model: str) -> type[Workload]:
 
 
 def generator_class(model: str, functions: Collection[str]) -> type[Workload]:
-    """Return the class that generates the operations. Raises ValueError.
+    """Return the ``Workload`` class that generates the client operations. Raises ValueError.
 
-    For a user's class without ``generate``, the functions of the client file choose it.
+    For a user's class without ``generate``, this is the built-in workload whose functions the
+    client file defines.
     """
     found = checker_class(model)
     if found.generate is not Workload.generate:

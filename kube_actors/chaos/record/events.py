@@ -102,7 +102,10 @@ class Exit:
 
 @frozen
 class RefusedStart:
-    """A pod that kept crashing, or never became ready, on the damaged volume of ``damaged_pod``."""
+    """A pod that kept crashing, or never became ready, after a fault damaged its volume.
+
+    ``damaged_pod`` is the pod that used the volume when the fault hit.
+    """
 
     pod: str
     workload: str
@@ -138,7 +141,7 @@ class Rejection(NamedTuple):
 
 
 class Read(NamedTuple):
-    """One read of the written values.
+    """One attempt to read back the values that the test's client has written.
 
     ``replica`` is the pod that was read, or "" if the pod is unknown. ``counts`` says how often the
     response had each value, and is None after a ``rejection``. ``asked`` has the values that were
@@ -155,7 +158,9 @@ class Read(NamedTuple):
 
 @frozen
 class WriteHistory:
-    """All writes, and rounds of one read from each ready replica.
+    """The writes of the test's client, and the reads that check them.
+
+    A round consists of one read from each ready replica.
 
     Attributes:
         before: The last round before the faults.
@@ -182,7 +187,10 @@ class WriteHistory:
 
 @frozen
 class Silence:
-    """A Service whose requests fail before any fault, with the reason and the working endpoints."""
+    """A Service whose requests failed even before any fault.
+
+    Only ``answering`` of its ``endpoints`` responded, and ``reason`` says why the others did not.
+    """
 
     reason: str
     answering: int
@@ -201,7 +209,10 @@ class NotReady:
 
 @frozen
 class RequestsFail:
-    """Requests to a Service fail. If ``reason`` is empty, the failing requests are to the API."""
+    """Requests to a Service keep failing with ``reason``.
+
+    An empty ``reason`` means that requests to the Kubernetes API fail instead.
+    """
 
     reason: str = ""
 
@@ -242,10 +253,10 @@ Phase = Literal["start", "faults", "recovery"]
 
 @frozen
 class Stop:
-    """The problem with ``object`` that ended a run early, after waiting ``waited_s`` if set.
+    """The problem that ended a run early. ``object`` names the object that had the problem.
 
-    ``faults`` describes the active and recent faults. ``revision`` is the store's revision at that
-    time.
+    ``waited_s``, if set, is how long the run waited for the problem to go away. ``faults``
+    describes the active and recent faults. ``revision`` is the store's revision at that time.
     """
 
     problem: Problem
@@ -269,7 +280,10 @@ class Notice:
 
 @frozen
 class Unloaded:
-    """A Service without load, because it is external or its workload ``standby`` has no pods."""
+    """A Service that got no test requests, because it is external or is meant to have no pods.
+
+    In the second case, ``standby`` names the workload without pods that the Service selects.
+    """
 
     service: str
     standby: str = ""
@@ -277,7 +291,7 @@ class Unloaded:
 
 @frozen
 class ScriptedProbe:
-    """A ``--probe`` that only opens connections, because its pods are scripted."""
+    """A ``--probe`` that only opens connections, because its simulated pods run no program."""
 
     probe: Probe
 
@@ -297,14 +311,17 @@ class SimulatedClass:
 
 @frozen
 class Misplaced:
-    """A workload whose real pods are not on the nodes that the seed chose."""
+    """A workload whose real pods were scheduled on other nodes than the seed's dry run chose."""
 
     workload: str
 
 
 @frozen
 class NoDisks:
-    """Why the default StorageClass provides no disk volumes. ``lacking`` is a missing feature."""
+    """Why the default StorageClass cannot provide volumes that lose unsynced writes in a power cut.
+
+    ``lacking`` is a feature that the host machine lacks.
+    """
 
     cause: Literal["real time", "own class", "runtime", "machine", "no check"]
     lacking: str = ""
@@ -321,7 +338,10 @@ class SparedVolume:
 
 @frozen
 class UnreadWorkload:
-    """A workload whose pods never answered ``read_member``, or a client that was bound to them."""
+    """A workload whose pods the ``--client`` file could not read individually.
+
+    They never answered ``read_member``, or a client that was connected to their address.
+    """
 
     workload: str
     rejection: Rejection

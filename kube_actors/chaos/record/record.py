@@ -144,7 +144,7 @@ class Record:
 
     @property
     def lacks_majority(self) -> bool:
-        """True if a pod refused to start on a damaged disk, and its group has no majority left."""
+        """True if pods that cannot start on a damaged disk leave their group without a majority."""
         down = [member.workload for member in self.refused_starts]
         return not all(
             any(

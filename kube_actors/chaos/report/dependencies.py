@@ -17,7 +17,10 @@ _SHARE_MIN: Final = 0.5
 
 
 class Dependency(NamedTuple):
-    """``subject`` was down in ``shared`` of the ``outages`` of the Service that it ``needs``."""
+    """The Service ``subject`` was down during outages of the Service ``needs``.
+
+    ``outages`` counts the outages of ``needs``, and ``shared`` those that ``subject`` had too.
+    """
 
     subject: str
     needs: str
@@ -34,7 +37,7 @@ class Dependency(NamedTuple):
 
 
 def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
-    """Return the pairs of Services in which the first was down with the second in some run."""
+    """Return each pair of Services in which one went down during an outage of the other."""
     return [pair for pair in _compare_outages(results) if pair.shared]
 
 

@@ -23,19 +23,19 @@ _KINDS: Final = {
 
 
 def ranked_losses(record: Record) -> list[FileLoss]:
-    """Return what a run's faults did to files: corruption, then the largest lost writes."""
+    """Return what a run's faults did to files: corruption first, then the largest lost writes."""
     losses = (loss for injection in record.injections for loss in injection.losses)
     return sorted(losses, key=lambda loss: (list(_KINDS).index(loss.kind), -loss.length))
 
 
 def describe_loss(loss: FileLoss) -> str:
-    """Describe one loss, naming the file, its pod and the byte range."""
+    """Describe the data that a fault destroyed in a file, with the file's pod and byte range."""
     what = _KINDS[loss.kind].format(offset=loss.offset, size=counted(loss.length, "byte"))
     return f"{printable(loss.path)} of {loss.pod.rpartition('/')[2]}: {what}"
 
 
 def loss_lines(losses: list[FileLoss], count: int = _LINES_MAX) -> Iterator[str]:
-    """Yield a line for each of the first losses. The last line counts the rest."""
+    """Yield a line for each of the first ``count`` damaged files; the last also counts the rest."""
     for number, loss in enumerate(losses[:count], 1):
         rest = len(losses) - count if number == count else 0
         more = f" (and {counted(rest, 'more change')} of files)" if rest > 0 else ""

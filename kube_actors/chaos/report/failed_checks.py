@@ -41,7 +41,11 @@ class FailedCheck(NamedTuple):
 
 
 def failed_checks(results: Sequence[Result], rows: Sequence[Row]) -> list[FailedCheck]:
-    """Return the failed checks in order: wrong data, other failures, limits, single replicas."""
+    """Group the violations of all runs by check and object, the most serious first.
+
+    The order is: wrong data, other failures, exceeded limits, and limits that were exceeded only
+    because a workload has a single replica.
+    """
     grouped: dict[tuple[str, str], list[tuple[Violation, Result]]] = {}
     for result in results:
         for violation in result.violations:
@@ -91,7 +95,10 @@ def workloads_of(name: str, result: Result) -> set[str]:
 
 
 def crashes_behind(violation: Violation, result: Result) -> list[Exit]:
-    """Return the last crash of each container that a violation quotes or found unready."""
+    """Return the last crash of each container that is involved in a violation.
+
+    That is a container which the violation's message names, or whose workload was not ready.
+    """
     is_readiness = violation.invariant in READINESS_CHECKS
     workloads = workloads_of(violation.object, result) if is_readiness else set()
     last = {

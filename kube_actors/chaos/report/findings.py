@@ -68,7 +68,10 @@ class Findings(NamedTuple):
 
 
 def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
-    """Put each failed check, row, crash and dependency into exactly one finding."""
+    """Build the findings that the report lists, from the runs and the table of weaknesses.
+
+    Each failed check, table row, crash and dependency appears in exactly one finding.
+    """
     checks = failed_checks(results, rows)
     own = [check for check in checks if not check.is_single_replica]
     explaining = {id(row) for check in own for row in check.rows}
@@ -165,7 +168,10 @@ def _of_rows(group: Sequence[Row]) -> FindingText:
 def _with_dependencies(
     findings: Sequence[FindingText], dependencies: Sequence[Dependency]
 ) -> Iterator[FindingText]:
-    """Add each dependency to the finding that it caused, or else report it as its own finding."""
+    """Yield the findings, each with a line about the Service dependencies that explain it.
+
+    A dependency that explains no finding is yielded as a finding of its own.
+    """
     left = list(dependencies)
     for finding in findings:
         needy = {row.weakness.subject for row in finding.rows if row.weakness.kind == "dependency"}

@@ -36,7 +36,10 @@ _Scripted = Callable[[Object, str], bool]
 def find_hazards(
     app: Application, objects: Objects, is_scripted: _Scripted, refusals: Sequence[Refusal]
 ) -> list[Hazard]:
-    """Return the hazards of an application. ``is_scripted`` is called with a pod and an image."""
+    """Return the risks in an application's manifests that this run could not show.
+
+    ``is_scripted(pod, image)`` says whether a container is simulated and runs no program.
+    """
     found = [*_missing_objects(app, objects), *_refused(refusals, objects)]
     for workload in app.workloads.values():
         found += _early_probes(workload, is_scripted)
@@ -123,7 +126,10 @@ def _exclusive_volumes(workload: Workload, objects: Objects) -> Iterator[Hazard]
 
 
 def _attachment(claim: str, namespace: str, objects: Objects) -> str:
-    """Return the verb for the warning if a claim's volume attaches to only one node, else ""."""
+    """Return "attaches", or a hedged form of it, if a PVC's volume attaches to only one node.
+
+    The words go into a warning. Returns "" for any other volume.
+    """
     drivers = objects.get("csidrivers", ())
     unattached = {d["metadata"]["name"] for d in drivers if not d["spec"]["attachRequired"]}
     for volume in objects.get("persistentvolumes", ()):
@@ -162,7 +168,10 @@ def _routing(service: Object, workloads: Sequence[Workload], nodes: int) -> Iter
 def _undeclared_ports(
     service: Object, workloads: Sequence[Workload], is_scripted: _Scripted
 ) -> Iterator[Hazard]:
-    """Find a Service whose targetPorts match no port that its scripted pods declare or probe."""
+    """Find a Service whose targetPorts match no port that its scripted pods declare or probe.
+
+    Scripted pods are simulated, and run no program.
+    """
     targets = {port.get("targetPort", port["port"]) for port in service["spec"].get("ports", ())}
     for workload in workloads:
         pod = workload.pods[0]

@@ -16,7 +16,7 @@ _FAULTS_MAX: Final = 6
 
 
 def save_history(result: Result, number: int, directory: Path) -> str:
-    """Write a run's history, and return the name that the file got, or "". Raises OutputError."""
+    """Write a run's client operations to a file; return its name, or "". Raises OutputError."""
     if not result.history_file:
         return ""
     content, path = zlib.decompress(result.history_file), directory / f"run-{number}.edn"
@@ -24,7 +24,7 @@ def save_history(result: Result, number: int, directory: Path) -> str:
 
 
 def history_blocks(result: Result, file_name: str) -> Iterator[Block]:
-    """Yield the counts, the link to the file, and the anomaly as text and as a drawing."""
+    """Yield the report's blocks on a run's client operations: counts, file link and any anomaly."""
     if (audit := result.history) is None:
         return
     yield (
@@ -43,7 +43,7 @@ def history_blocks(result: Result, file_name: str) -> Iterator[Block]:
 
 
 def _swimlanes(all_calls: Sequence[Call], faults: list[tuple[float, float, str]]) -> Swimlanes:
-    """Place calls and faults on an axis that has one step for each start or end of any of them.
+    """Lay out client operations and faults for a diagram, spacing their starts and ends evenly.
 
     Calls last milliseconds and may be minutes apart, so a linear axis would hide their order.
     """

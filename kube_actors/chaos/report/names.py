@@ -25,7 +25,7 @@ def with_names(text: str, result: Result) -> str:
 
 
 def run_title(result: Result) -> str:
-    """Return a run's title: its seed or, in the sweep, its fault."""
+    """Return a run's title: its seed or, for a single-fault run, its fault."""
     return with_names(result.name, result)
 
 
@@ -35,7 +35,7 @@ def named_faults(result: Result) -> list[tuple[float, float, str]]:
 
 
 def faults_of(result: Result) -> str:
-    """Describe a run by its faults: the sweep's one fault, or a seed's first few faults."""
+    """Describe a run by its fault or, for a run with random faults, its first faults and seed."""
     faults = [with_names(str(entry.fault), result) for entry in result.schedule.entries]
     if result.group or not faults:
         return run_title(result)

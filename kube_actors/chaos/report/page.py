@@ -65,7 +65,7 @@ def finding_of(result: Result, replay: str) -> Finding:
 
 
 def total_evidence(results: Sequence[Result]) -> Evidence:
-    """Add up what the runs injected, hit and checked."""
+    """Add up the runs' counts of injected faults, affected targets and performed checks."""
     evidence = Evidence()
     for result in results:
         evidence.add(result.evidence)
@@ -211,7 +211,10 @@ def _lines_near(finding: FindingText) -> list[tuple[str, str]]:
 
 
 def _remaining_runs(error: str, *, is_out_of_time: bool) -> junit.Case:
-    """Return a JUnit case for the runs that were not made, which agrees with the exit code."""
+    """Return a JUnit test case that stands for the runs that never started.
+
+    It is an error, skipped or failed, in agreement with the command's exit code.
+    """
     name = "the remaining runs"
     if error:
         return junit.Case(name, error=error)
@@ -227,7 +230,7 @@ def _gravity(result: Result) -> tuple[bool, bool]:
 
 
 def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[str, str]) -> Table:
-    """Return a grid of the worst harm to the data and to each Service, by kind of fault."""
+    """Return the overview table: the worst harm to the data and to each Service, by fault type."""
     runs = [run for run in results if run.hits and (run.writes or not run.is_preparation)]
 
     def label(result: Result, *, with_nodes: bool) -> str:

@@ -60,7 +60,7 @@ def event_lines(events: Iterable[Object], epoch_s: float) -> list[tuple[float, s
 
 
 def describe_reads(audits: Sequence[ReadAudit]) -> str:
-    """Describe how many values were stale, and how many vanished after a read; "" if none."""
+    """Say how many values were read stale, and how many were read and later gone; "" if none."""
     delays_s = [delay_s for audit in audits for delay_s in audit.stale_s.values()]
     vanished, parts = [value for audit in audits for value in audit.vanished], []
     if delays_s:

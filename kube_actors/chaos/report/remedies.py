@@ -131,7 +131,7 @@ def spread(workload: Workload, *, zones: bool) -> Remedy:
 
 
 def pre_stop_sleep_s(container: Object) -> float | None:
-    """Return the seconds of the sleep with which a preStop hook begins; None without a hook."""
+    """Return how long a container's preStop hook sleeps at its start; None without a hook."""
     if (hook := container.get("lifecycle", {}).get("preStop")) is None:
         return None
     if "sleep" in hook:
@@ -204,7 +204,7 @@ def allow_disruption(budget: Object) -> Remedy:
 
 
 def unless_followed(remedy: Remedy, app: Application) -> Remedy:
-    """Return the remedy, or an empty remedy if the manifests already follow it."""
+    """Return a suggested fix, or an empty ``Remedy`` if the manifests already contain its patch."""
     if (patch := remedy.patch) is None:
         return remedy
     for workload in app.workloads.values():

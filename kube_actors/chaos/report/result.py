@@ -1,4 +1,4 @@
-"""One run of a chaos test, as it is reported."""
+"""``Result``: the outcome of one chaos test run, in the form that the reports show."""
 
 from collections import Counter
 from typing import NamedTuple
@@ -17,7 +17,7 @@ from kube_actors.node.runtimes import Property
 
 
 class Hazard(NamedTuple):
-    """A harm that this run did not show, but that a real cluster may do; with its remedy."""
+    """A harm that a real cluster may suffer although this run did not show it, with a fix."""
 
     subject: str
     cause: str
@@ -148,7 +148,7 @@ class Result:
 
     @property
     def name(self) -> str:
-        """The run's name: its seed or, in the sweep, its fault."""
+        """The run's name: its seed or, for a single-fault run, its fault."""
         if not self.group:
             return f"seed {self.seed}"
         if self.title:
@@ -157,5 +157,5 @@ class Result:
         return ", ".join(f"{f} ×{n}" if n > 1 else f for f, n in counts.items()) or "no fault"
 
     def pods_at(self, workloads: tuple[str, ...], time_s: float) -> list[PodState]:
-        """Return the pods that these workloads had just before a time."""
+        """Return the states of the pods that ``workloads`` had just before ``time_s``."""
         return pods_at(self.pods, workloads, time_s)

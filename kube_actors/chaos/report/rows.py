@@ -1,4 +1,4 @@
-"""A campaign's verdict: each Service's worst weaknesses, and whether the remedies help. Pure."""
+"""A chaos test's final table: each Service's worst weaknesses, and whether fixes help. Pure."""
 
 import shlex
 from collections.abc import Iterator, Sequence
@@ -21,7 +21,7 @@ _KINDS: Final = get_args(Kind)
 
 @frozen
 class Row:
-    """A row of the verdict: a weakness, its worst run, and the result of trying its remedy."""
+    """A row of the final table: a weakness, its worst run, and whether the suggested fix helped."""
 
     weakness: Weakness
     result: Result
@@ -30,7 +30,7 @@ class Row:
 
     @property
     def advice(self) -> str:
-        """The remedy as it is shown: as Helm values if there are any, and marked if untried."""
+        """The text of the suggested fix: Helm's ``--set`` arguments if known, marked if untried."""
         remedy = self.weakness.remedy
         text = remedy.text
         if remedy.values:
@@ -93,7 +93,10 @@ def _harm(row: Row) -> tuple[int, int, int]:
 
 
 def twins(result: Result) -> dict[str, str]:
-    """Map each headless Service to a normal Service with the same pods and at least its outage."""
+    """Map each headless Service to a normal Service whose results make its own redundant.
+
+    That Service has the same pods, and an outage that is at least about as long.
+    """
     app, found = result.application, dict[str, str]()
     services = {name: each for name, each in result.traffic.items() if app.spec_of(name)}
     headless = {name for name in services if app.spec_of(name).get("clusterIP") == "None"}
@@ -108,7 +111,10 @@ def twins(result: Result) -> dict[str, str]:
 
 
 def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
-    """Yield a warning row for each hazard, listed under the workload's first Service if any."""
+    """Yield a warning row for each risk that the manifests show but no run demonstrated.
+
+    The row is listed under the workload's first Service, if it has one.
+    """
     first = {hazard: result for result in reversed(results) for hazard in result.hazards}
     for (name, cause, remedy), result in sorted(first.items(), key=lambda item: item[0]):
         served = (found for found, behind in result.application.services.items() if name in behind)
@@ -120,7 +126,10 @@ def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
 
 def _distinct(rows: list[Row]) -> Iterator[Row]:
     def severity(row: Row) -> tuple[object, ...]:
-        """Rank by outage length. On a tie, prefer a single fault, and then a routine fault."""
+        """Return a sort key for a row: the length of its outage.
+
+        On a tie, a run with a single fault ranks higher, and then a routine fault (a rollout).
+        """
         weakness, is_single = row.weakness, len(row.result.hits) <= 1
         is_routine = weakness.kind != "errors" and weakness.under == "rollout-restart"
         is_lasting = weakness.kind == "changed" and bool(weakness.signals)
@@ -138,7 +147,10 @@ def _distinct(rows: list[Row]) -> Iterator[Row]:
 
 
 def compared(row: Row, reruns: Sequence[Result]) -> Row:
-    """Judge a remedy by the runs that repeat the row's faults on the patched manifests."""
+    """Return the row with a note on whether its suggested fix helped.
+
+    ``reruns`` are the runs that repeated the row's faults on the patched manifests.
+    """
     before = row.weakness
     traffic = [run.traffic[before.subject] for run in reruns if before.subject in run.traffic]
     if error := next(filter(None, (run.set_up_error for run in reruns)), ""):

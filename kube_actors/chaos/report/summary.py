@@ -41,7 +41,7 @@ def crash_key(crash: Exit) -> CrashKey:
 
 
 def outage_text(result: Result, subject: str) -> str:
-    """Return the length of a subject's longest outage in a run, or "" if it had none."""
+    """Format the longest outage of a Service or workload in a run; "" if it had none."""
     traffic = result.traffic.get(subject)
     if traffic is None or not traffic.outage_s:
         return ""
@@ -50,14 +50,14 @@ def outage_text(result: Result, subject: str) -> str:
 
 
 def row_outage(row: Row) -> str:
-    """Return the length of a row's outage, or "" if it has none."""
+    """Format the length of the outage in a row of the table of weaknesses; "" if it has none."""
     if not row.weakness.outage_s:
         return ""
     return outage_text(row.result, row.weakness.subject) or seconds(row.weakness.outage_s)
 
 
 def outages(result: Result) -> list[str]:
-    """Return a phrase for each subject that was down in a run, the longest outage first."""
+    """Return "NAME for DURATION" for each Service or workload that was down, the longest first."""
     hidden, names = twins(result), list(result.traffic)
     ranked = sorted(names, key=lambda name: -result.traffic[name].outage_s)
     return [
@@ -178,7 +178,10 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
 
 
 def _visits(results: Sequence[Result]) -> dict[str, Visit]:
-    """Return what the load sent to each Service, except stores that only a client file tests."""
+    """Return the pages that the load generator fetched from each Service.
+
+    A data store that only the ``--client`` file tests is left out.
+    """
     visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
     measured = {name for run in results for name in run.traffic}
     return {
@@ -189,7 +192,7 @@ def _visits(results: Sequence[Result]) -> dict[str, Visit]:
 
 
 def services_with_only_errors(results: Sequence[Result]) -> list[str]:
-    """Return the Services that did not work for a visitor even before any fault."""
+    """Return the Services that answered HTTP requests with errors even before any fault."""
     return [name for name, visit in _visits(results).items() if visit.is_broken]
 
 
@@ -205,7 +208,10 @@ def _wrong_data(results: Sequence[Result]) -> Iterator[str]:
 
 
 def folded(rows: Sequence[Row]) -> list[list[Row]]:
-    """Merge three or more rows with the same cause and remedy into the first such row's place."""
+    """Group the table's rows, so that three or more with the same cause and fix form one group.
+
+    A group takes the position of its first row. Every other row is a group by itself.
+    """
 
     def key(row: Row) -> tuple[object, ...]:
         found = row.weakness
@@ -229,7 +235,10 @@ def folded(rows: Sequence[Row]) -> list[list[Row]]:
 
 
 def table(rows: Sequence[Row]) -> list[tuple[str, ...]]:
-    """Return the table's rows below ``HEAD``: the worst case of each group from ``folded``."""
+    """Return the text cells of the table of weaknesses, without the header.
+
+    Rows that ``folded`` groups together become one line, which shows their worst case.
+    """
     subjects = [row.weakness.subject for row in rows]
     lines: list[tuple[str, ...]] = []
     for group in folded(rows):
@@ -255,7 +264,7 @@ def summarize_writes(audits: Sequence[WriteAudit]) -> str:
 
 
 def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
-    """Return the lines on dependencies and crashes, followed by the ``notes``."""
+    """Return the summary's lines on dependencies between Services, crashes, and the test itself."""
     crashes = (
         "; ".join(filter(None, (each.text, last_lines(each.first)))) for each in crashes_of(results)
     )
@@ -308,7 +317,7 @@ def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
 
 
 def _load_lines(results: Sequence[Result]) -> Iterator[str]:
-    """Say what the load sent to each Service that runs a program, and what that cannot show."""
+    """Yield lines on which pages each Service was asked for, and warnings if that proves little."""
 
     def describe(page: Page) -> str:
         if page.is_shallow and any(300 <= each < 400 for each in page.usual_statuses):
@@ -364,5 +373,5 @@ def crashes_of(results: Sequence[Result]) -> Iterator[Crashes]:
 
 
 def exemptions_of(results: Sequence[Result]) -> list[Exempted]:
-    """Return the exemptions that the runs needed."""
+    """Return the failures that the runs observed but excused, each with its exemption."""
     return [each for result in results for each in result.exempted]

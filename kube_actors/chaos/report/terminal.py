@@ -42,7 +42,7 @@ _SCREEN_COLUMNS: Final = 100
 
 
 class RunLog:
-    """Formats each run as it ends. A repeated failure only refers to its first occurrence."""
+    """Formats each run for the terminal. A failure seen before only refers to the earlier run."""
 
     def __init__(self) -> None:
         self._first_runs: dict[tuple[str, ...], str] = {}

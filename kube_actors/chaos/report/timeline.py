@@ -14,7 +14,10 @@ _BEFORE_S_MAX: Final = 10.0
 
 
 def timeline_of(result: Result) -> Timeline:
-    """Return the faults above the lanes and the plots. Lost data comes first."""
+    """Build the report's timeline chart of a run: its faults, writes, pods and requests.
+
+    The lanes that show lost data come first.
+    """
     hurt = {name: traffic for name, traffic in result.traffic.items() if traffic.failed}
     series = [Series(f"Failed requests a second to {name}", _steps(hurt[name])) for name in hurt]
     for name, counts in result.ready.items():
@@ -60,7 +63,7 @@ def _write_lane(result: Result) -> Iterator[Lane]:
 
 
 def _pod_lanes(result: Result) -> Iterator[Lane]:
-    """Yield a lane for each member of a group and, if data was checked, for the other pods."""
+    """Yield a timeline lane for each pod of a replica group; for all pods if data was checked."""
     primaries = {group.members[0] for group in result.groups[:1]}
     primaries |= {group.members[0] for group in result.groups if len(group.workloads) == 1}
     checks_data = result.writes or result.history

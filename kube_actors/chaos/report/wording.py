@@ -252,7 +252,7 @@ def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
 
 
 def _failed_hook(problem: HookFails, record: Record) -> str:
-    """Quote Helm, and the state and log of the hook's last pod."""
+    """Describe a failed Helm hook: Helm's error, and the state and log of the hook's last pod."""
     text = f"helm install {problem.message}"
     if not problem.pods:
         return text

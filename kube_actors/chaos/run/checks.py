@@ -15,7 +15,7 @@ def changed_object(before: Objects, after: Objects) -> str:
 
 
 def offender(checks: Sequence[Check], objects: Objects) -> str:
-    """Name an object that makes a check fail, or "the cluster" if an object is missing."""
+    """Name the object that makes a check fail; "the cluster" if no single object is to blame."""
     check = next(check for check in checks if check_failure([check], objects))
     failure = check_failure([check], objects)
     for plural, some in objects.items():

@@ -11,7 +11,10 @@ _FAILED_STARTS: Final = 2
 
 
 class Damage:
-    """Tracks damaged members by their claims, since a replacement pod may have a new name."""
+    """Tracks the pods whose disk a fault has damaged.
+
+    They are identified by their PVCs, since a replacement pod may have a new name.
+    """
 
     def __init__(self) -> None:
         self._damaged_pods: dict[str, str] = {}
@@ -25,7 +28,7 @@ class Damage:
                 self._damaged_pods |= dict.fromkeys(claims_of(pod), name_of(pod))
 
     def end_faults(self, objects: Objects) -> None:
-        """Count failed starts only from now on, since the disk faults were still active before."""
+        """Note that the disk faults have ended; only container restarts from now on count."""
         self._restarts = {
             (pod["metadata"]["uid"], status["name"]): status["restartCount"]
             for pod in objects.get("pods", ())

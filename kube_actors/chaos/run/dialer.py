@@ -1,7 +1,7 @@
 """Sends one request of the load to one pod, and says why it failed.
 
-On a simulated node, a bare connection sends no packets: it is decided from the faults of the link
-and the state of the container. That also works for scripted pods, which have no sockets.
+On a simulated node, a bare connection sends no packets: its outcome is computed from the faults of
+the link and the state of the container. That also works for scripted pods, which have no sockets.
 """
 
 from collections.abc import Awaitable, Callable
@@ -79,7 +79,10 @@ class Dialer:
         return self._cluster.outside_host(_CLIENT)
 
     def kind_of(self, pod: Object, image: str) -> str:
-        """Return how an image of a pod runs: ``REAL``, ``PROGRAM`` or ``SCRIPTED``."""
+        """Return how a pod's container runs: ``REAL``, a simulated ``PROGRAM``, or ``SCRIPTED``.
+
+        A scripted container runs no program at all.
+        """
         if pod["spec"].get("nodeName") in self._real:
             return REAL
         return PROGRAM if self.runs(image) else SCRIPTED
@@ -89,7 +92,7 @@ class Dialer:
         return bool(self._programs and self._programs.runs(image))
 
     def is_scripted(self, pod: Object, image: str) -> bool:
-        """Check whether an image of a pod runs no program."""
+        """Check whether a pod's container with this image is simulated and runs no program."""
         return self.kind_of(pod, image) == SCRIPTED
 
     def is_up(self, node: str) -> bool:
@@ -97,7 +100,7 @@ class Dialer:
         return (machine := self._machines.get(node)) is not None and machine.runtime is not None
 
     def backend(self, pod: Object, port: int) -> Backend:
-        """Describe a pod's port. An undeclared port belongs to the first container."""
+        """Return the ``Backend`` for a pod's port; an undeclared port is the first container's."""
         spec, name, ip = pod["spec"], name_of(pod), pod["status"].get("podIP", "")
         container = max(
             spec["containers"],
@@ -113,7 +116,10 @@ class Dialer:
         return backend.kind != SCRIPTED if probe else backend.kind == REAL and backend.port > 0
 
     def decide(self, backend: Backend) -> tuple[str, float]:
-        """Return why a connection would fail now, or "", and the duration of the attempt."""
+        """Compute the outcome of connecting to a pod now, without sending packets.
+
+        Returns the reason for a failure or "", and how long the attempt would take.
+        """
         reason = self._obstacle(backend)
         if reason in (NODE_DOWN, TIMED_OUT, NO_LOCAL_POD):
             return reason, REQUEST_S

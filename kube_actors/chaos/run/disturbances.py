@@ -35,5 +35,8 @@ class Disturbances:
         return any(handle.active and node in handle.targets for handle in self._shutdowns)
 
     def may_lack_dependency(self, workloads: Collection[str]) -> bool:
-        """Check whether anything has happened besides the stopping of these workloads' own pods."""
+        """Check whether a dependency of ``workloads`` may be down.
+
+        That is so if anything has happened besides the stopping of these workloads' own pods.
+        """
         return self._has_other_fault or not self._workloads.issubset(workloads)

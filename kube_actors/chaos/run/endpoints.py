@@ -43,7 +43,7 @@ class Route:
     balancer: NodeBalancer | None = None
 
     def catch_up(self, now_s: float) -> None:
-        """Apply the endpoint updates that are due to ``backends``."""
+        """Update ``backends`` with the endpoint changes whose propagation delay has passed."""
         if self.balancer:
             self.backends = self.balancer.backends(now_s)
         while self.updates and self.updates[0][0] <= now_s:
@@ -88,7 +88,7 @@ class Endpoints:
                 route.backends = tuple(self._dialer.backend(pod, 0) for pod in ready)
 
     def slices_changed(self, routes: Iterable[Route], objects: Objects) -> None:
-        """Let each route take over its Service's new endpoints after a lag."""
+        """Queue each Service's new endpoints, to take effect after kube-proxy's delay."""
         slices = slices_by_service(objects)
         for route in routes:
             if route.balancer:

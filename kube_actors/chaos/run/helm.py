@@ -33,7 +33,7 @@ class FailedInstall(Exception):
 
 
 class Helm:
-    """Runs Helm on the cluster's clock, so that a hook's ``timeout_s`` counts in skipped time."""
+    """Runs Helm on the cluster's clock, so that skipped idle time counts towards ``timeout_s``."""
 
     def __init__(self, cluster: Cluster, timeout_s: float, namespace: str) -> None:
         self._cluster, self._timeout_s, self._namespace = cluster, timeout_s, namespace
@@ -42,7 +42,7 @@ class Helm:
         self._pods: dict[str, dict[str, Object]] = {}
 
     def observe(self, objects: Objects) -> None:
-        """Note the hooks and their pods, since a delete policy may remove them at once."""
+        """Record the chart's hooks and their pods, before a hook's delete policy removes them."""
         for obj in (*objects.get("jobs", ()), *objects.get("pods", ())):
             metadata = obj["metadata"]
             owner = (metadata.get("ownerReferences") or [metadata])[0]["uid"]

@@ -16,7 +16,7 @@ _ADAPTED: Final = (
 
 
 def all_objects(plan: Plan) -> list[Object]:
-    """Return the manifests, and the hooks that will run."""
+    """Return the plan's manifests, and the Helm hooks of the charts that will be installed."""
     hooks = (hook for chart in plan.installed_charts for hook in chart.hooks)
     return [*objects_of(plan.manifests), *hooks]
 

@@ -92,7 +92,10 @@ class Load:
         self.stalls: list[tuple[float, float]] = []
 
     def route(self, probe: Probe, app: Application, objects: Objects) -> None:
-        """Follow a Service's endpoints for ``send``. Raises ValueError if its pods are scripted."""
+        """Track a Service's endpoints, so that ``send`` can reach them.
+
+        Raises ValueError if the Service's pods are simulated and run no program.
+        """
         self.pods_changed(objects)
         name = probe.service_name
         target = self._routes[probe] = self._target(name, probe, app, objects)
@@ -103,9 +106,10 @@ class Load:
             )
 
     def add_writes(self, probe: Probe, write: Callable[[], Awaitable[str]]) -> None:
-        """Use ``write`` as the load of a Service that has a ``route``. Call this before ``aim``.
+        """Make ``write`` the request that the load sends to the Service of ``probe``.
 
-        ``write`` returns the reason for a failure, or "".
+        Call ``route`` for the probe first, and ``aim`` afterwards. ``write`` returns the reason for
+        a failure, or "".
         """
         self._routes[probe].write = write
         self._targets[f"service/{probe} (writes)"] = self._routes[probe]
@@ -113,7 +117,10 @@ class Load:
     def add_client(
         self, name: str, app: Application, objects: Objects, write: Callable[[], Awaitable[str]]
     ) -> None:
-        """Add ``write`` as an extra load on a Service or workload. Call this before ``aim``."""
+        """Call ``write`` at the load's rate, as extra requests to a Service or workload.
+
+        Call this method before ``aim``.
+        """
         self.pods_changed(objects)
         target = (
             self._target(name, None, app, objects) if name in app.specs else _Target(Route((name,)))
@@ -122,7 +129,7 @@ class Load:
         self._targets[f"{name}:writes"] = target
 
     def replicas(self, probe: Probe) -> list[Backend]:
-        """Return an endpoint for each ready pod of a Service; none if a real proxy chooses."""
+        """Return an endpoint per ready pod of a Service; none if a real proxy picks the pod."""
         target = self._routes[probe]
         target.route.catch_up(anyio.current_time())
         backends = () if self._needs_proxy(target) else target.route.backends
@@ -147,7 +154,7 @@ class Load:
         )
 
     def _needs_proxy(self, target: _Target) -> bool:
-        """Check whether only a real proxy knows the endpoints, since they are not pods."""
+        """Check whether a Service's endpoints are not pods, so only a real proxy can reach them."""
         is_headless = target.route.cluster_ip == "None"
         return self._dialer.has_real_proxy and not target.route.workloads and not is_headless
 
@@ -161,8 +168,8 @@ class Load:
     ) -> Silence | None:
         """Send a request to each endpoint of a Service. Returns None if all of them answer.
 
-        The variant of a probe that succeeded is kept for the load. With ``is_warm``, simpler
-        variants are tried too.
+        For a ``--probe``, the form of the request that succeeded is kept for the load. With
+        ``is_warm``, simpler forms are tried too, such as one that follows no redirects.
         """
         target, dialer = self._target(name, probe, app, objects), self._dialer
         pods: dict[Backend | None, Object | None] = {}
@@ -213,7 +220,10 @@ class Load:
         partial: Collection[str],
         visits: Mapping[str, Visit],
     ) -> None:
-        """Choose the load's targets. In ``partial`` Services, some endpoints never answered."""
+        """Choose the Services, probes and workloads to which the load sends requests.
+
+        ``partial`` names the Services of which some endpoints never answered before the faults.
+        """
         probed = [(probe.service_name, probe) for probe in probes]
         loaded = {
             *dict(probed),
@@ -251,7 +261,7 @@ class Load:
         self._endpoints.pods_changed((each.route for each in self._targets.values()), grouped)
 
     def endpoints_changed(self, objects: Objects) -> None:
-        """Take over each Service's new endpoints after a lag."""
+        """Queue each Service's new endpoints, to take effect after kube-proxy's delay."""
         self.wake()
         reads = (target for target in self._routes.values() if not target.write)
         routes = (target.route for target in (*self._targets.values(), *reads))
@@ -264,7 +274,10 @@ class Load:
         self.wake()
 
     def wake(self) -> None:
-        """Note a change of faults, pods or endpoints, after which requests may fare differently."""
+        """Wake the load generator after a change of faults, pods or endpoints.
+
+        Such a change may alter the outcome of requests.
+        """
         self._changed_s = anyio.current_time()
         self._idle.cancel()
 
@@ -293,7 +306,10 @@ class Load:
         self._is_stopped = True
 
     def close_count(self) -> None:
-        """Stop counting after the last failure, so that waiting does not lower the error rate."""
+        """Freeze the count of sent requests, so that waiting does not lower the error rate.
+
+        If a later request fails, the count extends up to that request.
+        """
         # A steady load adds to ``_sent`` only when it wakes up, so the clock gives the number.
         self._counted = math.ceil((anyio.current_time() - self._began_s) * self._rate) + 1
 
@@ -305,7 +321,7 @@ class Load:
             target.responses = target.responses.for_next_run()
 
     def expect_silence(self, workload: str) -> None:
-        """From now on, let this workload's Services count as recovered with some endpoints."""
+        """From now on, count this workload's Services as recovered even if some endpoints fail."""
         for target in self._targets.values():
             target.responses.is_partial |= workload in target.route.workloads
 
@@ -321,7 +337,10 @@ class Load:
         )
 
     def _steady_outcomes(self) -> list[tuple[_Target, list[str]]] | None:
-        """Predict each endpoint's failure reason or "". None if chance or a program decides it."""
+        """Predict for each endpoint why requests will fail, or "" if they will succeed.
+
+        Returns None if the outcome depends on chance or on a running program.
+        """
         targets, dialer = self._targets.values(), self._dialer
         kinds = {backend.kind for target in targets for backend in target.route.backends}
         if self._routes or dialer.has_real_proxy or dialer.has_link_faults or kinds - {SCRIPTED}:
@@ -453,12 +472,15 @@ class Load:
             target.responses.timings.append((number / self._rate, latency_s, has_succeeded))
 
     def _recent_failure(self, target: _Target) -> str:
-        """Return why a request failed in the last second, or in the last round of the endpoints."""
+        """Return why a recent request to a target failed, or "".
+
+        Recent means within the last second, or since every endpoint last had its turn.
+        """
         round_s = max(_RECHECK_S, len(target.route.backends) / self._rate) + 1 / self._rate
         return target.responses.recent_failure(round_s, self._changed_s)
 
     def failing(self, lost: Collection[str]) -> tuple[str, str] | None:
-        """Return (reason, name) for a target that has not recovered, if there is one.
+        """Return (reason, name) for a Service or workload whose requests still fail, if any.
 
         A target that needs one of the ``lost`` workloads is skipped, unless it is a ``--probe``.
         """
@@ -471,7 +493,7 @@ class Load:
         return None
 
     async def refusing(self) -> tuple[str, str] | None:
-        """Return (reason, name) for a target that refuses more writes than before the faults.
+        """Return (reason, name) for a Service that rejects more writes than before the faults.
 
         This may send writes to find out.
         """

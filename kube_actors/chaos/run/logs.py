@@ -60,7 +60,7 @@ class Logs:
         return tuple(self._last.get(key, ()))
 
     def mark(self) -> None:
-        """Restart each log's size limit, so that a noisy start leaves room for the faults."""
+        """Reset each log's size count, so that noisy start-up logs do not crowd out later lines."""
         self._before, self._parts = list(self._parts.values()), {}
 
     def clear(self) -> None:

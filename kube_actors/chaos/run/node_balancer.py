@@ -13,7 +13,10 @@ from kube_actors.chaos.run.dialer import SCRIPTED, Backend
 
 
 class NodeBalancer:
-    """The pods that one Service's requests reach. ``is_up`` says whether a node answers."""
+    """Models which pods a load balancer reaches with ``externalTrafficPolicy: Local``.
+
+    ``is_up`` says whether a node answers.
+    """
 
     def __init__(self, ready: Collection[Backend], is_up: Callable[[str], bool]) -> None:
         self._is_up = is_up
@@ -29,13 +32,16 @@ class NodeBalancer:
     def update(
         self, due_s: float, ready: Collection[Backend], serving: Collection[Backend]
     ) -> None:
-        """Note new endpoints, by which the nodes route from ``due_s`` on."""
+        """Record a Service's new endpoints, which the nodes' proxies use from ``due_s`` on."""
         if (routes := (frozenset(ready), frozenset(serving))) != self._routes[-1][1]:
             self._routes.append((due_s, routes))
             self._healthy.append((due_s + HEALTH_CHECK_S, {each.node: each for each in ready}))
 
     def backends(self, now_s: float) -> tuple[Backend, ...]:
-        """Return the backends that get requests now. A node that drops requests has no UID."""
+        """Return the pods that get requests now.
+
+        A node that still gets requests but has no pod left appears as a backend with an empty UID.
+        """
         for changes in (self._routes, self._healthy):
             while len(changes) > 1 and changes[1][0] <= now_s:
                 changes.popleft()

@@ -1,4 +1,4 @@
-"""Makes the first placement of real pods follow the seed.
+"""Makes the initial scheduling of real pods onto nodes depend only on the seed.
 
 In real time, the order in which pods reach the scheduler varies, and so would their nodes. So the
 manifests are first applied on virtual time, and a scheduler plugin repeats the result.
@@ -59,7 +59,7 @@ class Rehearsal(ClusterRun[Slots]):
         self._slots: Slots = Counter()
 
     def make_cluster(self) -> Cluster:
-        """Return a cluster with the same names, labels and capacities."""
+        """Return a cluster of simulated nodes with the real nodes' names, labels and capacities."""
         nodes = [
             NodeSpec("simulated", node.name, node.labels, node.cpu, node.memory, node.pods)
             for node in self._nodes
@@ -85,15 +85,15 @@ class Rehearsal(ClusterRun[Slots]):
         """Inject no fault."""
 
     async def recover(self) -> None:
-        """Do nothing, since a rehearsal has no faults to recover from."""
+        """Do nothing, since this dry run has no faults to recover from."""
 
     def outcome(self) -> Slots:
-        """Return the placement."""
+        """Return the nodes on which the dry run placed the pods."""
         return self._slots
 
 
 class Placement:
-    """A scheduler plugin that prefers the nodes from a ``Rehearsal``, until ``finish``.
+    """A scheduler plugin that prefers the node that each pod got in a dry run, until ``finish``.
 
     The scheduler's filters still apply.
     """
@@ -119,7 +119,7 @@ class Placement:
             self._free[_identity(pod), node.name] += 1
 
     def finish(self, app: Application) -> list[Misplaced]:
-        """Stop steering pods. Returns the workloads that did not get their rehearsed nodes."""
+        """Stop influencing the scheduler; return the workloads placed unlike in the dry run."""
         planned, self._planned, self._free = self._planned, Counter(), Counter()
         return [
             Misplaced(name)

@@ -28,7 +28,7 @@ class _Server(NamedTuple):
         return self.pod["metadata"]["uid"], self.status["name"]
 
     def instance(self, state: Object) -> tuple[str, ...]:
-        """Identify the run of the container that a running or terminated state describes."""
+        """Return a key for one start of this container, given its running or terminated state."""
         return *self.key, state.get("startedAt") or ""
 
     def states(self) -> Iterator[Object]:
@@ -57,7 +57,7 @@ class Probation:
 
     @property
     def has_seen_crash(self) -> bool:
-        """True if a server has both started and ended since the faults began."""
+        """True if a long-running container has both started and exited since the faults began."""
         return bool(self._longest_life_s)
 
     def follow(self, objects: Objects, now_s: float) -> None:
@@ -80,7 +80,7 @@ class Probation:
                     self._ready_s.setdefault(instance, now_s)
 
     def left_s(self, now_s: float, deadline_s: float, left_out: Collection[str] = ()) -> float:
-        """Return the time until the last probation ends, if no server crashes until then.
+        """Return how much longer restarted containers must stay up to count as recovered.
 
         A start after ``deadline_s`` does not prolong it, or there might be no end. The workloads
         and pods in ``left_out`` are not waited for.
@@ -99,7 +99,7 @@ class Probation:
         return max(ends_s) - now_s
 
     def _since_s(self, server: _Server, now_s: float) -> float | None:
-        """Return when a server's probation began, or None if it has none."""
+        """Return since when a restarted container is watched for crashes; None if it is not."""
         running = server.status["state"].get("running")
         if running is None:
             return now_s if any(server.states()) else None

@@ -67,10 +67,10 @@ def pod_faults(cluster: Cluster) -> frozenset[str]:
 
 
 def choose_disks(plan: Plan, nodes: Sequence[NodeSpec]) -> str | NoDisks:
-    """Return the provisioner of the disk volumes that claims get, or why they get directories.
+    """Return the provisioner for volumes that lose unsynced writes, or why none is available.
 
-    FUSE is slower than ext4. So it is used only for disk faults, or to check data where ext4 is not
-    available.
+    Without such a provisioner, PVCs get plain directories. FUSE is slower than ext4. So it is used
+    only for disk faults, or to check data where ext4 is not available.
     """
     from kube_actors.node.runtimes import disks_unavailable
 
@@ -91,7 +91,7 @@ def choose_disks(plan: Plan, nodes: Sequence[NodeSpec]) -> str | NoDisks:
 
 
 def disks_of(plan: Plan) -> str | NoDisks | None:
-    """Predict the result of ``choose_disks``; None if the pods may get simulated disks."""
+    """Return what ``choose_disks`` will choose for a plan; None if some nodes are simulated."""
     arguments: dict[str, Any] = {"nodes": plan.nodes, "pod_network": plan.pod_network}
     cluster = Cluster(**arguments | dict(plan.cluster))
     nodes = real_nodes(cluster)
@@ -101,7 +101,7 @@ def disks_of(plan: Plan) -> str | NoDisks | None:
 async def use_disks(
     client: Client, manifests: Sequence[Object], provisioner: str
 ) -> NoDisks | None:
-    """Make the default StorageClass provide disk volumes. Returns None, or the obstacle."""
+    """Switch the default StorageClass to ``provisioner``; return None, or why it was kept."""
     names = {(obj.get("kind"), (obj.get("metadata") or {}).get("name")) for obj in manifests}
     if ("StorageClass", DEFAULT_CLASS) in names:
         return NoDisks("own class")
@@ -136,7 +136,7 @@ async def write_back(cluster: Cluster, task_status: TaskStatus[None]) -> None:
 def spared_volumes(
     app: Application, objects: Objects, obstacle: NoDisks | None
 ) -> list[SparedVolume]:
-    """Return the volumes that keep unsynced writes in a kill.
+    """Return the volumes that keep their unsynced writes when their node is killed.
 
     ``obstacle`` is why the default StorageClass provides no disk volumes, if it does not.
     """

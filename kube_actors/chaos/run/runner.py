@@ -122,10 +122,11 @@ class ChaosRun(RecoveringRun):
         )
 
     async def lead_up_to(self, entry: Entry) -> float:
-        """Rank the members again after earlier faults, and write just before a crash.
+        """Prepare for a fault: find the current primary again, and write just before a crash.
 
-        A store that syncs with a delay then has data to lose. Nothing is done during or right after
-        another fault: a write could hang, and so separate faults that were meant to overlap.
+        The writes give a store that syncs with a delay some data to lose. Nothing is done during or
+        right after another fault: a write could hang, and so separate faults that were meant to
+        overlap.
         """
         writer, began_s = self._writer, self.now_s
         ends_s = (each.end_s or math.inf for each in self.injections.values())
@@ -146,7 +147,7 @@ class ChaosRun(RecoveringRun):
         return self.now_s - began_s
 
     async def _send_bursts(self, writer: Writer | WorkloadClients, for_s: float | None) -> None:
-        """Send a burst soon after a fault begins, and others before and after its end."""
+        """Send bursts of client operations just after a fault begins, and around its end."""
         began_s = anyio.current_time()
         await self.cluster.faults.await_links()
         await anyio.sleep(_BURST_LAG_S)
@@ -172,7 +173,7 @@ class ChaosRun(RecoveringRun):
             await done.wait()
 
     def inject(self, entry: Entry) -> FaultHandle:
-        """Inject one entry, and record it if the injector rejects it."""
+        """Inject one fault of the schedule, and record it if the injector rejects the fault."""
         try:
             fault = entry.fault
             if has_members(fault):

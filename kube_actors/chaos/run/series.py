@@ -27,10 +27,11 @@ _CALM_S: Final = 10
 
 
 class SeriesRun(ChaosRun):
-    """Executes runs of the sweep on one application, for as long as ``hand_over`` supplies them.
+    """Runs one experiment after another on the same application, without reinstalling it.
 
-    The series also ends when a run does not recover, or when ``cancelled`` returns. ``execute``
-    returns the record of the last run.
+    ``hand_over`` receives each run's record, and supplies the next experiment or None. The series
+    also ends when a run does not recover, or when ``cancelled`` returns. ``execute`` returns the
+    record of the last run.
     """
 
     def __init__(
@@ -58,7 +59,7 @@ class SeriesRun(ChaosRun):
         self.stop()
 
     async def play(self, schedule: Schedule, end_s: float) -> None:
-        """Play a schedule, but end a single kill or drain early once nothing more can change."""
+        """Inject the scheduled faults, but end a lone kill or drain once the pods have settled."""
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(self._end_when_spent, schedule, tasks.cancel_scope)
             await super().play(schedule, end_s)
@@ -83,7 +84,10 @@ class SeriesRun(ChaosRun):
         return is_spent(handle.fault, handle.targets, lasted_s, self._mirror.objects())
 
     async def go_on(self) -> bool:
-        """Hand over the run's record, and prepare the next run if there is one."""
+        """Pass the finished run's record to ``hand_over``, and prepare the experiment it returns.
+
+        Returns False if there is no further experiment.
+        """
         record = self.outcome()
         self._forget(record)
         await anyio.sleep(_GAP_S)

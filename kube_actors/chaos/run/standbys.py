@@ -1,7 +1,7 @@
-"""Compares the share of writes that a system with standbys accepts before and after the faults.
+"""Detects whether a store with standby replicas rejects more writes after the faults than before.
 
-Only the share is compared, since another pod may have become the primary, and since the pod that a
-client file reaches through a Service is not known.
+Only the share of rejected writes is compared, since another pod may have become the primary, and
+since the pod that a client file reaches through a Service is not known.
 """
 
 import math
@@ -77,7 +77,7 @@ def _is_refusal(reason: str) -> bool:
 
 
 async def _sample(write: Write, size: int) -> list[str]:
-    """Write without a pause, and return each outcome. Slow writes cut the sample short."""
+    """Send up to ``size`` writes back to back, within a time limit; return each error or ""."""
     outcomes: list[str] = []
     deadline_s = anyio.current_time() + _SAMPLE_S
     while len(outcomes) < size and anyio.current_time() < deadline_s:

@@ -1,4 +1,4 @@
-"""The start of a chaos test's run: the cluster, the application, and the load that it will get."""
+"""The set-up phase of a chaos run: starts the cluster, the application and the load generator."""
 
 import logging
 from collections.abc import Awaitable, Callable, Sequence
@@ -128,7 +128,7 @@ class ApplicationRun(ClusterRun[Record]):
         return arguments
 
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
-        """Run ``main``, on skipped time if the plan asks for that."""
+        """Run ``main``, with a clock that jumps over idle time if the plan has ``skip_idle``."""
         if not self._plan.skip_idle:
             super().drive(main)
             return
@@ -356,7 +356,7 @@ class ApplicationRun(ClusterRun[Record]):
             await anyio.sleep_forever()
 
     def _lost_pods(self, objects: Objects) -> list[str]:
-        """Return the bare pods that the sweep has deleted, which are not waited for."""
+        """Return the pods without a controller that faults deleted; recovery ignores them."""
         counts = replica_counts(objects) if self._record.group else self._timelines.ready
         return [n for n in self._timelines.ready if n not in counts and n.startswith("pod/")]
 

@@ -134,7 +134,7 @@ class Storage:
         self.provisioner = LOCAL_PROVISIONER
 
     def admission(self) -> list[Mutating]:
-        """Return the admission functions that the cluster needs."""
+        """Return the admission functions that replace cloud provisioners in StorageClasses."""
         is_needed = self._foreign and self._pods != "simulated"
         return [Mutating("storageclasses", self._admit)] if is_needed else []
 
@@ -187,7 +187,7 @@ class Storage:
                 self._note(found, _annotations(found)[SIMULATED_VOLUMES])
 
     async def simulate(self, client: Client, *, has_programs: bool) -> None:
-        """For simulated pods, annotate the applied classes that nothing provisions."""
+        """For simulated pods, give simulated volumes to StorageClasses that nothing provisions."""
         classes = [each for each in self._foreign if SIMULATED_VOLUMES not in _annotations(each)]
         if classes and has_programs:
             active = await _active_provisioners(client)
@@ -198,7 +198,10 @@ class Storage:
             self._note(found, volume_kind(found))
 
     def provision(self, client: Client, tasks: TaskGroup) -> None:
-        """For real pods, start tasks that replace idle provisioners and create shared volumes."""
+        """For real pods, start the tasks that provide volumes for cloud StorageClasses.
+
+        They replace each provisioner that stays idle, and create the shared volumes.
+        """
         for name in sorted(self._awaited):
             tasks.start_soon(self._replace_if_idle, client, name)
         kinds = (_annotations(c).get(SIMULATED_VOLUMES) or volume_kind(c) for c in self._foreign)
@@ -219,7 +222,7 @@ class Storage:
             await client.create({**found[0], "metadata": metadata})
 
     async def _share(self, client: Client) -> None:
-        """Give each claim of a shared class a directory of the machine."""
+        """Keep creating a host-directory volume for each unbound PVC of a shared StorageClass."""
         self._directory = Path(mkdtemp(prefix="kube-actors-shared-"))
         while True:
             await anyio.sleep(_POLL_S)

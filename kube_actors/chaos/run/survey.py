@@ -38,7 +38,7 @@ class Survey:
         await start_counting(self._nodes)
 
     async def finish_start(self) -> None:
-        """Collect the packet counts of the application's start."""
+        """Store the packet counts of the application's start-up in ``lately``."""
         self.lately = await self._collect()
 
     async def measure(self, burst: Callable[[], Awaitable[None]] | None) -> None:

@@ -37,7 +37,7 @@ class Timelines:
         self.holdups: dict[str, Holdup] = {}
 
     def changed(self, now_s: float, plurals: set[str], objects: Objects, app: Application) -> None:
-        """Note the workloads' state after a change of these resources."""
+        """Record the ready counts and pod states after the resources ``plurals`` have changed."""
         if not plurals.isdisjoint(WORKLOAD_PLURALS):
             for name, (ready, _) in replica_counts(objects).items():
                 _append(self.ready.setdefault(name, []), now_s, ready)

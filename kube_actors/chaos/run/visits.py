@@ -111,9 +111,10 @@ class Visitor:
         *,
         is_warm: bool,
     ) -> tuple[Visit, list[str]]:
-        """Send a probe to each backend. Returns the variant used, and each backend's failure.
+        """Send a ``--probe`` request to each pod; return the request used, and each error or "".
 
-        With ``is_warm``, a failing probe is also tried in its simpler variants.
+        With ``is_warm``, a failing request is also tried in simpler forms, such as without
+        following redirects.
         """
         backend, pod = next(iter(pods.items()))
         port = backend.port if backend else probe.port
@@ -145,7 +146,7 @@ class Visitor:
     async def _calibrate(
         self, page: Page, backends: Sequence[Backend], uses_tls: bool, deadline: float
     ) -> Page | None:
-        """Return the page with its usual statuses; None if some pod never answers."""
+        """Learn which statuses a page returns before the faults; None if some pod never answers."""
         while True:
             tolerant = page._replace(usual_statuses=frozenset(range(1000)))
             answers = [await self.get(backend, tolerant, uses_tls) for backend in backends]

@@ -1,6 +1,7 @@
 """Chooses the runs of a chaos test, and has each planned, executed, judged and reported.
 
-It runs the sweep and the seeds, repeats and minimizes failures, and tries the remedies.
+It runs each single fault (the sweep) and random combinations of faults (the seeds), repeats and
+minimizes failures, and tries the suggested fixes.
 """
 
 from kube_actors.chaos.search.chart_values import with_chart_values

@@ -1,4 +1,4 @@
-"""Finds the Helm values that have the effect of a remedy's patch, by rendering the chart with them.
+"""Finds the Helm values that have the same effect as a suggested patch, by rendering the chart.
 
 A value's name only makes it a candidate. A value is offered if Helm then renders the patched
 object, and no other workload changes.
@@ -43,7 +43,7 @@ _Key = tuple[str, ...]
 
 
 def with_chart_values(plan: Plan, rows: Sequence[Row]) -> list[Row]:
-    """Return the rows, with the Helm values of each remedy for which a chart has values."""
+    """Return the rows, adding Helm ``--set`` values to each suggested fix that a chart supports."""
     renderers = [_Renderer(chart, plan.namespace) for chart in plan.charts]
     found = []
     for row in rows:
@@ -109,7 +109,10 @@ class _Renderer:
 
     @cached_property
     def _values(self) -> Mapping[str, Any]:
-        """The chart's merged values, including its subcharts', read through an added template."""
+        """The chart's merged values, including those of its subcharts.
+
+        They are obtained by rendering a copy of the chart with an extra template that prints them.
+        """
         template = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": _PROBE}}
         text = json.dumps(template)[:-1] + ', "values": {{ toJson .Values }} }'
         with TemporaryDirectory(prefix="kube-actors-chart-") as directory:

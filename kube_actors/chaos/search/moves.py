@@ -1,4 +1,7 @@
-"""The second part of the sweep: kills of the nodes and zones into which pods have moved. Pure."""
+"""Plans node and zone failures that follow a drain or rollout, which may bunch pods together.
+
+These runs are the second part of the sweep of single faults. Pure.
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 from random import Random
@@ -44,9 +47,10 @@ def moves_pods(group: str) -> bool:
 
 
 def more_rollouts(plan: Plan, results: Sequence[Result]) -> list[Experiment]:
-    """Return an experiment with four more rollouts of the workloads whose spread may degrade.
+    """Return an experiment that rolls workloads out four more times, to see if their pods bunch up.
 
-    Workloads whose pods the first rollout already crowded together are left out.
+    It covers the workloads whose topology spread a rollout can undo. Workloads whose pods the first
+    rollout already crowded together are left out.
     """
     crowded = {crowd.workload for result in results for crowd in _crowds(result) if crowd.is_fatal}
     runs = {
@@ -67,10 +71,11 @@ def more_rollouts(plan: Plan, results: Sequence[Result]) -> list[Experiment]:
 def kills_after_moves(
     plan: Plan, results: Sequence[Result], groups: Collection[str] = ()
 ) -> list[Experiment]:
-    """Return experiments that move pods again, and then kill the node or zone that has too many.
+    """Return experiments that move pods again, then kill the node or zone where they bunched up.
 
-    A run is deterministic, so the pods move as before. When a remedy is tried, ``groups`` requests
-    these experiments, and an experiment is returned even if no node or zone has too many pods.
+    The pods are moved by repeating a drain or a rollout. A run is deterministic, so the pods move
+    as before. When a remedy is tried, ``groups`` requests these experiments, and an experiment is
+    returned even if no node or zone has too many pods.
     """
     if not is_wanted("kill", plan.faults):
         return []
@@ -98,7 +103,7 @@ def _same_kill(one: _Crowd, other: _Crowd) -> bool:
 
 
 def _crowds(result: Result) -> Iterator[_Crowd]:
-    """Yield each workload's fullest node and zone after each move of a run."""
+    """Yield each workload's node and zone with the most pods, after each drain or rollout."""
     if not moves_pods(result.group) or result.unfinished or result.violation:
         return
     entries, zones = result.schedule.entries, result.application.zones

@@ -93,10 +93,10 @@ def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
 
 
 def confirm(plan: Plan, results: Iterable[Result]) -> Iterator[Result]:
-    """Repeat failed runs, each alone on a new application, and yield them with their recurrences.
+    """Rerun failed runs on a fresh application, and yield each with how often it failed again.
 
-    By default, that is the first run with each kind of violation, once. With ``plan.repeats``, it
-    is every failed run, that often.
+    By default, only the first run with each kind of violation is repeated, and only once. With
+    ``plan.repeats``, every failed run is repeated that many times.
     """
     kinds: set[tuple[str, str]] = set()
     once = evolve(plan, repeats=1) if plan.repeats is None else plan

@@ -1,4 +1,4 @@
-"""Runs the sweep's experiments on one running application, and reinstalls it after damage."""
+"""Runs single-fault experiments on one running application, and reinstalls it after damage."""
 
 from collections import Counter
 
@@ -59,7 +59,7 @@ class _Series:
         return verdict
 
     async def _await_end(self) -> None:
-        """Wait for the order to stop, which is the only message that can arrive during a run."""
+        """Wait for the parent process to say stop, which is its only message during a run."""
         await anyio.wait_readable(self._channel.fileno())
         self._experiment = self._channel.receive()
 

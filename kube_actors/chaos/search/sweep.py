@@ -1,4 +1,4 @@
-"""Executes the runs of a chaos test: the seeds, the sweep, and the reruns that test remedies."""
+"""Executes the runs of a chaos test: single faults, random faults, and reruns that test fixes."""
 
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from contextlib import closing
@@ -45,7 +45,7 @@ def run_sweep(
     budget: Budget | None = None,
     planned: Callable[[int], object] = lambda count: None,
 ) -> Runs:
-    """Yield a run without faults and, if it passes, a run for each experiment of the sweep.
+    """Yield a run without faults and, if that passes, a run for each single-fault experiment.
 
     ``groups`` limits the experiments. If no pod runs a process, all runs are forked from one
     cluster. On skipped time, each job starts the application once and runs experiments on it in
@@ -100,7 +100,7 @@ def run_sweep(
 
 
 def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]:
-    """Apply all remedies together, repeat the faults, and add the results to the rows.
+    """Apply all suggested fixes, repeat the faults, and note in each row whether its fix helped.
 
     The patches may move pods, so a fault of the sweep is repeated on every node or zone. The user's
     checks are left out, because they may count replicas.

@@ -14,7 +14,10 @@ from kube_actors.chaos.record import Exit, Hit, Holdup
 
 @frozen
 class FailedRequests:
-    """Requests failed in a period, most often for ``reason``. In an outage, all of them failed."""
+    """Requests to a Service failed during a period; ``reason`` is their most frequent error.
+
+    ``is_outage`` is True if all requests of the period failed.
+    """
 
     reason: str
     begin_s: float
@@ -44,7 +47,7 @@ class StrandedPod:
 
 @frozen
 class LoneStart:
-    """After a restart of all pods, ``pod`` had to become ready without its peers."""
+    """After all pods of a StatefulSet restarted, ``pod`` had to become ready without its peers."""
 
     pod: PodState
     has_failed: bool
@@ -72,12 +75,15 @@ Harm = (
 
 @frozen
 class SingleReplica:
-    """The workload has one replica, and a fault took it down."""
+    """A root cause: the workload has only one replica, and a fault took that replica down."""
 
 
 @frozen
 class SingleEndpoint:
-    """A Service selects only 1 of ``pods`` ready pods, and a fault took the selected pod down."""
+    """A root cause: a Service selects just one ready pod, and a fault took that pod down.
+
+    ``pods`` is the number of ready pods among which the Service selects.
+    """
 
     pods: int
 
@@ -107,7 +113,7 @@ class Colocated:
 
 @frozen
 class SeveralHit:
-    """A fault was aimed at several pods or, with ``by_nodes``, at the nodes of all pods."""
+    """A root cause: one fault targeted several pods or, with ``by_nodes``, all their nodes."""
 
     pods: int
     by_nodes: bool = False
@@ -125,9 +131,10 @@ class UnlimitedDrains:
 
 @frozen
 class Dependency:
-    """Requests failed while faults had taken down the Services in ``needs``.
+    """A root cause: requests failed because faults took down Services that this Service needs.
 
-    ``lingered_s`` is the time for which the failures went on after those Services were back.
+    ``lingered_s`` is the time for which the failures went on after the Services in ``needs`` were
+    back.
     """
 
     needs: tuple[str, ...]
@@ -156,7 +163,7 @@ class StaleEndpoint:
 
 @frozen
 class LongToleration:
-    """The pods' tolerations kept a pod on a dead node."""
+    """A root cause: a pod stayed on a dead node, because its tolerations delayed its eviction."""
 
 
 @frozen
@@ -166,14 +173,14 @@ class OrderedReady:
 
 @frozen
 class StrictBudgets:
-    """These PodDisruptionBudgets refuse every eviction, even while all pods are ready."""
+    """A root cause: PodDisruptionBudgets refuse every eviction, even while all pods are ready."""
 
     budgets: tuple[Object, ...]
 
 
 @frozen
 class SlowStop:
-    """A pod was still stopping on the drained node."""
+    """A root cause: a drain had to wait for a pod that was slow to terminate."""
 
 
 @frozen
@@ -183,7 +190,7 @@ class NoRoom:
 
 @frozen
 class CrashBesideOldPod:
-    """The new pod of a rollout crashed, while an old pod with the same ``claims`` ran."""
+    """A root cause: a rollout's new pod crashed while an old pod still used the same PVCs."""
 
     crash: Exit
     claims: tuple[str, ...]
@@ -218,7 +225,9 @@ Wait = (
 
 @frozen
 class Diagnosis:
-    """One harm to ``subject`` (a Service, a probe or a workload), with its cause and evidence.
+    """One harm, such as an outage, with its root cause and the evidence for that cause.
+
+    ``subject`` is the Service, ``--probe`` or workload that suffered the harm.
 
     Attributes:
         workloads: The workloads behind the subject; the workload that the cause is about comes

@@ -33,7 +33,7 @@ class Loss(NamedTuple):
 def pods_at(
     timelines: Mapping[str, PodTimeline], workloads: Iterable[str], time_s: float
 ) -> list[PodState]:
-    """Return the pods that these workloads had just before a time."""
+    """Return the states of the pods that ``workloads`` had just before ``time_s``."""
     found: list[PodState] = []
     for changes in filter(None, map(timelines.get, workloads)):
         earlier = (pods for at_s, pods in reversed(changes) if at_s < time_s)
@@ -44,7 +44,7 @@ def pods_at(
 def victims(
     timelines: Mapping[str, PodTimeline], workloads: Iterable[str], hit: Hit
 ) -> list[PodState]:
-    """Return the workloads' pods that a fault hit, directly or through their node or owner."""
+    """Return the pods of ``workloads`` that a fault hit, directly or via their node or owner."""
     return [
         pod
         for name in workloads
@@ -108,7 +108,7 @@ def _fault_behind(
 def losses_of_all_pods(
     record: Record, workloads: Sequence[str], losses: Sequence[Loss], outage_s: float
 ) -> list[Loss]:
-    """Return a ``Loss`` for each pod that was serving before the outage at ``outage_s``.
+    """Return the period of downtime of each pod that served before the outage at ``outage_s``.
 
     The list is empty if any of these pods stayed in service, because pod losses then do not explain
     the outage.

@@ -1,7 +1,7 @@
-"""Finds the Events and conditions that show why a pod was removed or could not start. Pure.
+"""Finds the Events and pod conditions that show why a pod was removed or could not start. Pure.
 
-Such a signal is called an obstacle. Other Warning Events are listed in the report, but are never
-given as a cause.
+Such an Event or condition is called an obstacle. Other Warning Events are listed in the report, but
+are never given as a cause.
 """
 
 import math
@@ -71,10 +71,11 @@ _TIES_TO_NODE: Final = {
 
 
 class Obstacle(NamedTuple):
-    """An Event or condition that blocked or removed a pod, with the mechanisms that it names.
+    """An Event or pod condition that reports why a pod was blocked or removed.
 
     Attributes:
-        blockers: Each mechanism, with the name that the message gives, such as a webhook's, or "".
+        blockers: Each responsible Kubernetes mechanism, with the name that the message gives, such
+            as a webhook's, or "".
         had_started: True if the pod had served since before the faults, so it was not starting.
         probe_status: The status from 400 to 405 that the failing probe got, or 0.
     """
@@ -90,23 +91,23 @@ class Obstacle(NamedTuple):
         return "|".join(name or each.name for each, name in self.blockers) or self.signal.reason
 
     def has(self, *blockers: Blocker) -> bool:
-        """Check whether the signal names any of these mechanisms."""
+        """Check whether the Event or condition names any of the given blocking mechanisms."""
         return any(each in blockers for each, _ in self.blockers)
 
     @property
     def is_intended(self) -> bool:
-        """True if the wait is expected: a rule ties the pod to a node, or no node is left."""
+        """True if the pod is Pending as expected: a rule ties it to a node, or no node is left."""
         return self.has(*_TIES_TO_NODE) or (self.signal.reason == SCHEDULING and not self.blockers)
 
     @property
     def needs_room(self) -> bool:
-        """True if stopping another pod may clear the obstacle."""
+        """True if the blocked pod may be able to start once another pod stops."""
         waits_for_node = self.signal.reason in (SCHEDULING, "FailedAttachVolume")
         return waits_for_node or self.has(Blocker.QUOTA_FULL)
 
 
 def find_obstacles(record: Record, signals: Sequence[Signal]) -> list[Obstacle]:
-    """Return the Events and conditions that removed a pod, or delayed it unusually long."""
+    """Return the Events and conditions that show why a pod was removed or started very late."""
     obstacles = []
     for signal in signals:
         text = f"{signal.reason}: {signal.message}"
@@ -154,7 +155,7 @@ def _had_started(record: Record, signal: Signal) -> bool:
 def obstacles_in(
     obstacles: Iterable[Obstacle], workloads: Iterable[str], begin_s: float, end_s: float = math.inf
 ) -> tuple[Obstacle, ...]:
-    """Return some workloads' obstacles in a period, in order and without duplicate causes."""
+    """Return what blocked or removed the pods of ``workloads`` in a period, once for each cause."""
     found: dict[str, Obstacle] = {}
     names = set(workloads)
     for obstacle in obstacles:

@@ -106,7 +106,7 @@ class _Chain:
 
     @property
     def is_taken_by_faults(self) -> bool:
-        """True if faults took every pod out of service."""
+        """True if every pod of this Service or workload was down, and each because of a fault."""
         return bool(self.lost) and all(loss.by for loss in self.lost)
 
     def diagnose(self, others: Iterable["_Chain"]) -> Diagnosis:
@@ -149,7 +149,7 @@ class _Chain:
         return self._why_some_failed()[0] if set(names) <= set(GRACEFUL) else None
 
     def _follows(self, other: "_Chain") -> bool:
-        """Check whether these requests began to fail while faults had taken ``other`` down."""
+        """Check whether this Service began to fail while faults had taken ``other`` down."""
         if not (other.is_taken_by_faults and set(self.names).isdisjoint(other.names)):
             return False
         begin_s, end_s = other.harm.begin_s - REQUEST_S, other.harm.end_s + REQUEST_S
@@ -159,7 +159,7 @@ class _Chain:
         return not (has_lost_pod and self.harm.reason in (NODE_DOWN, STOPPED))
 
     def _needed(self, others: Sequence["_Chain"]) -> list["_Chain"]:
-        """Return the subjects in ``others`` that this Service or workload provably needs."""
+        """Return the failing Services in ``others`` on which this Service provably depends."""
         if rings := list(_rings(self._record.links, self.names)):
             near = ([each for each in others if not ring.isdisjoint(each.names)] for ring in rings)
             return next(filter(None, near), [])
@@ -175,7 +175,10 @@ class _Chain:
         return [each for each in others if is_sole and touched <= set(each.names)]
 
     def _why_some_failed(self) -> tuple[Cause | None, list[Hit]]:
-        """Explain the failed requests by pods that were down, if that covers most failures."""
+        """Return the cause of a partial failure and its faults, judging by the pods that were down.
+
+        The cause is None if the downtime of pods does not account for most failed requests.
+        """
         reason, spec = self.harm.reason, self._record.application.spec_of(self.subject)
         near = [(self._seconds_near(loss), loss) for loss in self._losses if loss.by]
         covered, needed = set[int](), []
@@ -200,7 +203,7 @@ class _Chain:
         return None, faults
 
     def _seconds_near(self, loss: Loss) -> list[int]:
-        """Return the seconds in which requests failed and may have gone to a lost pod."""
+        """Return the seconds with failed requests that fall in or near one pod's downtime."""
         spec = self._workloads[0].template["spec"]
         end_s = loss.end_s
         if end_s == math.inf and loss.by:
@@ -239,7 +242,7 @@ class _Chain:
         return tuple(hit for hit in self._record.hits if hit in faults or prolongs(hit))
 
     def _waits(self, faults: Sequence[Hit]) -> tuple[Wait, ...]:
-        """Return, in order, what the pods waited for during at least a tenth of the outage."""
+        """Return, in order, what delayed the pods' return for at least a tenth of the outage."""
         step_s = (self.harm.end_s - self.harm.begin_s) / _SAMPLES
         times = (self.harm.begin_s + (index + 0.5) * step_s for index in range(_SAMPLES))
         counts = Counter(self._wait_at(time_s, faults) for time_s in times)
@@ -281,7 +284,7 @@ def _faults_of(losses: Iterable[Loss]) -> list[Hit]:
 
 
 def _one_name_each(chains: Iterable[_Chain]) -> tuple[str, ...]:
-    """Return one name per set of workloads, even if it has several Services and probes."""
+    """Return the names of the failing Services, keeping one of those that share their workloads."""
     names: dict[tuple[str, ...], str] = {}
     for chain in sorted(chains, key=lambda each: len(each.subject)):
         names.setdefault(chain.names, chain.subject.partition(":")[0])
@@ -289,7 +292,7 @@ def _one_name_each(chains: Iterable[_Chain]) -> tuple[str, ...]:
 
 
 def _rings(links: Mapping[str, Sequence[str]], workloads: Sequence[str]) -> Iterator[set[str]]:
-    """Yield the direct peers of ``workloads``, then the peers of those peers, and so on."""
+    """Yield the workloads that talk to ``workloads``, breadth-first, as one set per distance."""
     seen, ring = set(workloads), set(workloads)
     while ring := {other for name in ring for other in links.get(name, ())} - seen:
         seen |= ring
@@ -317,7 +320,10 @@ def _hits_every_replica(hit: Hit) -> bool:
 
 
 def colocated(record: Record, workload: Workload, hit: Hit, count: int) -> kinds.Colocated | None:
-    """Explain why a failed node or zone had ``count`` of the pods; None for other faults."""
+    """Return the cause "``count`` pods shared the failed node or zone", if the fault hit one.
+
+    Returns None if the fault's targets are neither a single node nor nodes of a single zone.
+    """
     zones = record.application.zones
     is_zone, names = len(hit.targets) > 1, {zones.get(node) for node in hit.targets}
     if None in names or (is_zone and not (len(names) == 1 and all(names))):

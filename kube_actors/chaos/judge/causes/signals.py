@@ -1,4 +1,4 @@
-"""Signals: the Events and pod conditions of each workload, with their durations. Pure."""
+"""Collects each workload's Events and pod conditions ("signals"), with their durations. Pure."""
 
 import math
 import re
@@ -44,7 +44,10 @@ class Signal(NamedTuple):
 
 
 def signals_of(record: Record, timelines: Mapping[str, PodTimeline] | None = None) -> list[Signal]:
-    """Return the signals of the workloads that have ``timelines``, by default the record's."""
+    """Return the Events and pod conditions that report trouble for a run's workloads, by time.
+
+    ``timelines`` has the pod states of the workloads to cover, and defaults to ``record.pods``.
+    """
     objects, epoch_s = without_own_events(record), record.epoch_s
     pods = record.pods if timelines is None else timelines
     found = [signal for name, timeline in pods.items() for signal in _of_states(name, timeline)]
@@ -94,7 +97,10 @@ def owner_by_name(pod: str, workloads: Iterable[str]) -> str:
 
 
 def _moved_on_s(timeline: PodTimeline, about: str, reason: str, last_s: float) -> float:
-    """Return the time at which the problem of an Event, last reported at ``last_s``, ended."""
+    """Return when the problem that an Event reports was resolved; infinity if it never was.
+
+    ``last_s`` is the time of the Event's last occurrence.
+    """
     if reason != "FailedCreate" and not about.startswith("pod/"):
         return last_s
     ends_s = [*(time_s for time_s, _ in timeline[1:]), math.inf]

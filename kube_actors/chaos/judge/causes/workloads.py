@@ -21,7 +21,10 @@ _EVICTION_S: Final = 360.0
 
 
 def diagnose(record: Record, crashes: Sequence[Exit]) -> list[Diagnosis]:
-    """Return a diagnosis for each harm in a run, with the cause if the record shows it."""
+    """Diagnose each outage, lost quorum, blocked drain or other harm in the record of a run.
+
+    A diagnosis names a root cause only if the record shows it.
+    """
     obstacles = find_obstacles(record, signals_of(record))
     found = [] if record.is_preparation else diagnose_requests(record, obstacles, crashes)
     for name, workload in record.application.workloads.items():
@@ -31,7 +34,7 @@ def diagnose(record: Record, crashes: Sequence[Exit]) -> list[Diagnosis]:
 
 
 class _WorkloadRun:
-    """The effects of one run on one workload."""
+    """Diagnoses what the faults of one run did to one workload, apart from failed requests."""
 
     def __init__(
         self,
@@ -69,7 +72,10 @@ class _WorkloadRun:
         return Diagnosis(self._name, names, harm, cause, faults, tuple(obstacles), (), crashes)
 
     def _time_below_s(self, workloads: Sequence[str], count: int, begin_s: float) -> float:
-        """Return for how long, from ``begin_s``, the workloads had too few ready pods, or 0."""
+        """Return for how long ``workloads`` had fewer than ``count`` ready pods after ``begin_s``.
+
+        A negligibly short time is returned as 0.
+        """
         pods = self._record.pods
         changes = {at_s for name in workloads for at_s, _ in pods[name] if at_s > begin_s}
         total_s = sum(

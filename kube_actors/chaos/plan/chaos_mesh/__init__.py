@@ -1,8 +1,8 @@
 """Reads fault schedules and Chaos Mesh objects into one ``Schedule``.
 
-Experiments become faults of the catalogue, and a Schedule or Workflow is unrolled in advance. Pods
-are selected only when a fault is injected. No field is ignored silently: an untranslatable field is
-an error, and an approximated field gives a warning.
+Chaos Mesh experiments become kube_actors faults, and a Schedule or Workflow is unrolled in advance.
+Pods are selected only when a fault is injected. No field is ignored silently: an untranslatable
+field is an error, and an approximated field gives a warning.
 """
 
 from kube_actors.chaos.plan.chaos_mesh.files import read_faults

@@ -24,7 +24,7 @@ _OTHER_IO_METHODS: Final = (
 
 
 def experiment_faults(kind: str, spec: Fields, namespace: str) -> tuple[Fault, ...]:
-    """Return the faults that begin together in an experiment of one of ``KINDS``."""
+    """Translate the ``spec`` of a Chaos Mesh experiment into faults that begin at the same time."""
     spec.warn("remoteCluster", "the experiment runs in the cluster under test instead")
     try:
         return tuple(KINDS[kind](spec, pod_selector(spec, namespace), namespace))

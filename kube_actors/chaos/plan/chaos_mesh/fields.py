@@ -11,9 +11,10 @@ _TYPES: Final = {str: "a string", int: "an integer", bool: "true or false", list
 
 
 class Fields:
-    """One mapping of an object. Methods raise Malformed; a field without a default is required.
+    """Reads the fields of one mapping in a Chaos Mesh object, and tracks which were read.
 
-    As in Go, a field that is null or "" counts as absent. ``warnings`` is shared with the children.
+    Methods raise Malformed. A field without a default is required. As in Go, a field that is null
+    or "" counts as absent. ``warnings`` is shared with the ``Fields`` of nested mappings.
     """
 
     def __init__(self, value: object, path: str = "", parent: "Fields | None" = None) -> None:
@@ -40,7 +41,7 @@ class Fields:
         return Malformed(self._below(name), problem)
 
     def warn(self, name: str, problem: str) -> None:
-        """Accept a field that has no effect here, with a warning if it is set."""
+        """Ignore a Chaos Mesh field that kube_actors cannot honour, and warn if it is set."""
         if name in self:
             self.skip(name)
             self.warnings.append(self.error(name, problem))

@@ -23,7 +23,7 @@ _LEFT_OUT: Final = {
 
 
 def read_step(kind: str, spec: Fields, namespace: str) -> Step:
-    """Read the ``spec`` of an object of one of ``KINDS``, a Schedule or a Workflow."""
+    """Parse the ``spec`` of a Chaos Mesh experiment, Schedule or Workflow into a tree of steps."""
     if kind == "Workflow":
         return _Workflow(spec, namespace).read()
     if kind == "Schedule":

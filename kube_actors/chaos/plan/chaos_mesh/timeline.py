@@ -23,7 +23,7 @@ class Experiment:
 
 @frozen
 class Group:
-    """Steps that run one after the other, or all at once. The deadline ends them."""
+    """Workflow steps that run one after the other, or all at once, until an optional deadline."""
 
     steps: tuple["Step", ...]
     is_serial: bool = True
@@ -50,7 +50,7 @@ Step = Experiment | Group | Recurrence
 
 
 class Timeline:
-    """Unrolls steps into schedule ``entries``.
+    """Unrolls the steps of a Chaos Mesh Schedule or Workflow into timed faults, in ``entries``.
 
     A recurrence without a deadline repeats for ``horizon_s`` seconds.
     """

@@ -146,7 +146,11 @@ def _strict_budgets(budgets: tuple[Object, ...]) -> tuple[str, Remedy]:
 
 
 def _assumption(workload: Workload, scripted: Collection[str]) -> str:
-    """Say which assumption about a scripted container made a request count as lost."""
+    """Return a clause such as ", if it exits at SIGTERM" for a scripted container, or "".
+
+    A scripted container runs no program. The clause states what the simulation assumed when it
+    counted a request as lost.
+    """
     containers = workload.pods[0]["spec"]["containers"]
     sleeps = [remedies.pre_stop_sleep_s(each) for each in containers if each["image"] in scripted]
     if 0 in sleeps:

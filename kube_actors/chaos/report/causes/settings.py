@@ -32,14 +32,20 @@ class _Case(NamedTuple):
 
 
 class _Wording(NamedTuple):
-    """How to describe one blocker. ``field`` returns "" if the manifests lack the field."""
+    """The wording for one mechanism that can block a pod, such as a quota or a webhook.
+
+    ``field`` returns "" if the manifests lack the field.
+    """
 
     field: Callable[[_Case], str]
     advice: str | Callable[[_Case], str] = ""
 
 
 class Quotation(NamedTuple):
-    """A described obstacle. ``text`` has the Event and the fields; ``settings`` only the fields."""
+    """The description of what blocked a pod.
+
+    ``text`` quotes the Event and the manifest fields involved, and ``settings`` only the fields.
+    """
 
     text: str
     settings: str
@@ -193,7 +199,7 @@ _WORDINGS: Final[Mapping[Blocker, _Wording]] = {
 
 
 def quote(obstacle: Obstacle, app: Application) -> Quotation:
-    """Quote an obstacle's Event or condition, with the manifest fields that cause it."""
+    """Quote the Event or condition that blocked a pod, with the manifest fields that cause it."""
     signal, settings, advice = obstacle.signal, [], []
     for blocker, name in obstacle.blockers if signal.workload in app.workloads else ():
         wording, case = (

@@ -76,7 +76,10 @@ class Weakness(NamedTuple):
 
 
 def weaknesses_of(result: Result) -> Iterator[Weakness]:
-    """Yield the weaknesses that a run has shown, without remedies that are already applied."""
+    """Yield each way in which a run hurt a Service or workload, with its cause and a fix.
+
+    A fix is left out if the manifests already contain it.
+    """
     diagnosed = {each.subject for each in result.diagnoses}
     for name, traffic in result.traffic.items():
         if traffic.failed and name not in diagnosed:
@@ -222,7 +225,10 @@ def _log_lines(result: Result, diagnosis: Diagnosis) -> tuple[tuple[str, str], .
 
 
 def label(result: Result, workloads: tuple[str, ...], hits: Sequence[Hit]) -> str:
-    """Return a short label for a sequence of faults, omitting the workload of the row."""
+    """Return a short label for the faults ``hits``, such as ``pod-kill ×2 + drain node/1``.
+
+    A fault's target is omitted if it is a pod of ``workloads``.
+    """
     zones = result.application.zones
 
     def name_fault(hit: Hit) -> str:

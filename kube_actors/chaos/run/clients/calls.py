@@ -25,7 +25,7 @@ class Opaque(NamedTuple):
 
 
 class FileCall(NamedTuple):
-    """A call of the file's function ``name``, and the function that reads its result."""
+    """A call of a function in the ``--client`` file; ``read_result`` parses what it returns."""
 
     name: str
     arguments: tuple[Any, ...]

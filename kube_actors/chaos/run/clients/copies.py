@@ -152,7 +152,9 @@ async def open_copies(
     logs: Logs,
     task_status: TaskStatus[MakeCopy],
 ) -> None:
-    """Provide a factory of client processes on the cluster's network, until cancelled.
+    """Provide a factory of processes that run the ``--client`` file on the cluster's network.
+
+    The factory is available until this task is cancelled.
 
     Raises:
         ValueError: The cluster's network cannot have such a client.

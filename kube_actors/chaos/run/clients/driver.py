@@ -36,7 +36,7 @@ class Misuse(Exception):
 
 
 class Copy:
-    """The loaded client file and its event loop. Both are discarded after a failed call."""
+    """The loaded ``--client`` file and its event loop, both discarded after a failed call."""
 
     def __init__(
         self, path: str, settings: dict[str, object], signatures: list[str], is_set: bool
@@ -48,7 +48,10 @@ class Copy:
         self._loop = asyncio.new_event_loop()
 
     def wait_readable(self, descriptor: int) -> None:
-        """Run the event loop until the next call, so that an async client can answer pings."""
+        """Run the event loop until ``descriptor`` is readable, which signals the next call.
+
+        An async client library can thus answer its server's pings between calls.
+        """
         asyncio.set_event_loop(self._loop)
         ready = asyncio.Event()
         self._loop.add_reader(descriptor, ready.set)

@@ -1,4 +1,4 @@
-"""Writes a set of values and reads it, with the ``write`` and ``read`` of a client file."""
+"""The client that writes unique values and reads them back, using the ``--client`` file."""
 
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -31,12 +31,15 @@ class FileClient:
         """The workloads whose pods ``read_member`` can read."""
 
     async def prepare(self) -> Rejection | None:
-        """Call ``setup``."""
+        """Call the client file's ``setup`` function."""
         reply = await self._reader.call("setup", (), START_S)
         return reply if isinstance(reply, Rejection) else None
 
     async def find_replicas(self) -> dict[str, Rejection]:
-        """Try ``read_member`` on each workload that has not answered it yet."""
+        """Find the workloads whose pods answer the client file's ``read_member`` function.
+
+        Returns why each other workload could not be read.
+        """
         unread: dict[str, Rejection] = {}
         for workload, pods in pods_by_workload(self._objects()).items():
             for address in filter(None, (pod["status"].get("podIP") for pod in pods)):
@@ -73,7 +76,7 @@ class FileClient:
         return reply if isinstance(reply, Rejection) else None
 
     def replicas(self) -> list[str]:
-        """Return the read targets: "" for ``read``, and each ready pod for ``read_member``."""
+        """Return the pods to read with ``read_member``, after "" for the ordinary ``read``."""
         return ["", *self._addresses()]
 
     def _addresses(self) -> dict[str, str]:

@@ -13,7 +13,7 @@ _EXCERPT_CHARACTERS: Final = 120
 
 
 class HttpClient:
-    """Sends the requests along the routes of a ``Load``."""
+    """Sends the writes and reads of ``--requests`` to the endpoints that a ``Load`` tracks."""
 
     def __init__(self, requests: Requests, load: Load) -> None:
         self._requests, self._load = requests, load
@@ -27,7 +27,7 @@ class HttpClient:
         return {}
 
     async def write(self, value: str) -> Rejection | None:
-        """Send the write."""
+        """Send the HTTP write request with ``value``; return None if it was acknowledged."""
         exchange = Exchange(self._requests.write, value)
         reason = await self._load.send(self._requests.write.target, exchange.talk, WRITE_S)
         is_acknowledged = exchange.status in self._requests.acknowledgements
@@ -36,7 +36,7 @@ class HttpClient:
     write_now = write
 
     def replicas(self) -> list[str]:
-        """Return the ready pods of the read's Service."""
+        """Return the ready pods of the Service that the read request goes to."""
         return [each.pod for each in self._load.replicas(self._requests.read.target)] or [""]
 
     async def read(self, replica: str, values: Sequence[str], *, anew: bool) -> bytes | Rejection:

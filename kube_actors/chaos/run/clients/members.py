@@ -40,6 +40,6 @@ class Members:
         return sorted(member for member in found if member.address)
 
     def of_client(self, number: int) -> Member:
-        """Return the pod for a client, numbered from 1; ``UNBOUND`` if there is none."""
+        """Return the pod that a client connects to, or ``UNBOUND``. Clients are numbered from 1."""
         members = self.of_workloads(self.stores) if self.stores else []
         return members[(number - 1) % len(members)] if members else UNBOUND

@@ -79,7 +79,7 @@ class OperationLog:
         return self.is_disturbed and (client != 1 or self._has_unknown_removal)
 
     def final_reads(self) -> list[Request]:
-        """Return the requests of a round of final reads: the workload's, or a read of each key."""
+        """Return the reads that check the data after the faults; by default one for each key."""
         if own := list(_guarded(self._workload.final_reads)):
             return own
         if self._class.generate is _REGISTERS:
@@ -92,7 +92,7 @@ class OperationLog:
         return []
 
     def retire_registers(self) -> None:
-        """Move all registers except one to new keys, so that no later write hides a lost write."""
+        """Switch all registers but one to new keys, so no later write can hide a lost write."""
         if self._class.generate is _REGISTERS:
             self._move_keys(KEYS - 1)
 
@@ -143,7 +143,10 @@ class OperationLog:
             self._workload.give_up(operation.client)
 
     def begin_final_round(self, count: int) -> None:
-        """Start a round of ``count`` final reads. Earlier final reads become ordinary reads."""
+        """Start a round of ``count`` reads that check the data after the faults.
+
+        The reads of earlier rounds lose their ``final`` mark.
+        """
         self._final_count = count
         self.operations = [
             each._replace(final=False) if each.final else each for each in self.operations

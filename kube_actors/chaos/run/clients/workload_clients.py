@@ -45,9 +45,10 @@ class _Client:
 
 
 class WorkloadClients:
-    """Sends a workload's operations as a steady load and in bursts, and makes its final reads.
+    """Concurrent clients that run operations, such as transactions, through ``--client``.
 
-    If the file's ``connect`` takes an address, the clients are spread over the store's members.
+    They send a steady load and bursts, and read the data back after the faults. If the file's
+    ``connect`` takes an address, the clients are spread over the store's members.
 
     Attributes:
         subject: The Service or workload that gets the operations.
@@ -124,7 +125,7 @@ class WorkloadClients:
         return rejection
 
     async def _find_stores(self) -> None:
-        """Find the workloads that belong to the store, by trying an operation on their pods."""
+        """Find the Kubernetes workloads of the data store, by trying an operation on their pods."""
         members, stores = self._members, self._members.stores
         for workload in members.workloads() if self._file.takes_address else ():
             for member in members.of_workloads([workload]):
@@ -219,8 +220,8 @@ class WorkloadClients:
     async def overlap(self, *, keeps_lock: bool = False) -> None:
         """Let all idle clients run operations concurrently, without pauses.
 
-        ``keeps_lock`` is set around a fault: the first client to acquire a new lock then holds it
-        until the recovery.
+        ``keeps_lock`` is set just before and after a fault begins: the first client to acquire a
+        new lock then holds it until the recovery.
         """
         if self._is_finishing:
             return
@@ -341,7 +342,9 @@ class WorkloadClients:
     async def await_answers(
         self, timeout_s: float, damaged: Set[str] = frozenset()
     ) -> tuple[str, Rejection] | None:
-        """End the load, and send bursts until as many members answer as before the faults.
+        """After the faults, wait until as many of the store's members answer as did before.
+
+        The steady load ends, and bursts of operations test the members.
 
         An old primary may go on for a while, so a last burst follows after the file's ``WATCH``,
         and only then are the kept locks released. Returns a member that does not answer within
@@ -374,7 +377,7 @@ class WorkloadClients:
                 return client.member or self.subject, client.rejection or _NO_MEMBER
 
     async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> None:
-        """Make the workload's final reads in rounds, until ``reads_left_s`` or the time is up."""
+        """Read the data back after the faults, in rounds, until it is conclusive or time is up."""
         deadline_s = anyio.current_time() + timeout_s
         while requests := self._log.final_reads():
             readers = self._final_readers()
@@ -407,7 +410,7 @@ class WorkloadClients:
                 return
 
     def history(self, origin_s: float) -> OperationHistory:
-        """Return the run's operations. ``origin_s`` is the event loop's time at its time 0."""
+        """Return the run's operations. ``origin_s`` is the event loop's time when the run began."""
         return self._log.history(self.subject, origin_s)
 
     def carry_over(self) -> None:

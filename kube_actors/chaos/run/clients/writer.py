@@ -159,7 +159,7 @@ class Writer:
                 return
 
     async def overlap(self, *, keeps_lock: bool = False) -> None:
-        """Let several writers write at the same time, each until a write fails."""
+        """Run several writers concurrently; each keeps writing until one of its writes fails."""
 
         async def write_some() -> None:
             try:
@@ -183,9 +183,10 @@ class Writer:
         self._acknowledged_s = {v: at_s - origin_s for v, at_s in self._acknowledged_s.items()}
 
     async def _await_first_write(self, deadline_s: float) -> Rejection | None:
-        """Wait until a read returns the last write: a worker may be ready before it does work.
+        """Before the faults, wait until a read returns the latest write.
 
-        If the write stays missing, the final reads report it.
+        A worker pod may be ready before it processes any write. If the write stays missing, the
+        final reads report it.
         """
         value = next(reversed(self._writes))
         while True:
@@ -318,7 +319,10 @@ def _sample(items: list[T], count: int) -> list[T]:
 
 
 async def _retried(step: Callable[[], Awaitable[T]], deadline_s: float) -> T:
-    """Retry a step once a second until it succeeds or the deadline passes. Returns its result."""
+    """Call ``step`` once a second until it reports no problem, or the deadline passes.
+
+    Returns the result of the last call.
+    """
     while problem := await step():
         if anyio.current_time() >= deadline_s:
             break
