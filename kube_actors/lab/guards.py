@@ -1,6 +1,6 @@
-"""Guards against protocols that evade the driver: endless handlers, and shared node state.
+"""Detects two mistakes in a protocol: handlers that never return, and state shared by nodes.
 
-Each guard surrounds a whole run or search, and costs nothing per step.
+Each check surrounds a whole run or search, and costs nothing per step.
 """
 
 import linecache
@@ -57,7 +57,10 @@ def handler_watchdog(node: type[Node]) -> Iterator[None]:
     samples: deque[FrameType | None] = deque(maxlen=_SAMPLES)
 
     def sample(number: int, frame: FrameType | None) -> None:
-        """Interrupt the protocol if the last ``_SAMPLES`` timer signals all hit the same call."""
+        """Handle a CPU timer signal, and interrupt a protocol handler that seems stuck.
+
+        It seems stuck if the last ``_SAMPLES`` signals all arrived during the same call.
+        """
         codes = {
             getattr(function, "__code__", None) for function in (*_methods(node), *node.invariants)
         }
@@ -151,9 +154,10 @@ class SharedState:
 
     @contextmanager
     def isolated(self, *, from_start: bool = False) -> Iterator[str]:
-        """Reset the changed variables for the block; yield an error text, or "" if none changed.
+        """Within the block, reset the global and class variables that handlers have changed.
 
-        Unless ``from_start`` is set, a small value stays as it is now, so that a constant which
+        Yields an error message that names these variables, or "" if there are none. Unless
+        ``from_start`` is set, a small value stays as it is now, so that a constant which
         ``on_start`` computes is still there. A large value, such as a log, is too slow to copy.
         """
         current = {variable: variable.get() for variable in self.changed()}
@@ -171,7 +175,7 @@ class SharedState:
                 variable.set(value)
 
     def reset(self) -> None:
-        """Set each variable that ``isolated`` manages back to a fresh copy of its value."""
+        """Undo the handlers' changes to shared variables, inside an ``isolated`` block."""
         for variable, value in self._resets.items():
             variable.set(deepcopy(value))
 

@@ -88,7 +88,7 @@ class NodeActor(NodeDriver):
         self.actor.tell(node_name(target), PeerMessage(self.node.id, encoded))
 
     def encode_record(self, record: object) -> Entry:
-        """Return the next entry of the disk's log."""
+        """Encode a protocol's record as the next entry of the node's write-ahead log."""
         encoded = self._encode("a record", record)
         return Entry(next(self._indexes), 1, cast(bytes, EntryData(encoded, ())))
 
@@ -99,7 +99,7 @@ class NodeActor(NodeDriver):
             raise LabError(f"{kind} of {type(self.node).__name__} is not data: {error}") from None
 
     async def save(self, entries: Sequence[Entry]) -> None:
-        """Append to the disk's log."""
+        """Append entries to the node's write-ahead log."""
         await self._disk.save(None, entries)
 
     def reply(self, request_id: int, value: Any) -> None:

@@ -67,7 +67,7 @@ class BreadthFirst:
     """A breadth-first search. States are numbered as they are found, so depth never decreases.
 
     For an expanded state, the search keeps only its fingerprint, its parent's number and its
-    position among the parent's steps. ``path`` follows these positions from the first state again.
+    position among the parent's steps. ``path`` rebuilds the way to a state from these positions.
 
     Attributes:
         depth: The depth of the deepest state found.
@@ -141,7 +141,7 @@ class BreadthFirst:
                 return f"the limit of {depth_max:,} steps was reached"
 
     def path(self, number: int) -> list[int]:
-        """Return the position of each step on a shortest path to a state."""
+        """Return a shortest path to a state, each step as its index among the possible steps."""
         positions = []
         while number:
             positions.append(self._positions[number])

@@ -1,4 +1,4 @@
-"""Iterative deepening: decides which bounds to search next."""
+"""Iterative deepening: chooses ever wider bounds (crashes, timeouts, …) for exhaustive search."""
 
 import math
 from collections.abc import Collection, Iterator
@@ -31,7 +31,7 @@ def excluded_bounds(node: type[Node]) -> set[str]:
 
 
 def walk_bounds(first: Bounds, fixed: Collection[str]) -> Bounds:
-    """Return wide bounds for random walks, with the ``fixed`` fields of ``first``."""
+    """Return wide bounds for random walks; the fields in ``fixed`` are copied from ``first``."""
     wide = Bounds(
         timeouts=40,
         requests=24,
@@ -55,10 +55,12 @@ def covers(wide: Bounds, narrow: Bounds) -> bool:
 
 
 class Deepening:
-    """Widens completed bounds by one step in each direction, and tries the cheapest first.
+    """Chooses the next ``Bounds`` to search, by widening those that were searched completely.
 
-    Each attempt has a budget of states. An attempt that exceeds its budget is repeated later with a
-    larger budget, so that a direction in which the states explode does not starve the others.
+    Each limit, such as the number of crashes, is a direction in which the bounds can grow by one
+    step. The cheapest direction is tried first. Each attempt has a budget of states. An attempt
+    that exceeds its budget is repeated later with a larger budget, so that a direction in which the
+    states explode does not starve the others.
 
     Most bugs need a change of leader, which takes more timeouts and is never the cheapest
     direction. So the number of timeouts is raised out of turn, as long as those attempts have cost
@@ -95,7 +97,7 @@ class Deepening:
         return bounds, self._budgets[bounds] if len(minimal) > 1 else None
 
     def postpone(self, bounds: Bounds) -> None:
-        """Record that a search exceeded its budget."""
+        """Record that a search ran out of its budget of states, so that it is retried later."""
         self._charge(bounds, self._budgets[bounds])
         self._budgets[bounds] *= _GROWTH
 
@@ -105,9 +107,10 @@ class Deepening:
         self._abandoned.append(bounds)
 
     def complete(self, bounds: Bounds, states: int, *, served: bool) -> None:
-        """Record that a search was complete, and queue wider bounds.
+        """Record that ``bounds`` were searched completely, and queue wider bounds.
 
-        Until every kind of request is ``served``, only the number of timeouts is raised.
+        ``served`` says that every kind of request got a reply. Until then, only the number of
+        timeouts is raised.
         """
         del self._budgets[bounds]
         self._charge(bounds, states)
@@ -128,7 +131,10 @@ class Deepening:
         self._failover_credit += -states if bounds in self._failovers else states
 
     def _cost(self, bounds: Bounds) -> int:
-        """Estimate the cost of bounds: the state budget, doubled for each allowed event."""
+        """Estimate the cost of searching ``bounds``.
+
+        That is their budget of states, doubled for each timeout, request or fault that they allow.
+        """
         events = sum(int(getattr(bounds, name)) for name in _COUNTS)
         return self._budgets[bounds] << events
 

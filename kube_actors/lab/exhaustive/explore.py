@@ -230,7 +230,7 @@ def _run(start: Stepper, search: Callable[[], str]) -> str:
 
 
 def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: bool) -> Exploration:
-    """Build the result of a search.
+    """Build the ``Exploration`` that reports the result of a search.
 
     After deepening without a violation, the result describes the largest complete search.
 
@@ -285,7 +285,7 @@ def _cas_caveat(searcher: Searcher) -> tuple[str, ...]:
 
 
 def _caveats(start: Stepper) -> tuple[str, ...]:
-    """Describe the inputs that the protocol used but the search did not vary: time and chance."""
+    """Return caveats if the protocol used the clock or randomness, which no search varies."""
     if isinstance(start.machine, ModelMachine):
         return ()
     driver = start.machine.driver

@@ -29,14 +29,14 @@ _STEPS_SHOWN: Final = 20
 
 @frozen
 class Stall:
-    """A violation of an ``eventually`` property, and the steps from the checked state to it."""
+    """A liveness violation: the steps to a state where an ``eventually`` property stays false."""
 
     violation: Violation
     steps: tuple[Any, ...]
 
 
 class UndecidedError(Exception):
-    """A plain model has too many states to tell whether a property can become true."""
+    """The search of a model hit its state limit before a liveness property could be decided."""
 
 
 class Liveness:
@@ -51,7 +51,10 @@ class Liveness:
         self._random = Random(0)
 
     def check(self, state: Any) -> Stall | None:
-        """Return the first property that does not become true. Raises UndecidedError."""
+        """Return the first ``eventually`` property that never becomes true from a state, if any.
+
+        Raises UndecidedError.
+        """
         if not self._live or (self._space and not self._space.must_recover(state)):
             return None
         if isinstance(self._model, Space):
@@ -76,7 +79,11 @@ class Liveness:
         return bool(result)
 
     def _find_stall(self, holds: Callable[[Any], bool], start: Hashable) -> Stall | None:
-        """Look for a state in which a property holds: by a fair walk, then breadth first."""
+        """Return a violation if the property ``holds`` does not become true from ``start``.
+
+        A fair random walk looks for a state with the property, and a breadth-first search continues
+        from the end of the walk.
+        """
         states = [start]
         steps = []
         for step, state in islice(walk(self._model, start, self._random), WALK_STEPS):

@@ -33,7 +33,9 @@ _WALKS_PER_CACHE: Final = 100
 
 
 class Searcher:
-    """The state that successive searches share: the clock, memoized handlers, and the results.
+    """Runs the searches and random walks of one ``explore`` call, and accumulates their results.
+
+    They share the time limit and the cache of handler results.
 
     Attributes:
         search_share: The part of the time limit that searches may use; the rest is for walks.
@@ -137,7 +139,7 @@ class Searcher:
         return self.stopped or limit
 
     def walk_a_share(self, bounds: Sequence[Bounds], seed: int) -> None:
-        """Take random walks until the walks have used their share of the elapsed time.
+        """Take random walks until they have had their share of the time; searches get the rest.
 
         No walks precede the first searches, since those searches find the shortest counterexamples.
         """
@@ -230,10 +232,10 @@ class Searcher:
             self._record_violation(model, steps, stall)
 
     def _model(self, bounds: Bounds | None) -> Model:
-        """Return the model to search, make ``bounds`` current, and register its properties.
+        """Return the ``Model`` to search within ``bounds``, and register its properties.
 
-        Searches with and without crashes have separate caches of transitions, since only a search
-        with crashes stores the nodes' disks.
+        ``bounds`` also become the searcher's current bounds. Searches with and without crashes have
+        separate caches of transitions, since only a search with crashes stores the nodes' disks.
         """
         machine = self._start(bounds).machine
         self.bounds = bounds
@@ -268,7 +270,7 @@ class Searcher:
         return self.stopped
 
     def _record_replies(self, model: Model) -> bool:
-        """Update ``unanswered``; return True if every kind of request got a reply in ``model``."""
+        """Note the kinds of request still without a reply; True if ``model`` answered all."""
         if (
             not isinstance(model, Space)
             or not model.bounds.requests
@@ -334,7 +336,11 @@ def _steps_at(model: Model, positions: Iterable[int]) -> Iterable[Any]:
 
 
 def _take_step(stepper: Stepper, space: Space, action: str, number: int) -> None:
-    """Take the stepper's equivalent of a step of the search; ``number`` identifies its input."""
+    """Repeat one step of the exhaustive search in a ``Stepper``.
+
+    ``number`` is the index of the step's input (a message, request, timer or restart) in the
+    search's table of inputs.
+    """
     node, (kind, *arguments) = space.transitions.inputs.values[number]
     if kind == "message":
         source, body = arguments

@@ -89,7 +89,11 @@ class Bounds:
 
 @frozen
 class _Event:
-    """The effect of a step on the shared state: the bound that it uses, and the checkers' input."""
+    """The part of a step that concerns the whole group rather than a single node.
+
+    ``bound`` names the limit that the step counts against, such as ``crashes``. The other fields
+    are input for the safety checks.
+    """
 
     bound: str
     node: int = 0
@@ -98,7 +102,10 @@ class _Event:
 
 
 class _Context:
-    """The checkers' state and the remaining bounds; ``after`` caches each event's successor."""
+    """The part of a search state that belongs to no node: checker state and remaining bounds.
+
+    ``after`` caches the context that follows each event.
+    """
 
     def __init__(self, observer: Observer, remaining: Bounds) -> None:
         self.observer = observer
@@ -108,7 +115,10 @@ class _Context:
 
 
 class _Inbox:
-    """The messages in flight to a node; ``added`` caches the inbox after each further message."""
+    """The messages in flight to one node.
+
+    ``added`` caches, for each message, the inbox that results from adding that message.
+    """
 
     def __init__(self, node: int, messages: tuple[int, ...]) -> None:
         self.node = node
@@ -154,7 +164,7 @@ class Space(Model):
         self.eventually = [*map(self._on_nodes, node_class.eventually)]  # type: ignore[misc]
 
     def initial(self) -> State:
-        """Start every node."""
+        """Return the initial state, in which every node has started."""
         ids = self.transitions.driver.ids
         state = [
             self._context(Observer(), self.bounds),
@@ -167,7 +177,11 @@ class Space(Model):
         return tuple(state)
 
     def steps(self, state: State) -> Iterator[tuple[Any, State]]:
-        """Yield deliveries and the nodes' own steps, and the faults that the bounds still allow."""
+        """Yield each possible step from a state, with the state that it leads to.
+
+        The steps are message deliveries, the nodes' own steps such as timeouts, and the faults that
+        the bounds still allow.
+        """
         context = self._contexts.values[state[0]]
         nodes = self.nodes
         remaining = context.remaining
@@ -201,7 +215,10 @@ class Space(Model):
                     yield ("local", input_id), self._successor(list(state), node, move)
 
     def labels(self, state: State) -> list[Label]:
-        """List the labels of ``steps`` and of pruned steps, without running a handler."""
+        """List the labels of all steps from a state, without running a handler.
+
+        Unlike ``steps``, this includes the steps that the search prunes as redundant.
+        """
         context = self._contexts.values[state[0]]
         labels: list[Label] = []
         remaining = context.remaining
@@ -245,13 +262,16 @@ class Space(Model):
         return space
 
     def adopt(self, state: State) -> State:
-        """Convert a state of the original space to this space, which ``without_faults`` made."""
+        """Convert a state to this fault-free space, from the space that it was derived from.
+
+        Call this on the result of ``without_faults``.
+        """
         return (0, *state[1:])
 
     def encode(
         self, processes: Sequence[Process], inputs: Sequence[tuple[int, Input]], remaining: Bounds
     ) -> State:
-        """Return the state of some nodes and messages in flight, without a history."""
+        """Encode nodes and messages in flight as a search state, with an empty client history."""
         transitions = self.transitions
         inboxes = (
             self.inbox(node, [transitions.input(to, *given) for to, given in inputs if to == node])
@@ -260,7 +280,10 @@ class Space(Model):
         return (self._context(Observer(), remaining), *map(transitions.number, processes), *inboxes)
 
     def must_recover(self, state: State) -> bool:
-        """Return True if the protocol promises to recover from faults, or no fault has happened."""
+        """Return True if liveness is required in a state.
+
+        It is required if the protocol promises to recover from faults, or no fault has happened.
+        """
         remaining = self._contexts.values[state[0]].remaining
         bounds = self.bounds
         has_faults = remaining.crashes < bounds.crashes or remaining.losses < bounds.losses
@@ -276,7 +299,7 @@ class Space(Model):
         return any(kind == "ok" for kind, _, _ in self._contexts.values[state[0]].observer.history)
 
     def _successor(self, state: list[int], node: int, move: Move) -> State:
-        """Apply a node's move to ``state`` in place, and return the result as a tuple."""
+        """Return the state after a node's step; the list ``state`` is modified in place."""
         state[node], sends, event = move
         for slot, input_id in sends:
             inbox = self.inboxes.values[state[slot]]
@@ -289,7 +312,10 @@ class Space(Model):
         return tuple(state)
 
     def _add(self, inbox: _Inbox, input_id: int) -> int:
-        """Compute and cache the inbox after a further message, or after ``_CRASH``."""
+        """Return the index of an inbox after adding a message, and cache the result.
+
+        If ``input_id`` is ``_CRASH``, the messages that a crash loses are removed instead.
+        """
         node = inbox.node
         if input_id == _CRASH:
             messages = [
@@ -303,7 +329,7 @@ class Space(Model):
         return number
 
     def _is_idle_restart(self, state: State, node: int, move: Move) -> bool:
-        """Return True for a restart that changes neither the node, its output nor its inbox."""
+        """Return True if restarting a node changes neither its state, its output nor its inbox."""
         process, sends, event_id = move
         slot = self.nodes + node
         if process != state[node] or sends != ((slot, _CRASH),):
@@ -316,7 +342,7 @@ class Space(Model):
         return state[slot] == (self._add(inbox, _CRASH) if after_crash is None else after_crash)
 
     def _spend(self, state: State, bound: str) -> list[int]:
-        """Return a copy of a state in which one unit of a bound is used up."""
+        """Return a copy of a state with one unit less of a bound, such as one crash less."""
         event = self._events.find(bound) or self._events.number(bound, _Event(bound))
         context_id = self._contexts.values[state[0]].after.get(event)
         if context_id is None:
@@ -324,7 +350,7 @@ class Space(Model):
         return [context_id, *state[1:]]
 
     def _observe(self, context_id: int, event_id: int) -> int:
-        """Compute and cache the context that follows an event."""
+        """Compute and cache the checker state and remaining bounds after a step's event."""
         context = self._contexts.values[context_id]
         event = self._events.values[event_id]
         observer, remaining = context.observer, context.remaining
@@ -356,7 +382,7 @@ class Space(Model):
         return (self._source(input_id), 0) if self._is_in_order(input_id) else (0, input_id)
 
     def _heads(self, inbox: _Inbox) -> list[_Head]:
-        """List the messages that may arrive next."""
+        """List the messages in a node's inbox that may be delivered next."""
         if inbox.heads is None:
             firsts: dict[tuple[int, int], int] = {}
             node, messages = inbox.node, inbox.messages
@@ -373,7 +399,10 @@ class Space(Model):
         return inbox.heads
 
     def _local_inputs(self, process_id: int, timers: bool, crashes: bool) -> list[int]:
-        """List the IDs of a node's own inputs: a sync and, if allowed, timeouts and restarts."""
+        """List the IDs of a node's possible inputs other than messages and requests.
+
+        These are the completion of a disk write and, if allowed, timeouts and restarts.
+        """
         if (inputs := self._local_cache.get((process_id, timers, crashes))) is None:
             process = self.transitions.processes.values[process_id]
             local: list[Input] = []
@@ -388,7 +417,10 @@ class Space(Model):
         return inputs
 
     def _requests(self, context: _Context) -> list[list[int]]:
-        """List the next request's input for each node. A request's unique ID is also its value."""
+        """List, for each node, the IDs of the client requests that it may receive next.
+
+        A request's unique ID is also the value that it writes.
+        """
         if context.requests is not None:
             return context.requests
         history = context.observer.history
@@ -411,7 +443,7 @@ class Space(Model):
         return context.requests
 
     def _move(self, process: int, input_id: int) -> Move | None:
-        """Compute and cache a node's move on an input; None if the step is pruned."""
+        """Compute and cache an input's effect on a node; None if the search prunes the step."""
         node, node_input = self.transitions.inputs.values[input_id]
         transition = self.transitions.after(process, input_id)
         self.on_transition(process, input_id)
@@ -435,7 +467,10 @@ class Space(Model):
         return move
 
     def _compile(self, event: _Event, transition: Transition, has_changed: bool) -> Move:
-        """Encode a transition as a ``Move``, whose event is 0 if the context stays unchanged."""
+        """Encode a handler's result as a ``Move``: the next node state, its sends and an event.
+
+        The event is 0 if the step affects neither the safety checks nor the remaining bounds.
+        """
         inputs = self.transitions.inputs.values
         output = transition.output
         sends = tuple((self.nodes + inputs[input_id][0], input_id) for input_id in transition.sends)

@@ -54,7 +54,7 @@ class Symmetry:
         return state[0], *least_processes, *least_inboxes
 
     def _rename_inbox(self, number: int) -> tuple[int, ...]:
-        """Compute and cache the index of an inbox's image under each permutation of node IDs."""
+        """Compute and cache what an inbox becomes under each permutation of the node IDs."""
         inbox = self._space.inboxes.values[number]
         images = self._inboxes[number] = tuple(
             self._space.inbox(
@@ -65,7 +65,10 @@ class Symmetry:
         return images
 
     def _check_transition(self, process: int, number: int) -> None:
-        """Run a transition under every renaming. Raises LabError if it is not symmetric."""
+        """Rerun a handler under every permutation of the node IDs, to check for symmetry.
+
+        Raises LabError if the results are not the same up to that permutation.
+        """
         node, node_input = self._transitions.inputs.values[number]
         inputs = self._messages.get(number) or [
             self._transitions.input(renaming[node], *node_input) for renaming in self._renamings
@@ -76,7 +79,11 @@ class Symmetry:
         )
 
     def _record(self, images: list[Transition], situation: str) -> None:
-        """Record the image of ``images[0]`` under each renaming. Raises LabError if asymmetric."""
+        """Record how a transition's state and messages map under each permutation of node IDs.
+
+        ``images`` has the transition under each permutation, the original first. Raises LabError if
+        they show that the protocol is not symmetric.
+        """
         first = images[0]
         inputs = self._transitions.inputs.values
         if first.output.error:
@@ -100,7 +107,11 @@ class Symmetry:
             raise self._not_symmetric(situation)
 
     def _record_orbit(self, known: dict[int, tuple[int, ...]], images: tuple[int, ...]) -> bool:
-        """Record the renamings of a value and of each renaming; return False if they conflict."""
+        """Record in ``known`` what a state or message becomes under each permutation of node IDs.
+
+        The same is recorded for each of its permuted forms, ``images``. Returns False if that
+        contradicts an earlier record.
+        """
         if images[0] in known:
             return known[images[0]] == images
         for image, products in zip(images, self._products, strict=True):

@@ -37,11 +37,11 @@ class Numbering(Generic[T]):
         self._numbers: dict[Hashable, int] = {}
 
     def find(self, key: Hashable) -> int | None:
-        """Return the number of a key, or None if it has none yet."""
+        """Return the integer that was assigned to a key, or None if it has none yet."""
         return self._numbers.get(key)
 
     def number(self, key: Hashable, value: T) -> int:
-        """Return the number of a key; ``value`` is kept if the key is new."""
+        """Return a key's integer; a new key gets the next integer, and ``value`` is stored."""
         number = self._numbers.setdefault(key, len(self.values))
         if number == len(self.values):
             self.values.append(value)
@@ -95,7 +95,7 @@ class Transitions:
         return self.after(self.number(Process(node)), self.input(node, "restart"))
 
     def after(self, process: int, given: int) -> Transition:
-        """Return the transition of a node's state on an input.
+        """Return the cached or computed result of a node in a given state handling an input.
 
         Raises:
             LabError: The handler was run twice, and the results differ.
@@ -111,12 +111,15 @@ class Transitions:
         return transition
 
     def audited(self, process: Process, given: Input) -> tuple[Process, Output]:
-        """Apply an input through the driver, with the same checks that a search would make."""
+        """Apply an input to a node, checking as a search does that the handler is deterministic."""
         self.after(self.number(process), self.input(process.id, *given))
         return self.driver.apply(process, given)
 
     def repeat(self, reset: Callable[[], None]) -> bool:
-        """Rerun the earliest handlers, each after ``reset``; True if all results are equal."""
+        """Rerun the first cached handler calls; return True if all give their cached results.
+
+        ``reset`` is called before each of them.
+        """
         for key, transition in islice(self._cache.items(), _REPEATED_AT_END):
             reset()
             if self._run(*key) != transition:

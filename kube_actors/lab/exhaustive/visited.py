@@ -47,7 +47,10 @@ class Visited:
         return 16 * len(self._table) if self._free <= states else 0
 
     def add(self, steps: Iterable[tuple[Any, Any]]) -> list[tuple[int, Any]]:
-        """Add the states of (label, state) pairs; return the new states as (position, state)."""
+        """Mark the states of (label, state) pairs as visited, and return those that are new.
+
+        Each is returned as (its position in ``steps``, state).
+        """
         new = []
         key = self._key
         if (states := self._states) is not None:

@@ -2,7 +2,7 @@
 
 A walk rarely visits a state twice, so it changes its nodes in place instead of copying and caching
 them. Most steps deliver a message or finish a write, so that requests complete. Between them come
-*events*: requests, timeouts, late messages, a new cut of the network, and crashes.
+*events*: requests, timeouts, late messages, a new network partition, and crashes.
 """
 
 from collections import Counter
@@ -63,12 +63,12 @@ class Message(NamedTuple):
 
     @property
     def link(self) -> tuple[int, int]:
-        """The source and the target."""
+        """The IDs of the message's sender and receiver."""
         return self.input[1], self.target
 
 
 class Walk:
-    """One walk from the first state, within bounds. Iterate over it to take the steps.
+    """One random run of a protocol from its initial state. Iterate over it to take the steps.
 
     Attributes:
         steps: The steps so far.
@@ -141,7 +141,7 @@ class Walk:
         return bool(self._observer.violation or check_invariants(invariants, self.nodes))
 
     def _choose(self) -> _Step | None:
-        """Draw the next step, and take its message out of the network."""
+        """Choose the walk's next step at random, and remove its message from the network."""
         random, prompt = self._random, len(self._prompt)
         writers = [process.id for process in self.processes if process.writes]
         if not (prompt or writers):
@@ -154,7 +154,10 @@ class Walk:
         return "local", random.choice(writers), ("sync",)
 
     def _event(self, writers: Sequence[int]) -> _Step | None:
-        """Draw an event that the bounds still allow. A crash hits unfinished writes if it can."""
+        """Choose a random request, timeout or fault that the bounds still allow.
+
+        A crash prefers a node with unfinished disk writes.
+        """
         random, ids = self._random, self._driver.ids
         waiters = [process for process in self.processes if process.timers]
         possible = {
@@ -182,7 +185,7 @@ class Walk:
         return self._take_message(kind)
 
     def _take_message(self, kind: str) -> _Step:
-        """Draw the message of a step, and take it out of the network unless it is duplicated."""
+        """Pick a random message for a step, and remove it from the network unless duplicating."""
         candidates = self._candidates(kind)
         # Of the late messages, the recent ones are the most likely to have an effect.
         position = self._random.random() ** (1 if candidates[0] in self._prompt else 0.3)
@@ -194,7 +197,10 @@ class Walk:
         return _FATES.get(kind, "deliver"), message.target, message.input
 
     def _candidates(self, kind: str) -> list[Message]:
-        """List the messages that a kind of step may take, preferring messages that are not late."""
+        """List the messages in flight that a kind of step, such as a drop, may act on.
+
+        Messages that the walk is deliberately delaying are the second choice.
+        """
         if kind not in _FATES:
             return self._late if kind == "late" else self._prompt
         for pool in (self._prompt, self._late):
@@ -204,7 +210,7 @@ class Walk:
         return []
 
     def _crash(self, node: int) -> _Step:
-        """Drop the messages that a node's crash loses, and draw the node's restart."""
+        """Drop the messages that a node's crash loses, and choose at random how it restarts."""
         self._prompt = [each for each in self._prompt if not is_lost_in_crash(node, *each.link)]
         counts = surviving_counts(len(self.processes[node - 1].writes))
         kept = self._random.choice(counts) if self._happens("power loss") else 0
@@ -226,7 +232,7 @@ class Walk:
         return self._requests[-1]
 
     def _draw_cut(self) -> set[tuple[int, int]]:
-        """Choose the links whose new messages will be late; mostly they isolate a minority."""
+        """Choose random links whose new messages will be delayed; usually those of a minority."""
         random, ids = self._random, self._driver.ids
         order = random.sample(ids, len(ids))
         size = max((len(ids) - 1) // 2, 1) if random.randrange(8) else 0

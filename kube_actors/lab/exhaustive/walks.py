@@ -1,6 +1,7 @@
 """Random walks through a ``Model``.
 
-A plain model takes any step at random; a protocol takes fair steps, which favour deliveries.
+In a plain state machine, every possible step is a candidate. In a protocol, the choice
+favours message deliveries, so that the walk is fair.
 """
 
 from collections.abc import Hashable, Iterator

@@ -25,7 +25,7 @@ class Attempt:
 
 @frozen
 class Span:
-    """The measured time of a run, divided into the windows by which availability is counted."""
+    """The measured period of a run, divided into time windows for computing availability."""
 
     begin_s: float
     end_s: float
@@ -33,7 +33,7 @@ class Span:
 
     @property
     def windows(self) -> int:
-        """The number of windows."""
+        """The number of time windows into which the measured period is divided."""
         return max(round((self.end_s - self.begin_s) / self.window_s), 1)
 
     def window(self, time_s: float) -> int:
@@ -80,9 +80,10 @@ class ClientCounts:
 def count_requests(
     attempts: Sequence[Attempt], span: Span, served: set[int], is_open_loop: bool
 ) -> ClientCounts:
-    """Count one client's requests in one run; ``served`` has the windows without an outage.
+    """Count the outcomes of one client's requests in one run, and compute its availability.
 
-    An outage of the client lasts from the sending of a failed request to its next reply.
+    ``served`` has the indexes of the time windows in which the group as a whole had no outage. An
+    outage of the client lasts from the sending of a failed request to its next reply.
     """
     replies = [each for each in attempts if each.outcome == "ok" and each.ended_s <= span.end_s]
     fastest_s = min((reply.ended_s - reply.sent_s for reply in replies), default=0)
@@ -114,7 +115,7 @@ def count_requests(
 
 
 def _outage_windows(changes: Sequence[tuple[float, bool]], span: Span) -> set[int]:
-    """Return the windows that overlap an outage.
+    """Return the indexes of the time windows that overlap an outage of a client.
 
     Each change is a pair of a time and a flag, which is True where an outage begins.
     """
@@ -158,7 +159,7 @@ def describe_unserved(runs: Sequence[Sequence[ClientCounts]]) -> str:
 def describe_failures(
     runs: Sequence[Sequence[ClientCounts]], is_open_loop: bool, *, is_brief: bool = False
 ) -> str:
-    """Describe a row's failed requests; return "" if they are negligible.
+    """Describe the failed requests behind a row of results; "" if they are negligible.
 
     With ``is_brief``, describe only the most serious kind of failure.
     """

@@ -1,4 +1,4 @@
-"""``Experiment``: the file format of experiments, expanded into one ``Point`` per combination."""
+"""``Experiment``: parses an experiment file into one ``Point`` per combination of settings."""
 
 import logging
 import math
@@ -89,9 +89,10 @@ class ClusterSize:
 
 @frozen
 class Point:
-    """One combination of an experiment's swept settings; ``labels`` has each setting's value.
+    """One combination of the settings that an experiment varies; ``labels`` has their values.
 
-    On a cluster's default store, ``protocol`` is that store's options.
+    If a cluster runs on its default store instead of a lab protocol, ``protocol`` holds that
+    store's options.
     """
 
     labels: Mapping[str, str]
@@ -107,7 +108,7 @@ class Point:
 
 @frozen
 class Experiment:
-    """The points to measure, the seeds of each, and the metrics to report and to plot."""
+    """A benchmark of protocols: combinations of settings, seeds, and metrics to report and plot."""
 
     title: str
     seeds: range
@@ -252,7 +253,11 @@ def _flatten_settings(settings: Any, path: str) -> Given:
 
 
 def _axis(name: str, values: Any) -> list[tuple[str, Given]]:
-    """Return the label and settings of each value on a sweep axis: a setting, option or case."""
+    """Parse one entry of an experiment's ``sweep``; return a label and settings per value.
+
+    The entry lists the values of a setting or of a protocol option, or it names several cases, each
+    with its own settings.
+    """
     path = f"sweep.{name}"
     if isinstance(values, dict) and values:
         return [
@@ -277,7 +282,10 @@ def _label(value: Any) -> str:
 
 
 class _Settings:
-    """The settings of one ``Point``. ``settings[name]`` is a value and its field path."""
+    """One combination of an experiment's settings.
+
+    ``settings[name]`` is a value, and its field path in the experiment's file.
+    """
 
     def __init__(self, given: Given) -> None:
         self.given = given
@@ -332,7 +340,7 @@ def _cluster(settings: _Settings, masters: int) -> ClusterSize | None:
 
 
 def _protocol(settings: _Settings, nodes: int, directory: Path) -> Protocol | RaftOptions:
-    """Load a point's protocol with its options. Raises Malformed.
+    """Load the protocol and options of one combination of settings. Raises Malformed.
 
     Each option is first tried alone, so that an error points to that option's place in the file.
     """
@@ -364,7 +372,7 @@ def _protocol(settings: _Settings, nodes: int, directory: Path) -> Protocol | Ra
 
 
 def _default_store(settings: _Settings, masters: int) -> RaftOptions:
-    """Read the options of the default store. Raises Malformed with the invalid option's path."""
+    """Read the options of the cluster's built-in store. Raises Malformed, naming the option."""
     path = settings["protocol"][1]
     if settings["cluster"][0] is False:
         raise Malformed(
@@ -424,7 +432,7 @@ def _locations(settings: _Settings) -> tuple[list[str], list[str]]:
 
 
 def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -> Iterator[str]:
-    """Yield a warning for each name of a region that no point of the sweep defines."""
+    """Yield a warning for each region that is referred to, but that no setting defines."""
     node_regions = {region for point in points for region in point.setup.regions}
     client_regions = {region for settings in all_settings for region in _locations(settings)[1]}
     pairs = {pair for settings in all_settings for pair in matrix_pairs(settings["latency_ms"][0])}
@@ -462,7 +470,7 @@ def _rate_per_s(settings: _Settings, clients: int, duration_s: float) -> float:
 
 
 def _setup(settings: _Settings, duration_s: float) -> Setup:
-    """Convert a point's settings to a ``Setup``, with latencies by region and times in seconds."""
+    """Convert one combination of settings to a ``Setup``, with regional latencies, in seconds."""
     nodes, clients = _locations(settings)
     latency = latencies(*settings["latency_ms"], dict.fromkeys([*nodes, *clients]))
     jitter, disk = distribution(*settings["jitter_ms"]), distribution(*settings["disk_ms"])

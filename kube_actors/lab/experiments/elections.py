@@ -62,7 +62,7 @@ class ElectionTimer:
             self._is_connected = 2 * len(_neighbours(self._leader[1], running, cut)) > self._nodes
 
     def finish(self, last_served_s: float) -> list[float]:
-        """Return all durations, with infinity for an election that has not ended.
+        """Return the duration of every election, with infinity for an unfinished election.
 
         ``last_served_s`` is when the last successful request was sent. That time reveals a leader
         that still works with a quorum smaller than a majority.

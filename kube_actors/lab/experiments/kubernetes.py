@@ -1,8 +1,8 @@
-"""Measures one run of an experiment on a whole cluster, on a protocol or the default store.
+"""Measures one run of an experiment on a whole Kubernetes cluster.
 
-The experiment's nodes are the masters. Its clients create and read ConfigMaps, while a Deployment
-rolls out. In the lab, only this module and ``member_probe`` import the Kubernetes packages, and
-both are loaded on demand.
+The cluster's store runs either a lab protocol or its default implementation. The experiment's nodes
+are the masters. Its clients create and read ConfigMaps, while a Deployment rolls out. In the lab,
+only this module and ``member_probe`` import the Kubernetes packages, and both are loaded on demand.
 """
 
 import logging
@@ -59,11 +59,11 @@ def measure_cluster(point: Point, seed: int, schedule: Schedule) -> Sample | Vio
 
 
 class _RegionalNetwork(MemoryNetwork):
-    """Delays messages by the experiment's latencies, once ``timers`` is set.
+    """An in-memory network that adds the experiment's latencies between regions.
 
-    Worker node N is in the region of master N, modulo the number of masters. The faults apply at
-    the end of the delay. A ``probe`` is told when members talk, start and stop, and the probe's own
-    messages are exempt from delays and faults.
+    The delays begin once ``timers`` is set. Worker node N is in the region of master N, modulo the
+    number of masters. The faults apply at the end of the delay. A ``probe`` is told when members
+    talk, start and stop, and the probe's own messages are exempt from delays and faults.
     """
 
     def __init__(self, seed: int, setup: Setup, probe: MemberProbe | None) -> None:
@@ -125,7 +125,7 @@ class _RegionalNetwork(MemoryNetwork):
 
 
 class _Disk(MemoryDisk):
-    """A disk whose syncs take the experiment's time, once ``timing`` is set."""
+    """A disk whose syncs take as long as the experiment specifies, once ``timing`` is set."""
 
     timing: "partial[float] | None" = None
 
@@ -359,7 +359,7 @@ def _is_rolled_out(generation: int, deployment: Object) -> bool:
 
 
 def _on_masters(fault: Fault) -> Fault:
-    """Rewrite a fault's selectors of lab nodes, such as ``node/1`` or ``leader``, for masters."""
+    """Rewrite a fault's targets, such as ``node/1`` or ``leader``, to name a cluster's masters."""
 
     def rewrite(selector: str) -> str:
         selector = re.sub(r"(^|[ ,])(leader|follower)\b", r"\1master/\2", selector)

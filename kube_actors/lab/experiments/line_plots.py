@@ -58,7 +58,7 @@ def _number(axis: str, label: str) -> float:
 
 
 def numeric_axis(axes: Sequence[str], labels: Sequence[Sequence[str]]) -> int | None:
-    """Return the index of the numeric axis with the most values, if it has at least two."""
+    """Return the index of the numeric setting with the most values, if it has at least two."""
     sizes = {}
     for index, axis in enumerate(axes):
         numbers = {_number(axis, label[index]) for label in labels}
@@ -74,7 +74,10 @@ def draw_lines(
     labels: Sequence[Sequence[str]],
     metrics: Mapping[str, Sequence[Noted]],
 ) -> dict[str, Any]:
-    """Draw a line along the numeric axis for each setting of the other axes; return the legend."""
+    """Plot a metric against the numeric setting that an experiment varies; return the legend.
+
+    Each combination of the other settings gets its own line.
+    """
     y_name, _, x_name = name.partition(VERSUS)
     along = numeric_axis(axes, labels)
     numbers = [0 if along is None else _number(axes[along], label[along]) for label in labels]
@@ -142,7 +145,7 @@ def _interval(estimate: Estimate, value: float) -> list[float]:
 
 
 def _cause(note: str) -> str:
-    """Strip the figures from a note, so that one legend entry can describe many points."""
+    """Strip the numbers from a data point's note, so that many points share a legend entry."""
     if "%" in note:
         return "requests failed"
     return re.sub(r"^(up to )?\d+ of \d+ | in \d+ of \d+ runs", "", note) or "no data"

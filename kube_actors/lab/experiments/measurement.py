@@ -45,7 +45,7 @@ def compare(
     on_run: Callable[[int, int], None] = lambda done, total: None,
     on_row: Callable[[Row], None] = lambda row: None,
 ) -> Results:
-    """Run every point of an experiment with every seed.
+    """Run an experiment: every combination of its settings, with every seed.
 
     Args:
         experiment: An experiment, a dict like its file, the file's path, or a built-in name.
@@ -55,7 +55,8 @@ def compare(
         on_row: Called with each row as soon as its runs have ended.
 
     Returns:
-        One row per point. A run with a violation is left out of the metrics and listed in its row.
+        One row per combination. A run with a violation is left out of the metrics and listed in its
+        row.
 
     Raises:
         LabError: The experiment is invalid, or a protocol is not deterministic.
@@ -92,7 +93,10 @@ def compare(
 
 
 def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Violation]) -> Row:
-    """Aggregate a point's runs. A run with a violation is listed, and left out of the metrics."""
+    """Aggregate the runs of one combination of settings into a row of results.
+
+    A run with a violation is listed, and left out of the metrics.
+    """
     samples = [run for run in measured.values() if isinstance(run, Sample)]
     runs, is_open_loop = [sample.clients for sample in samples], bool(point.setup.rate_per_s)
     protocol, store = DEFAULT_STORE, "default store"

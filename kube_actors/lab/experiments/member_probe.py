@@ -1,4 +1,4 @@
-"""Tracks the roles of the default store's members by polling, since they have no observer hook."""
+"""Polls the members of the cluster's built-in store for their roles, as they report no changes."""
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress

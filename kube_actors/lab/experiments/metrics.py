@@ -61,7 +61,7 @@ def summarize(
     messages: int,
     size: int,
 ) -> Sample:
-    """Measure a span of a run, from all the requests of its clients."""
+    """Compute one run's latency, availability and other measurements over the period ``span``."""
     begin_s, end_s = span.begin_s, span.end_s
     by_client: list[list[Attempt]] = [[] for _ in range(setup.clients)]
     replies = []
@@ -193,7 +193,7 @@ _METRICS: Final[Mapping[str, Metric]] = {
 
 
 def explain_gap(name: str, samples: Sequence[Sample], is_open_loop: bool) -> str:
-    """Explain why a metric or a distribution lacks data; return "" if its data is complete."""
+    """Explain why a metric has missing data, such as "never elected"; "" if it has none."""
     if not samples:
         return "every run violated"
     if name in CLUSTER_METRICS:

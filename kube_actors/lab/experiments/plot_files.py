@@ -40,7 +40,7 @@ _METRES_PER_IN: Final = 0.0254
 
 
 def replaceable_plot(path: Path) -> FileKind:
-    """Return the kind of existing file that a plot may overwrite here. Needs matplotlib."""
+    """Return the ``FileKind`` that says if a plot may overwrite ``path``. Needs matplotlib."""
     if (path.suffix[1:].lower() or "png") not in METADATA:
         return ANY_FILE
     old = _content(path)
@@ -52,7 +52,7 @@ def replaceable_plot(path: Path) -> FileKind:
 
 
 def write_plot(path: Path, content: bytes) -> None:
-    """Write a plot. If the old file lacks the lab's mark, back it up first. Raises OutputError."""
+    """Write a plot, after backing up an old file not marked as the lab's. Raises OutputError."""
     kind = replaceable_plot(path)
     check_output(path, kind)
     old = _content(path)

@@ -36,9 +36,10 @@ def draw(
     panels: Sequence[str],
     data: Mapping[str, Sequence[Any]],
 ) -> None:
-    """Write a figure. Estimates are lines if an axis is numeric, and otherwise bars.
+    """Write a figure of results: lines if a varied setting is numeric, and otherwise bars.
 
-    For each of ``labels``, ``data`` has an ``Estimate`` or sorted samples, and a note on gaps.
+    For each of ``labels``, ``data`` has an ``Estimate`` or sorted samples, and a note on missing
+    data.
     """
     require_extra("plots", "a plot", "matplotlib")
     along = numeric_axis(axes, labels)
@@ -90,9 +91,10 @@ def draw(
 def _parts(
     axes: Sequence[str], labels: Sequence[Sequence[str]], panels: Mapping[str, Sequence[Any]]
 ) -> Iterator[tuple[str, str, Sequence[Sequence[str]], Sequence[Any]]]:
-    """Yield the panels of the figure.
+    """Yield (metric, heading, labels, values) for each panel of the figure.
 
-    With several sweep axes, a distribution gets a panel for each value of the first axis.
+    If the experiment varies several settings, a distribution gets a panel for each value of the
+    first setting.
     """
     for name, values in panels.items():
         if isinstance(values[0][0], Estimate) or len(axes) == 1:
@@ -111,7 +113,7 @@ def _bars(
     values: Sequence[tuple[Estimate, str]],
     is_first: bool,
 ) -> None:
-    """Draw a group of bars for each value of the first axis; colours show the other axes."""
+    """Draw a group of bars per value of the first varied setting; colours show the others."""
     groups = list(dict.fromkeys(label[0] for label in labels))
     series = list(dict.fromkeys(", ".join(label[1:]) for label in labels))
     height = 0.8 / len(series)

@@ -41,7 +41,10 @@ def check_matrix(
 
 
 def check_selectors(fault: Fault, path: str, used: Collection[str]) -> Iterator[str]:
-    """Yield a warning for an unknown region or label, which a negated selector would accept."""
+    """Yield a warning for each unknown region or label in a fault's node selectors.
+
+    A negated selector would otherwise accept the misspelling silently.
+    """
     selectors = " ".join((*getattr(fault, "targets", ()), *getattr(fault, "peers", ())))
     requirements = ",".join(re.findall(r"\[(.*?)]", selectors))
     for label, value, values in _REQUIREMENT.findall(requirements):

@@ -57,7 +57,10 @@ class Results:
     plotted: Sequence[str] = ()
 
     def _text_columns(self, row: Row) -> dict[str, str]:
-        """Return a row's last cells by column. A column that is empty in every row is left out."""
+        """Return the cells that follow a row's metrics, such as ``failed_requests``, by column.
+
+        A column that is empty in every row is left out.
+        """
         columns = {
             "failed_requests": "failed_requests",
             "withheld_faults": "withheld_faults",

@@ -27,7 +27,7 @@ _HEADING = "# The logs that kube-actors wrote, and may replace.\n"
 
 @contextmanager
 def node_logs(directory: Path, nodes: Iterable[str]) -> Iterator[dict[str, Path]]:
-    """Yield an empty file for each node's name, to append to. Raises OutputError."""
+    """Provide an empty log file for each node's stderr, by node name. Raises OutputError."""
     listed: list[str] = []
     with suppress(InputError):
         if os.path.isfile(directory / _LIST):

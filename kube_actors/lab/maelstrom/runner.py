@@ -43,7 +43,7 @@ _SLOWDOWN: Final = 10
 
 
 def maelstrom_schedule(seed: int, setup: Setup, faults: Collection[str] = ()) -> Schedule:
-    """Generate a seed's faults as ``random_schedule`` does, but ten times as long."""
+    """Generate a seed's faults like ``random_schedule``, on a ten times longer time scale."""
     short = evolve(setup, duration_s=setup.duration_s / _SLOWDOWN)
     return Schedule(
         [
@@ -186,7 +186,7 @@ class _Bridge(Watcher):
             process.pause(self.simulation.hosts[node].state.paused)
 
     def _poll(self) -> None:
-        """Start the nodes that are up, wait for real time, and exchange lines with each."""
+        """Start the processes of running nodes, wait for the wall clock, and do their I/O."""
         for node in self.simulation.running():
             if node not in self.processes:
                 self.start(node)
@@ -219,7 +219,7 @@ class _Bridge(Watcher):
             self._fail(LabError(f"the request {request} cannot be sent as JSON: {error}"))
 
     def route(self, out: Effects, node: int) -> None:
-        """Turn what a node has printed into sends and replies."""
+        """Deliver the messages that a node's process has printed to peers, clients and services."""
         outbox = self._outboxes[node]
         self._outboxes[node] = []
         for message in outbox:

@@ -124,7 +124,7 @@ class _EventualStore(_Store):
         self._replicas: dict[str, list[tuple[float, str | None]]] = {}
 
     def _serve(self, client: str, key: str, body: Mapping[str, Any]) -> dict[str, Any]:
-        """Let a key's replicas converge by chance, then execute the request on a random replica."""
+        """Execute a request on a random replica; the key's replicas sometimes synchronize first."""
         replicas = self._replicas.setdefault(key, [(0, None)] * _REPLICAS)
         if self._random.random() < _GOSSIP_PROBABILITY:
             replicas[:] = [max(replicas, key=lambda pair: pair[0])] * _REPLICAS

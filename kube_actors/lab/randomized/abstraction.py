@@ -1,4 +1,4 @@
-"""The abstract states of a run: the coverage that guides the search.
+"""Reduces a run to abstract states, which serve as coverage for the coverage-guided search.
 
 Abstract states are built only from what any protocol's nodes expose: ``Status``, kinds of message,
 writes and replies. The states hold no node ID and no number that only grows, so that different runs
@@ -21,7 +21,7 @@ FAMILIES: Final = {"loss": 5, "risks": 1.5, "election": 2, "step": 2, "group": 0
 
 
 class Step(NamedTuple):
-    """A kind of step of one node.
+    """An abstract description of one handler call, by which similar steps count as one kind.
 
     Attributes:
         role: The node's role before the step; ``down`` if it starts.
@@ -67,7 +67,7 @@ class _History:
 
 
 class Abstraction:
-    """Classifies the steps of a run, and collects its states from ``start_s`` to ``end_s``.
+    """Measures a run's coverage: the abstract states that it reaches from ``start_s`` to ``end_s``.
 
     Attributes:
         states: The number of steps and the time after which each state was first reached.
@@ -87,7 +87,10 @@ class Abstraction:
         self.states: dict[State, tuple[int, float]] = {}
 
     def observe(self, node: int, handler: Any, cause: object, out: Effects) -> Step | None:
-        """Classify a step; None if it has no visible effect or is outside the observed period."""
+        """Record the coverage of a handler call, and return its abstract ``Step``.
+
+        Returns None if the call had no visible effect, or is outside the observed period.
+        """
         simulation = self._simulation
         now_s = simulation.now_s
         status = simulation.hosts[node].status
@@ -140,11 +143,11 @@ class Abstraction:
         history.is_recovering = not self._simulation.protocol.node.recovers
 
     def is_recovering(self) -> bool:
-        """Return True while a node is recovering, when another crash could be one too many."""
+        """Return True while some node is recovering, so that another crash may be too many."""
         return any(history.is_recovering for history in self._histories.values())
 
     def forgotten(self) -> list[Packet]:
-        """Return the postponed messages that were sent in a term which the sender has forgotten."""
+        """Return the delayed messages from a term that their sender has since forgotten."""
         return [
             packet
             for packets in self._simulation.injector.postponed.values()
@@ -203,10 +206,10 @@ class Abstraction:
         return change
 
     def _describe_group(self) -> tuple[Hashable, list[str], list[str]]:
-        """Describe the nodes relative to each other, and list what puts agreement at risk.
+        """Return the group's abstract state, and two lists of conditions that endanger agreement.
 
-        The last list has the most serious risks, in which the group may have lost data that it
-        relies on.
+        The state describes the nodes relative to each other. The second list has the most serious
+        risks, in which the group may have lost data that it relies on.
         """
         simulation = self._simulation
         newest_term = max([history.highest_term for history in self._histories.values()])

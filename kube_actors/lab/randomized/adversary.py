@@ -1,4 +1,4 @@
-"""The adversary: changes the network, the members and the processes right after chosen steps.
+"""The adversary: injects partitions, membership changes and restarts right after chosen steps.
 
 As in PCT (Burckhardt et al. 2010), a run has a few change points and is left alone between them.
 A random policy assigns the change points to kinds of step, so a rare step is as likely to get a
@@ -26,7 +26,10 @@ _NOTABLE: Final = {"elected": 0.8, "truncate": 0.5, "first-commit": 0.3}
 
 
 class Adversary:
-    """Carries out the policy of a mix, from its ``start_s`` on."""
+    """Injects faults in reaction to the nodes' steps, following ``mix.policy``.
+
+    It begins at ``mix.start_s``.
+    """
 
     def __init__(
         self,
@@ -78,7 +81,10 @@ class Adversary:
             self._simulation.after(pause_s, self._release_in_time)
 
     def on_step(self, node: int, step: Step, out: Effects) -> None:
-        """React to a step that the policy selects, or at which a variant branches off."""
+        """Inject faults after a node's step, if the policy selects that kind of step.
+
+        In a run that branches from an earlier run, the step at the branch always gets a reaction.
+        """
         random = self._random
         if self._acts_at_once:
             self._acts_at_once = False
@@ -110,7 +116,7 @@ class Adversary:
                 self._act(actions, node, out)
 
     def _starve(self, packet: Packet) -> None:
-        """Make a late message's receiver fall behind the leader, and then deliver the message.
+        """Make the receiver of a delayed message fall behind the leader, then deliver the message.
 
         The adversary does nothing more afterwards.
 
@@ -157,7 +163,7 @@ class Adversary:
         return [action for action in chances if random.random() < chances[action]] or ["cut"]
 
     def _expire(self, moves: int) -> None:
-        """Change the network after a timeout, if no step has triggered a change by then."""
+        """Change the network partition if no step has changed it since this timer was set."""
         if moves == self._moves and self._simulation.now_s < self._timeline.end_s:
             subject = self._simulation.leader() or self._random.choice(self._ids)
             actions = self._draw_actions(self._random)
@@ -167,7 +173,10 @@ class Adversary:
             self._simulation.after(self._policy.dwell_s, self._expire, moves)
 
     def _act(self, actions: list[str], subject: int, out: Effects | None) -> None:
-        """Carry out some actions at one instant; ``subject`` has just taken a step."""
+        """Inject the faults that ``actions`` name, such as "cut" or "restart", at one instant.
+
+        ``subject`` is the node whose step triggered them.
+        """
         timeline, random = self._timeline, self._random
         at_s, remaining_s = timeline.next_slot()
         if remaining_s <= 0 or self._simulation.now_s < self._busy_until_s:

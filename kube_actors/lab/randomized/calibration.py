@@ -24,7 +24,7 @@ _INSTANT_S: Final = 1e-9
 
 @frozen
 class Profile:
-    """The traits of a protocol that a few short runs show.
+    """The traits of a protocol, such as its election timeout, as measured in a few short runs.
 
     Attributes:
         timeout_s: The time scale: how long the protocol takes to replace a leader, or else its
@@ -119,7 +119,10 @@ def _light_load(scale_s: float, timeouts: int) -> RunSetup:
 
 
 class _Probe(Watcher):
-    """One run on a fast network, which isolates each leader once it has served some requests."""
+    """A short calibration run, which isolates each leader after some requests to time failover.
+
+    The run uses a fast network.
+    """
 
     def __init__(self, protocol: Protocol, setup: Setup, scale_s: float, steps_max: int) -> None:
         overrides = _light_load(min(max(scale_s, 0.002), 1000), 1000)
@@ -147,7 +150,10 @@ class _Probe(Watcher):
 
     @property
     def timer_s(self) -> float:
-        """The median duration of all timers, or of the timers that were reset if that is longer."""
+        """The protocol's typical timer duration.
+
+        That is the median of all its timers or, if longer, the median of the timers that it reset.
+        """
         return max(median(self._watchdogs_s or [0]), median(self.timers_s or [_TIMERLESS_S]))
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:

@@ -1,6 +1,7 @@
-"""Campaigns: a coverage-guided search up to the first violation, which is then shrunk.
+"""Campaigns: many randomized runs of a protocol until the first violation, which is then shrunk.
 
-Each round runs some new seeds, and variants of the earlier runs that reached rare abstract states.
+The search is coverage-guided. Each round runs some new seeds, and branches new runs (variants) off
+the earlier runs that reached rare abstract states.
 """
 
 import gc
@@ -193,7 +194,11 @@ def _rare_collections() -> Iterator[None]:
 
 @frozen
 class _Task:
-    """One run: a seed with a mix, a failed ``probe``, or the campaign's fixed schedule."""
+    """A run for a worker to make: a seed, and where its faults come from.
+
+    The faults are generated from ``mix``, or are those of a failed calibration run (``probe``).
+    With neither, the run uses the campaign's fixed schedule.
+    """
 
     seed: int
     mix: Mix | None
@@ -263,7 +268,7 @@ class _Campaign:
         self._first: tuple[_Task, Schedule] | None = None
 
     def rounds(self, has_variants: bool) -> Iterator[list[_Task]]:
-        """Yield rounds of runs until all seeds are done. Rounds grow, to keep many workers busy."""
+        """Yield batches of runs until all seeds are done; batches grow to keep workers busy."""
         swarm = self._swarm
         if failures := self._profile.failures:
             yield [_Task(PROBE_SEED, None, failures[0])]
@@ -345,7 +350,7 @@ class _Campaign:
             self._harmless.update(features)
 
     def record(self, task: _Task, result: _Result) -> None:
-        """Add a run's result to the summary, and its states to the corpus."""
+        """Add a run's result to the campaign's summary, and its states to the coverage corpus."""
         summary = self.summary
         self._first = self._first or (task, result.schedule)
         attempts_min = ATTEMPTS_PER_NODE * self._setup.nodes
@@ -392,7 +397,10 @@ class _Campaign:
         return self._recorded(task, outcome.violation, original, shrunk)
 
     def lack_of_replies(self) -> Counterexample | None:
-        """Return a finding that shows the first run, if the runs had too few replies to check."""
+        """Return a failure if some kind of request got no reply in any seed; otherwise None.
+
+        The campaign's first run serves as the example.
+        """
         summary = self.summary
         is_silent = self._setup.clients and not summary.completed
         if self._first is None or not (is_silent or summary.unanswered):

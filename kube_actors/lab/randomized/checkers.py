@@ -15,7 +15,10 @@ _ENTRIES_PER_STEP: Final = 32
 
 @define
 class _Progress:
-    """How far a node's log has been checked, and the committed entries at the last full read."""
+    """How far a node's log has been checked, and a copy of its committed entries.
+
+    The copy dates from the last time that the whole log was read.
+    """
 
     checked: int = 0
     compacted: int = 0
@@ -35,7 +38,7 @@ class Agreement:
         self._progress[node] = _Progress()
 
     def check(self, node: int, status: Status, *, is_last: bool = False) -> str | None:
-        """Describe the first committed entry that differs from an earlier commit."""
+        """Describe a node's first committed entry that conflicts with an earlier commit, if any."""
         if status.compacted != 0:
             check_compacted(node, status)
         progress = self._progress[node]
@@ -57,7 +60,7 @@ class Agreement:
 
 
 def _read_again(progress: _Progress, status: Status) -> None:
-    """Rewind the check to the first entry that may have changed since the last full read."""
+    """Reread a node's committed entries, and rewind the check to the first that may differ."""
     entries = [*islice(status.log, max(status.committed - status.compacted, 0))]
     known = progress.entries
     progress.credit = 0

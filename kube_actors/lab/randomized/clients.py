@@ -42,13 +42,13 @@ class Service(Protocol):
     end_s: float
 
     def after(self, delay_s: float, action: Callable[..., None], *arguments: object) -> None:
-        """Schedule an action."""
+        """Schedule an action to run after a delay in simulated time."""
 
     def running(self) -> list[int]:
         """List the nodes that are not down."""
 
     def candidates(self) -> list[int]:
-        """List the nodes among which the next request is routed."""
+        """List the nodes to which a client may send its next request."""
 
     def leader(self) -> int:
         """Return the running leader with the highest term, or 0."""
@@ -98,7 +98,7 @@ class Clients:
 
     @property
     def checked(self) -> str:
-        """The name of the property that ``check`` checks, for the run's evidence."""
+        """The name under which the report lists the consistency check of the clients' history."""
         name = self._workload.name or type(self._workload).__name__
         is_partial = not self._final and _guarded(self._workload.final_reads)
         if self._final and self._is_undrained():
@@ -160,9 +160,10 @@ class Clients:
             self._service.end_s = self._service.now_s
 
     def _missing_final_read(self) -> Violation | None:
-        """Return a violation if a final read timed out, all were rejected, or a drain never ends.
+        """Return a violation if the reads after the faults got no usable result.
 
-        A protocol that does not promise to recover is exempt.
+        That is so if a read timed out, all reads were rejected, or a queue never becomes empty. A
+        protocol that does not promise to recover is exempt.
         """
         if not self._recovers:
             return None
@@ -179,7 +180,7 @@ class Clients:
         return Violation("convergence", f"{text}, {when}", self._service.now_s)
 
     def _describe_endless_drain(self) -> str:
-        """Describe an unfinished drain that keeps returning the same element; otherwise ""."""
+        """Describe a queue that never empties because it keeps returning one element; else ""."""
         if not self._is_undrained():
             return ""
         results = Counter(repr(read.result) for read in self._final if read.outcome == "ok")
@@ -189,7 +190,7 @@ class Clients:
         return f"the final reads returned {element} {count:,} times and never reached the end"
 
     def _arrive(self, arrivals: Random) -> None:
-        """Send an open loop's next request, unless the final reads have begun."""
+        """Send the next request of an open-loop load, unless the load has ended."""
         if self._final_deadline_s is not None:
             return
         setup = self._setup
@@ -285,7 +286,7 @@ class Clients:
 
 
 def _mix(setup: Setup, node: type[Node]) -> Mix:
-    """Return the share of each kind of request, spreading the shares of unsupported kinds."""
+    """Return the workload's shares of reads and CAS, adjusted to what the protocol supports."""
     reads, cas = setup.reads, setup.cas if "cas" in node.functions else 0.0
     listed = {*node.functions} & {"read", "write", "cas"}
     if listed and is_register(node, setup.workload):

@@ -1,8 +1,8 @@
-"""Delays one node's sync while a bare quorum goes on, and crashes the node before the sync.
+"""Delays one node's fsync while a minimal quorum goes on, and crashes it before the fsync ends.
 
 A correct protocol decides nothing that needs the delayed write. So the node is crashed right after
 a reply, a commit or an election that happens during the delay. The restarted node then forms a
-quorum with the nodes that were cut off, and no member of that quorum has the write.
+quorum with the minority that had been partitioned off, and no member of that quorum has the write.
 """
 
 from random import Random
@@ -23,7 +23,11 @@ _CRASH_AT_END: Final = 0.25
 
 
 class SyncHolder(Rotator):
-    """Keeps a minority partitioned off, holds syncs, and moves the partition after a crash."""
+    """Injects faults that expose a node which acts on a write before the write is durable.
+
+    It keeps a minority partitioned off, delays a node's disk sync, and moves the partition after
+    crashing that node.
+    """
 
     def __init__(
         self,
@@ -39,7 +43,10 @@ class SyncHolder(Rotator):
         self._hold_begins_s = self._rests_until_s = 0.0
 
     def on_step(self, node: int, step: Step, rarity: float, tells: bool) -> None:
-        """Sometimes delay a step's sync, or crash the delayed node after a decision."""
+        """After a node's step, randomly delay its disk sync, or crash the node being delayed.
+
+        The crash follows a decision of the group: a reply, a commit or an election.
+        """
         now_s, random = self._simulation.now_s, self._random
         if node in self._minority:
             return
@@ -67,7 +74,10 @@ class SyncHolder(Rotator):
             self._end_hold(hold, crashes=crashes)
 
     def _end_hold(self, hold: int, *, crashes: bool) -> None:
-        """End the delayed sync. Optionally crash the node, and cut off some other nodes."""
+        """End the delay of a node's disk sync.
+
+        With ``crashes``, also crash the node, and move the partition to cut off other nodes.
+        """
         timeline, random, node = self._timeline, self._random, self._held_node
         at_s, remaining_s = timeline.next_slot()
         if remaining_s <= timeline.slot_s:

@@ -1,4 +1,4 @@
-"""``Mix``: the settings of a generated run, and the sources of its faults."""
+"""``Mix``: the recipe for one randomized run, with its settings and rules for injecting faults."""
 
 from collections.abc import Collection, Mapping
 
@@ -9,7 +9,7 @@ from kube_actors import faults
 
 @frozen
 class Rule:
-    """One source of faults in a run.
+    """A rule for injecting one kind of fault repeatedly during a run.
 
     Attributes:
         fault: The name of the fault.
@@ -61,7 +61,7 @@ class Rotation:
 
 @frozen
 class Policy:
-    """How the adversary behaves in one run.
+    """How the adversary, which injects faults right after chosen steps, behaves in one run.
 
     Attributes:
         seed: Decides to which kinds of step the adversary reacts, and how.
@@ -86,7 +86,7 @@ class Policy:
 
 @frozen
 class Mix:
-    """The recipe for a generated run: its settings, lasting faults, and sources of faults.
+    """The recipe for a randomized run: its settings, background faults, and rules for more faults.
 
     Attributes:
         ends_with_cut: After the other faults, some links outside a majority are cut for good.

@@ -1,7 +1,8 @@
-"""The nemesis: watches a run, and injects the faults of a ``Mix`` at elections, sends and writes.
+"""The nemesis: watches a run, and injects random faults at elections, sends and writes.
 
-Each fault becomes a schedule entry with a fixed time and fixed targets. So the schedule repeats the
-run exactly without the nemesis, and can be read, edited and shrunk like any other.
+A ``Mix`` says which faults. Each fault becomes a schedule entry with a fixed time and fixed
+targets. So the schedule repeats the run exactly without the nemesis, and can be read, edited and
+shrunk like any other.
 """
 
 import math
@@ -33,7 +34,7 @@ _RULE_PACE: Final = 0.05
 
 @frozen
 class Trial:
-    """A generated run: its schedule, its outcome, and the abstract states that it reached."""
+    """A finished randomized run: its faults, its outcome, and the abstract states it covered."""
 
     schedule: Schedule
     outcome: Outcome
@@ -42,7 +43,7 @@ class Trial:
 
 
 def run_mix(protocol: Protocol, seed: int, mix: Mix, setup: Setup) -> Trial:
-    """Run one seed under the nemesis. Raises LabError."""
+    """Run one seed, injecting faults as the recipe ``mix`` describes. Raises LabError."""
     simulation = Simulation(protocol, seed, setup, mix.overrides)
     fixed = [
         Entry(0, mix.overrides),
@@ -59,7 +60,7 @@ def run_mix(protocol: Protocol, seed: int, mix: Mix, setup: Setup) -> Trial:
 
 
 class _Nemesis(Watcher):
-    """Injects a mix's faults, and passes each step to the abstraction and the adversary."""
+    """Watches a run's steps, records their coverage, and injects the faults of a ``Mix``."""
 
     def __init__(
         self, simulation: Simulation, timeline: Timeline, mix: Mix, random: Random
@@ -91,7 +92,7 @@ class _Nemesis(Watcher):
             simulation.after(random.choice((mix.faults_end_s, last_s)), self._cut_for_good)
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
-        """Let each source of faults react to a step."""
+        """Record the coverage of a handler call, and let each fault generator react to it."""
         step = self.abstraction.observe(node, handler, cause, out)
         if step is None:
             return

@@ -1,4 +1,7 @@
-"""The ``setup`` entry of a schedule, which lets a schedule and a seed describe a whole run."""
+"""The ``setup`` entry of a fault schedule, which overrides a run's settings.
+
+With that entry, a schedule and a seed describe a whole run.
+"""
 
 from typing import Any, Final
 
@@ -30,7 +33,7 @@ def with_overrides(schedule: Schedule, **changes: Any) -> Schedule:
 
 
 def apply_overrides(setup: Setup, overrides: RunSetup) -> Setup:
-    """Replace the settings that ``overrides`` has. Raises LabError."""
+    """Return ``setup`` with the values that a schedule's ``setup`` entry sets. Raises LabError."""
     plain = ("nodes", "clients", "keys", "duration_s", "timeout_s", "reads", "cas")
     changes = {name: value for name in plain if (value := getattr(overrides, name))}
     for name in ("link_s", "disk_s", "think_s"):

@@ -1,4 +1,4 @@
-"""Draws the policy of the adversary that takes over in a variant of a run. Pure."""
+"""Generates a random fault ``Policy`` for a run that branches from an earlier run. Pure."""
 
 from random import Random
 from typing import Final
@@ -13,7 +13,7 @@ _SHAPES: Final = ("subject", "leader", "rotate", "split", "any", "links", "heal"
 
 
 def draw_policy(random: Random, swarm: Swarm, members_share: float) -> Policy:
-    """Draw a general policy, or a policy focused on membership, restarts or flapping links.
+    """Generate a fault policy: general, or focused on membership, restarts or flapping links.
 
     Args:
         random: The source of all choices.

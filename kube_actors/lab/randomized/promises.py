@@ -32,9 +32,10 @@ _LIVENESS: Final = ("progress", CATCH_UP)
 
 
 def unpromised(protocol: Protocol, setup: Setup, trial: Trial, timeout_s: float) -> str:
-    """Return the key of ``REASONS`` that excuses the violation of a generated run, or "".
+    """Check whether a liveness violation concerns a guarantee that the protocol never gave.
 
-    A control run that violates safety excuses nothing.
+    Returns the key of ``REASONS`` that excuses the violation, or "". The test is a simple control
+    run with the same kind of fault. A control run that violates safety excuses nothing.
     """
     violation = trial.outcome.violation
     if violation is None or violation.invariant not in _LIVENESS:
@@ -78,12 +79,12 @@ class _Absence(Watcher):
         self._next_commit: float = _MISSED
 
     def violated(self) -> str:
-        """Make the run, and return the name of the violated invariant; "" if there is none."""
+        """Run the simulation, and return the name of the violated invariant, or ""."""
         violation = self._simulation.run(Schedule(), self).violation
         return violation.invariant if violation else ""
 
     def on_status(self, node: int, status: Status) -> None:
-        """Begin the fault after the first few commits, and end it after a few more commits."""
+        """Take the follower away after the first few commits, and return it after a few more."""
         simulation = self._simulation
         now_s = simulation.now_s
         remaining_s = 0.9 * simulation.setup.duration_s - now_s

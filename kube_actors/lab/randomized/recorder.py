@@ -212,7 +212,7 @@ class _Recorder(Watcher):
         self.recording.event(step, now_s, f"node/{node}", kind, text[:_TEXT_MAX], **data)
 
     def trace(self) -> tuple[str, ...]:
-        """Return the steps, with the link and position of each message filled in.
+        """Return the recorded steps for the stepper, naming each message by link and position.
 
         The stepper can duplicate only a message that is in flight, so a message that is replayed
         later is duplicated just before its earlier delivery.
@@ -237,7 +237,10 @@ class _Recorder(Watcher):
         return tuple(step for group in steps for step in group)
 
     def _record_fate(self, packet: Packet, fate: str) -> str:
-        """Record that a message arrived or was lost; return a placeholder for ``trace``."""
+        """Record that a message arrived or was lost.
+
+        Returns a placeholder, which ``trace`` replaces by the message's link and position.
+        """
         self._packets.append((len(self.steps), packet.original or packet, True))
         if not is_local(packet.source, packet.target):
             ends = (f"node/{packet.source}", f"node/{packet.target}")

@@ -1,4 +1,4 @@
-"""Carries out a ``Rotation``: a minority is always cut off, and steps change its members."""
+"""Keeps a minority of the nodes partitioned off, and changes that minority after random steps."""
 
 from random import Random
 from typing import Final
@@ -42,7 +42,7 @@ class Rotator:
         simulation.after(rotation.dwell_s * random.random(), self._expire, 0)
 
     def on_step(self, node: int, step: Step, rarity: float, tells: bool) -> None:
-        """Sometimes move the partition after a step of a node in the quorum.
+        """After a step of a node on the majority side, randomly move the partition.
 
         ``tells`` is True if the step sent a message to another node.
         """
@@ -57,7 +57,7 @@ class Rotator:
             self._move(self._random.choice([n for n in self._ids if n not in self._minority]))
 
     def _move(self, subject: int) -> None:
-        """Let the minority rejoin, and cut off a part of the quorum, the leader first."""
+        """Reconnect the minority, and partition off other nodes instead, preferring the leader."""
         simulation, timeline, random = self._simulation, self._timeline, self._random
         at_s, remaining_s = timeline.next_slot()
         if remaining_s <= 0 or simulation.now_s < self._moved_s:

@@ -1,4 +1,4 @@
-"""Random fault schedules, fixed before the run, for programs that the nemesis cannot watch."""
+"""Random fault schedules, fixed before the run, for programs whose steps cannot be observed."""
 
 import json
 from collections.abc import Collection

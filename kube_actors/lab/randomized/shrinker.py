@@ -76,7 +76,10 @@ class Shrinker:
         self._steps = 0
 
     def run(self, mix: Mix | None) -> tuple[Schedule, Outcome]:
-        """Shrink until nothing helps or the budget is spent; ``mix`` generated the run, if any."""
+        """Shrink the failing run until nothing helps or the time budget is spent.
+
+        ``mix`` is the recipe that generated the run's faults, if there was one.
+        """
         self._try_schedule(self._with_faults(()), may_grow=True)
         if mix is not None and not mix.variant and faults_of(self._schedule):
             self._regenerate(mix)
@@ -107,7 +110,10 @@ class Shrinker:
     def _keep_if_failing(
         self, schedule: Schedule, outcome: Outcome, *, may_grow: bool = False
     ) -> bool:
-        """Keep a run that fails in the same way. It must be no larger, unless ``may_grow``."""
+        """Adopt a candidate run as the best so far, if it fails in the same way.
+
+        It must be no larger than the current best run, unless ``may_grow`` is set.
+        """
         self._steps += outcome.steps + _RUN_STEPS
         if not outcome.violation or outcome.violation.invariant != self._violation.invariant:
             return False
@@ -122,7 +128,10 @@ class Shrinker:
         return Schedule([Entry(0, overrides_of(self._schedule)), *entries])
 
     def _duration_s(self) -> float:
-        """Return the duration that the run needs: until its violation, or else its last fault."""
+        """Return how long the failing run must last: a little beyond its violation.
+
+        If the violation came after the run's planned end, the end of its last fault counts instead.
+        """
         duration_s = apply_overrides(self._setup, overrides_of(self._schedule)).duration_s
         needed_s = self._violation.time_s
         if needed_s > duration_s:
@@ -130,7 +139,7 @@ class Shrinker:
         return min(rounded(1.1 * needed_s + 0.001), duration_s)
 
     def _regenerate(self, mix: Mix) -> None:
-        """Look for a shorter failing run by generating short runs from the same mix.
+        """Look for a shorter failing run, by generating new short runs from the same fault recipe.
 
         Removing an early fault rarely works, because it changes everything that follows.
         """
@@ -168,7 +177,10 @@ class Shrinker:
         minimize(faults_of(self._schedule), True, reproduce, weaken=weaken, expired=self._is_spent)
 
     def _smaller_workloads(self) -> Iterator[Schedule]:
-        """Yield runs with an earlier start of the faults, or fewer clients, keys or requests."""
+        """Yield variations of the failing schedule that make the run smaller.
+
+        Their faults start earlier, or they have fewer nodes, clients, keys or requests.
+        """
         overrides = overrides_of(self._schedule)
         entries = faults_of(self._schedule)
         setup = apply_overrides(self._setup, overrides)

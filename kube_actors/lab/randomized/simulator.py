@@ -187,7 +187,7 @@ class Simulation(Runner):
 
     @property
     def functions(self) -> Sequence[str]:
-        """The kinds of request that the protocol must serve, once the run has begun."""
+        """The kinds of request that the protocol must serve. Valid only once the run has begun."""
         sent = self._clients.functions
         return self.protocol.node.functions if {"read", "write"} <= {*sent} else sent
 
@@ -196,7 +196,7 @@ class Simulation(Runner):
         return [node.id for node in self._nodes]
 
     def candidates(self) -> list[int]:
-        """List the nodes among which the next request is routed; none after the last request."""
+        """List the nodes that may get a client's next request; none after the last request."""
         if len(self._clients.operations) >= self._requests_max:
             return []
         running = self.running()
@@ -389,9 +389,10 @@ class Simulation(Runner):
 def unanswered(
     operations: Sequence[Operation], since_s: float, functions: Sequence[str]
 ) -> Counter[str]:
-    """Count the requests since a time, for each of ``functions`` that got no reply at all.
+    """Count the requests since ``since_s`` of each kind, such as ``read``, that never got a reply.
 
-    If no request of any kind got a reply, they are all counted as ``request``.
+    Only the kinds in ``functions`` count. If no request of any kind got a reply, they are all
+    counted as ``request``.
     """
     recent = [operation for operation in operations if operation.invoked_s >= since_s]
     served = {operation.request.function for operation in recent if operation.outcome == "ok"}

@@ -1,4 +1,4 @@
-"""Probes a protocol with other numbers of nodes and keys, before any seed uses those sizes.
+"""Tries a protocol with more nodes and keys in short runs, before any seed uses those sizes.
 
 Many protocols are written for three nodes and one key, so their seeds keep those sizes. But a
 protocol that fails with four nodes and works with five, or the reverse, has a bug.
@@ -26,7 +26,7 @@ _SALTS: Final = 4
 
 @frozen
 class _Run:
-    """The result of a probe run. ``problem`` says what went wrong, if anything."""
+    """The result of a short run that tries a group size; ``problem`` says what went wrong."""
 
     schedule: Schedule
     served: tuple[Request, ...] = ()
@@ -45,7 +45,7 @@ def summarize(violation: Violation) -> str:
 
 
 class Sizes:
-    """Runs the probes under a light load.
+    """Finds the numbers of nodes and keys that a protocol supports, by short runs under light load.
 
     Attributes:
         warnings: A sentence for each size that is left out, or that has a finding.
@@ -109,7 +109,11 @@ class Sizes:
         return True
 
     def _assumes_three(self, runs: dict[int, _Run], unsafe: Collection[int]) -> bool:
-        """Return True if four and five nodes both fail, or a write always needs two nodes."""
+        """Return True if the protocol seems to be written for exactly three nodes.
+
+        That is so if it fails with both four and five nodes, or if, in a group of five, two running
+        nodes can complete a write and a single node cannot.
+        """
         if len(runs) == 2 and all(count in unsafe or self._is_broken(count) for count in runs):
             return True
         if 5 not in runs:

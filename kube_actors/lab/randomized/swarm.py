@@ -52,7 +52,7 @@ _RECOVERY_TIMEOUTS: Final = 100
 
 
 def enabled_faults(node: type[Node], requested: Collection[str]) -> tuple[str, ...]:
-    """Expand names and groups; without any, list the protocol's defaults. Raises LabError."""
+    """Expand fault and category names to faults; by default the protocol's. Raises LabError."""
     changes_members = node.on_membership is not Node.on_membership
     if requested:
         names = (
@@ -102,7 +102,7 @@ def slow(kind: str, timeout_s: float) -> faults.Fault:
 
 @frozen
 class Swarm:
-    """Draws the mix of each seed in a campaign.
+    """Generates each seed's ``Mix``: the random settings and fault rules of its run.
 
     A mix uses only the faults in ``names``, and changes only the ``SIZES`` in ``vary``.
     """
@@ -115,7 +115,7 @@ class Swarm:
 
     @property
     def scale_s(self) -> float:
-        """The time unit of which a run's duration is a multiple."""
+        """The protocol's time scale, about one recovery; run durations are multiples of it."""
         profile = self.profile
         # Without elections the timeout is one timer, and a recovery takes several.
         return max(profile.timeout_s * (1 if profile.elects else 2), profile.response_s)
@@ -134,7 +134,7 @@ class Swarm:
         return "duration_s" in self.vary and is_register(self.node, self.setup.workload)
 
     def draw_mix(self, seed: int) -> Mix:
-        """Draw the mix of a seed."""
+        """Generate the random settings and fault rules for a seed's run."""
         random = Random(f"mix/{seed}")
         overrides = self.draw_overrides(random)
         mix, profile, names = self.plain(overrides, random), self.profile, self.names
@@ -170,18 +170,18 @@ class Swarm:
         return (faults.DiskSlow(targets, delay_s),) if random.random() < _SLOW_DISKS_SHARE else ()
 
     def plain(self, overrides: faults.RunSetup, random: Random) -> Mix:
-        """Return a mix with these settings and no faults, except possibly a permanent partition."""
+        """Return a ``Mix`` with the settings ``overrides``, and at most a permanent partition."""
         end_s = round(_FAULTY_SHARE * (overrides.duration_s or self.setup.duration_s), 6)
         has_cut = self.draw_ends_with_cut(random)
         return Mix(overrides, (), (), None, self.profile.timeout_s, end_s, ends_with_cut=has_cut)
 
     def draw_slow_kind(self, random: Random) -> str:
-        """In half of the runs, choose a kind of commit announcement to delay; else return ""."""
+        """Half of the time, pick a kind of message that announces commits, to delay; else ""."""
         kinds = self.profile.announcements if "straggler" in self.names else ()
         return random.choice(kinds) if kinds and random.randrange(2) else ""
 
     def draw_transient_rule(self, random: Random) -> tuple[Rule, ...]:
-        """Draw a rule for a variant of a run. Its fault is never the permanent loss of a node."""
+        """Pick a random fault rule that loses no node for good, for a branch of an earlier run."""
         names = [name for name in self.names if name not in PERMANENT]
         return tuple(_draw_rules(random, self.profile, names, count=1))
 
@@ -216,7 +216,7 @@ class Swarm:
 
 
 def _reordered(random: Random, mix: Mix) -> Mix:
-    """Build a mix that delays many messages, with enough reads to observe short-lived states."""
+    """Change a run's recipe to delay many messages, and read often enough to see brief states."""
     overrides, unit_s = mix.overrides, mix.timeout_s
     load: dict[str, Any] = {"think_s": rounded(0.3 * unit_s), "reads": 0.7, "cas": 0.15}
     drawn = {name: value for name, value in load.items() if getattr(overrides, name)}
@@ -238,9 +238,10 @@ def _draw_recurring(random: Random, profile: Profile, names: Collection[str]) ->
 def _draw_rotation(
     random: Random, profile: Profile, names: Collection[str], can_cut: bool
 ) -> Rotation:
-    """Draw a ``Rotation``: a minority partition that moves, or only the restarts.
+    """Generate a random ``Rotation``: a partition that keeps moving to another minority.
 
-    The pace takes into account that an election needs more steps than a round of replication.
+    Without ``can_cut``, there is no partition, and the ``Rotation`` only restarts nodes. The pace
+    takes into account that an election needs more steps than a round of replication.
     """
     pick = random.choice
     restart_faults = tuple(name for name in ("kill", "power-loss") if name in names)
@@ -262,7 +263,7 @@ def _draw_rotation(
 def _draw_held_syncs(
     random: Random, profile: Profile, names: Collection[str], can_cut: bool
 ) -> Rotation:
-    """Draw a ``Rotation`` that delays syncs, for a few round trips or about one timeout."""
+    """Generate a ``Rotation`` that delays disk syncs by a few round trips or about one timeout."""
     return evolve(
         _draw_rotation(random, profile, names, can_cut),
         pace=random.choice((0.2, 0.5)),
@@ -320,7 +321,7 @@ def _draw_settings(random: Random, profile: Profile) -> dict[str, Any]:
 def _draw_background(
     random: Random, profile: Profile, nodes: int, names: Collection[str]
 ) -> tuple[faults.Fault, ...]:
-    """Draw the faults that last for the whole faulty phase."""
+    """Pick random background faults, such as packet loss, that last until all faults end."""
     pick = random.choice
     all_nodes = "node/*"
     slow_disks = pick((all_nodes, all_nodes, f"node/{random.randint(1, nodes)}"))

@@ -43,19 +43,22 @@ class Timeline:
         self.entries = list(entries)
 
     def next_slot(self) -> tuple[float, float]:
-        """Return the start of the next time slot, and how long a fault may last from then."""
+        """Return the next time at which a fault may start, and how long that fault may last."""
         at_s = round(self._simulation.now_s + self.slot_s, self.digits)
         if len(self.entries) >= _FAULTS_MAX:
             return at_s, 0.0
         return at_s, round(self.end_s - at_s, self.digits)
 
     def open_at(self, time_s: float) -> list[int]:
-        """Return the indexes of the ``CONTROLLED`` faults that are still active after a time."""
+        """Return the indexes of the faults that outlast ``time_s`` and are in ``CONTROLLED``."""
         entries = enumerate(self.entries)
         return [at for at, e in entries if e.fault.name in CONTROLLED and e.end_s > time_s]
 
     def minority(self, positions: Iterable[int]) -> list[int]:
-        """Return the smaller side of the last partition among some faults, if any."""
+        """Return the smaller side of the last partition among ``entries`` at ``positions``.
+
+        The list is empty if none of these entries is a partition.
+        """
         for position in sorted(positions, reverse=True):
             fault = self.entries[position].fault
             if isinstance(fault, TargetedFault) and not is_postponement(fault):
@@ -70,7 +73,10 @@ class Timeline:
         return len(self.entries) - 1
 
     def end(self, positions: Collection[int], at_s: float) -> None:
-        """End active faults just after a slot begins, so that no other event has the same time."""
+        """End the faults at ``positions`` in ``entries`` just after ``at_s``.
+
+        They end between two time slots, so that no other event has the same time.
+        """
         for position in sorted(positions):  # In a replay, they end in the order of their starts.
             entry = self.entries[position]
             for_s = round(at_s - entry.at_s + 0.5 * self.slot_s, self.digits + 1)

@@ -21,7 +21,7 @@ _DEAF_SHARE: Final = 0.25
 
 @frozen
 class Branch:
-    """A point where a variant can branch off: the time at which a run reached an abstract state."""
+    """A time at which a run reached an abstract state, from which a new run can branch off."""
 
     seed: int
     mix: Mix
@@ -30,7 +30,10 @@ class Branch:
 
 
 def draw_opening(random: Random, swarm: Swarm) -> Mix:
-    """Draw a short variant that has its own settings, and an adversary from the very start."""
+    """Generate the recipe for a short extra run, in which the adversary acts from the start.
+
+    The run has its own random settings, and repeats nothing of an earlier run.
+    """
     overrides = swarm.draw_overrides(random)
     policy = draw_policy(random, swarm, members_share=0.4)
     # Two changes of an even group can have majorities that do not intersect.

@@ -23,7 +23,7 @@ def show_records(records: Sequence[Any]) -> str:
 
 
 def describe_disk_change(action: str, before: Process, after: Process) -> str:
-    """Return the end of a step's note: the records that became durable, were lost or written."""
+    """Describe which records a step made durable, lost or wrote, to append to the step's text."""
     durable = after.disk[len(before.disk) :]
     waiting = unfinished_records(before)
     lost: Sequence[Any] = before.disk[len(after.disk) :]

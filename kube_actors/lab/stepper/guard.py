@@ -1,4 +1,4 @@
-"""Applies the guard against endless handlers to a stepper or a search."""
+"""Interrupts handlers that never return, during a stepper's step or an exhaustive search."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,4 +1,4 @@
-"""The states that the stepper moves between, for a protocol and for a plain model."""
+"""The states that the stepper moves between, for a protocol and for a plain state machine."""
 
 from collections.abc import Hashable, Iterable, Iterator
 from itertools import permutations, product

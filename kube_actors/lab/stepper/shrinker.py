@@ -31,7 +31,7 @@ _TAG_KIND: Final = 2
 
 @frozen
 class _Action:
-    """A step that keeps its meaning when other steps are removed.
+    """A step of a trace, in a form that stays valid when the shrinker removes other steps.
 
     Attributes:
         id: Identifies the action in every attempt.
@@ -46,7 +46,10 @@ class _Action:
 
 @frozen
 class _Checkpoint:
-    """The state after an action, with the tags of its messages and of each node's writes."""
+    """The state after one replayed step, with tags for its messages and unfinished writes.
+
+    A tag identifies the step that sent the message or began the write.
+    """
 
     state: Any
     action: _Action
@@ -118,7 +121,10 @@ class _Shrinker:
         return [checkpoint.action for checkpoint in self._best[1:]]
 
     def _remove_chunks(self, kinds: Sequence[str], finest: int) -> None:
-        """Remove actions of given kinds, in chunks that halve down to a share of ``1 / finest``."""
+        """Try to remove steps of the given kinds from the trace, in ever smaller chunks.
+
+        The chunks halve in size, down to ``1 / finest`` of those steps.
+        """
 
         def ids() -> list[Hashable]:
             return [
@@ -146,7 +152,7 @@ class _Shrinker:
             self._attempt(self._machine, self._best[: first + 1], remaining)
 
     def _simplify_subject(self) -> None:
-        """Try the steps without clocks and ticks, and with writes that finish at once."""
+        """Try a simpler trace: without clock values and ticks, and with instant disk writes."""
         if isinstance(self._machine, ModelMachine):
             return
         if self._subject.recorded and not self._machine.driver.read_clock:
@@ -164,7 +170,10 @@ class _Shrinker:
             return
 
     def _untimed(self) -> Iterator[_Action]:
-        """Yield the actions without first starts, and with Raft's timers in place of its ticks."""
+        """Yield the trace's steps without timing, so that they fit the untimed model.
+
+        Each node's first start is dropped, and Raft's ticks become timeouts.
+        """
         started = set()
         for before, after in zip(self._best, self._best[1:], strict=False):
             step = evolve(after.action.step, clock=None, draws=None)
@@ -188,7 +197,10 @@ class _Shrinker:
             yield evolve(after.action, step=step)
 
     def _without_syncs(self) -> Iterator[_Action]:
-        """Yield the actions without syncs; a sync's messages count as sent by the writing step."""
+        """Yield the trace's steps without the disk syncs, as if writes finished at once.
+
+        The messages that a sync sent are attributed to the step that began the write.
+        """
         writers: dict[Hashable, Hashable] = {}
         for action in self._actions():
             cause = action.cause
@@ -206,7 +218,10 @@ class _Shrinker:
         path: list[_Checkpoint],
         actions: Sequence[_Action],
     ) -> bool:
-        """Replay actions after a prefix; keep them if the violation needs no more steps."""
+        """Replay ``actions`` after ``path``, and keep the result if it is the best so far.
+
+        The result must end in the same violation, and have no more steps than the best path.
+        """
         path = path or [_checkpoint(None, _Action(None, Step("", ())), machine.initial())]
         for action in actions:
             if path[-1].state.violation:
@@ -249,10 +264,11 @@ class _Shrinker:
                 break
 
     def _bind(self, checkpoint: _Checkpoint, action: _Action) -> list[_Action]:
-        """Match an action to its message or write, or else to a similar, unused message or write.
+        """Find the message that a step delivers, or the write that it syncs, in the current state.
 
-        Returns the actions to apply: none if there is no match, and several if earlier writes must
-        be synced first.
+        If it no longer exists, a similar message or write that no other step uses is taken. Returns
+        the actions to apply: none if there is no match, and several if earlier writes must be
+        synced first.
         """
         step, cause = action.step, action.cause
         arguments: Any = step.arguments
@@ -280,7 +296,10 @@ class _Shrinker:
 
 
 def _checkpoint(before: _Checkpoint | None, action: _Action, state: Any) -> _Checkpoint:
-    """Tag new messages as (action, link, kind, ordinal), and writes as (action, ordinal)."""
+    """Return the checkpoint after an action, tagging the messages and writes that it caused.
+
+    A message's tag is (action, link, kind, ordinal), and a write's is (action, ordinal).
+    """
     messages: Sequence[Message] = getattr(state, "messages", ())
     earlier = getattr(before.state, "messages", ()) if before else ()
     tag_of = dict(zip(earlier, before.messages if before else (), strict=True))

@@ -30,7 +30,7 @@ STABILIZE_STEPS_MAX: Final = 10_000
 
 @frozen(eq=False)
 class Moment:
-    """A state with the step that led to it. Moments are immutable, and form a tree."""
+    """A stepper's state and the step that led to it. Moments are immutable, and form a tree."""
 
     state: Any
     parent: "Moment | None" = field(default=None, repr=False)
@@ -189,7 +189,7 @@ class Stepper:
     def stabilize(
         self, among: Collection[int] | None = None, until: Callable[[], object] = lambda: False
     ) -> None:
-        """Finish writes and deliver messages, oldest first, until none remain. No timer expires.
+        """Finish writes and deliver messages, oldest first, until none remain.
 
         No timer expires. Messages to a node that is down, or across a partition, stay in flight.
 
@@ -313,7 +313,7 @@ class Stepper:
 
     @property
     def trace(self) -> Trace:
-        """The steps so far, which ``write`` saves as a file and ``to_test`` as a test."""
+        """The steps so far, as a ``Trace``, which can be saved as a file or as a pytest test."""
         return Trace(self.subject, tuple(moment.step for moment in self.moment.path()[1:]))
 
     def check(self) -> None:
@@ -326,7 +326,10 @@ class Stepper:
             raise error
 
     def show(self) -> str:
-        """Describe each node and its unfinished writes; a ``|`` ends the committed entries."""
+        """Describe each node, with its log and unfinished writes.
+
+        In a log, a ``|`` follows the committed entries.
+        """
         if isinstance(self.machine, ModelMachine):
             return show(self.state)
         lines = []

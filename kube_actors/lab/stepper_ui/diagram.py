@@ -11,10 +11,10 @@ _TEXT_MAX: Final = 300
 
 
 def describe_diagram(moments: Sequence[Moment]) -> dict[str, Any]:
-    """Return a column for each step, an arrow for each message, and the writes.
+    """Return a sequence diagram: a column per step, an arrow per message, and the disk writes.
 
-    An arrow's ``sent`` and ``ended`` are step numbers. An earlier message counts as sent at the
-    first moment, and is left out unless it arrives or is dropped.
+    An arrow's ``sent`` and ``ended`` are step numbers. A message that was sent before the first of
+    ``moments`` counts as sent at that moment, and is left out unless it arrives or is dropped.
     """
     columns = []
     arrows = []

@@ -1,4 +1,4 @@
-"""Follows the nodes' records through a sequence of steps, in JSON data for the page."""
+"""Tracks the nodes' disk writes through a sequence of steps, as JSON data for the web UI."""
 
 from collections.abc import Sequence
 from itertools import pairwise
@@ -12,9 +12,10 @@ _RECORDS_NAMED: Final = 3
 
 
 def describe_writes(moments: Sequence[Moment]) -> dict[str, list[dict[str, Any]]]:
-    """Return ``writes``, each with its steps and its fate, and the ``losses`` of records.
+    """Return the nodes' disk ``writes`` and the ``losses`` of records during ``moments``.
 
-    A write that is older than the first moment is shown as starting at that moment.
+    Each write has the steps at which it began and ended, and its fate, such as ``lost``. A write
+    that is older than the first moment is shown as starting at that moment.
     """
     writes: list[dict[str, Any]] = []
     losses = []

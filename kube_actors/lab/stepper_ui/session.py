@@ -47,7 +47,7 @@ class Session:
         self.stepper.moment = self._branches[branch][depth]
 
     def view(self) -> dict[str, Any]:
-        """Return all that the page shows, as JSON data."""
+        """Return everything that the web UI shows, as JSON data."""
         stepper = self.stepper
         moments = self._branches[self._branch]
         depth = stepper.moment.depth

@@ -1,4 +1,4 @@
-"""Describes the current state of a stepper as JSON data for the page."""
+"""Describes the current state of a stepper as JSON data for the web UI."""
 
 from typing import Any, Final
 
@@ -14,7 +14,10 @@ TEXT_CHARACTERS_MAX: Final = 2_000
 
 
 def describe_state(stepper: Stepper) -> dict[str, Any]:
-    """Return ``nodes``, ``messages`` and ``requests``, or for a plain model ``model``."""
+    """Describe the current state: a protocol's nodes, messages and requests, or a model's state.
+
+    The keys are ``nodes``, ``messages`` and ``requests``, or else ``model``.
+    """
     moment = stepper.moment
     enabled = stepper.enabled()
     before = (moment.parent or moment).state

@@ -10,10 +10,11 @@ from kube_actors.lab.untimed.values import freeze, show
 
 
 def first_conflict(statuses: Collection[Status], violation: Violation | None) -> int | None:
-    """Return the position, from 0, of the first entry on which the logs differ, or None.
+    """Return the position, from 0, of the first entry on which the nodes' logs differ, or None.
 
-    The entry that violates agreement comes first, since the other node may have overwritten its
-    own. Then come committed entries, because uncommitted entries also differ in correct runs.
+    An entry that violates agreement is preferred, since the node that it conflicts with may have
+    overwritten its own entry. Next, committed entries are preferred, because uncommitted entries
+    also differ in correct runs.
     """
     if violation is not None and violation.invariant == "agreement":
         match = re.search(r" at index (\d+),", violation.text)

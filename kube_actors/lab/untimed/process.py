@@ -213,7 +213,7 @@ def timer_label(name: object) -> str:
 
 
 def _without_duration(name: str, after_s: float) -> None:
-    """Start a timer of the untimed model, which may expire at any moment."""
+    """Ignore a timer's duration: in the untimed model, a timer may expire at any moment."""
 
 
 def request_of(given: Input) -> Request | None:

@@ -26,7 +26,7 @@ class RaftTimers(Node):
     _writes_pending = 0
 
     def on_start(self, out: Effects, records: Sequence[Any]) -> None:
-        """Start the Raft node from its durable records, and arm these timers."""
+        """Start the Raft node from its durable records, and arm the timers for its role."""
         self.__handle(super().on_start, out, records)
         if not self.keeps_ticks and self.raft._state.config.read_only is ReadOnly.LEASE:
             raise LabError("lease reads depend on clocks; check them with a seeded run")

@@ -27,7 +27,10 @@ class Draws(Random, Shared):
         self.begin(0, 0, None)
 
     def begin(self, node: int, nonces: int, recorded: Sequence[float] | None) -> None:
-        """Reset the generator before a handler of ``node`` runs, replaying any ``recorded``."""
+        """Reset the random generator before a handler of ``node`` runs.
+
+        If ``recorded`` is given, the handler gets those numbers instead of new random numbers.
+        """
         self._node = node
         self.nonces = nonces
         self._stream: Random | None = None

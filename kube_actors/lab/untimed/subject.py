@@ -121,9 +121,10 @@ class Subject:
 
 
 def with_mutant(source: str, mutant: str) -> tuple[str, str]:
-    """Return the protocol to load for a mutant, and any mutant of Raft's rules to inject.
+    """Resolve a mutant's name to (protocol to load, bug to inject into Raft's rules or "").
 
-    ``no-sync`` of ``raft`` is the built-in protocol ``raft/no-sync``. Raises LabError.
+    A mutant is a deliberately broken version. Some are built-in protocols: ``no-sync`` of ``raft``
+    is ``raft/no-sync``. Raises LabError.
     """
     mutants = [name.partition("/")[2] for name in SHIPPED if name.startswith(f"{source}/")]
     if mutant in mutants:
@@ -134,7 +135,7 @@ def with_mutant(source: str, mutant: str) -> tuple[str, str]:
 
 
 def find_mutant(name: str) -> Any:
-    """Return the ``injected`` method of a mutant of Raft's rules. Raises LabError."""
+    """Return a context manager function that injects a named bug into Raft. Raises LabError."""
     from kube_actors.selftest import load_mutants
 
     usable = load_mutants("raft")
