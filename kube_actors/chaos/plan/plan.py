@@ -157,7 +157,7 @@ class Limits:
 
     @property
     def on_requests(self) -> str:
-        """ "max-outage" or "max-errors" if the user has set that limit; "" if neither is set."""
+        """The name of the limit that is set: ``max-outage``, ``max-errors``, or "" for neither."""
         if self.outage_s is not None:
             return "max-outage"
         return "" if (self.errors, self.error_share) == (None, None) else "max-errors"
