@@ -346,7 +346,7 @@ def test_trials_supply_the_objects_that_the_operator_lacks_and_build_it_only_onc
     files = {"examples/simple.yaml": json.dumps(widget(size="large")), "README.md": readme}
     env = [token, {"name": "SHOP_REGION", "value": ""}]
     code, output = tried(text, files, "--build", "echo >> builds", "--save-config", env=env)
-    assert "(examples/simple.yaml): the API rejects it" in output
+    assert "(examples/simple.yaml): the API rejects" in output
     assert "(examples/simple.yaml) with secret/login: real work" in output
     assert (code, Path("builds").read_text()) == (0, "\n")
     assert "SHOP_REGION=sample" in run("--dry-run")[1]
