@@ -46,8 +46,9 @@ def explore(name: str, limit: int | None) -> tuple[Record, Runs]:
 
 def runs_by_yield(fault_free: Record, runs: Runs) -> int:
     """Count the runs up to the first that fails, when each is chosen after the one before."""
-    plans = [Plan(0, (point,), f"--point {n}") for n, point in enumerate(runs, 1)]
+    plans = [Plan(0, (point,), f"--point {n}", origin="point") for n, point in enumerate(runs, 1)]
     queue, count = PlanQueue(plans, fault_free, lambda run: 0), 1
+    assert queue.adapts, "the queue keeps the order of the numbers"
     while not (record := runs[(plan := queue.pop()).faults[0]]).violations:
         queue.observe(plan, record, 0)
         count += 1
