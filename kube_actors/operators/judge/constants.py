@@ -1,9 +1,12 @@
 """Finds the constant parts of values that vary between runs, so these are still compared. Pure."""
 
 import sys
+from collections import Counter
 from collections.abc import Mapping, Sequence
+from functools import reduce
 from itertools import takewhile
-from typing import Any
+from operator import and_
+from typing import Any, NamedTuple
 
 from kube_actors.operators.record import (
     NEAR_S,
@@ -22,8 +25,17 @@ _YEAR_2000_S = 946_684_800
 """Times before the year 2000 are zero values that mean "never", so they stay masked."""
 
 _ALL = sys.maxsize
-Lines = tuple[tuple[int, int], ...]
-"""For each line of a varying text, how many words are constant at its start and at its end."""
+
+
+class ConstantWords(NamedTuple):
+    """The ``words`` that a line has in every run; ``head`` begin the line, and ``tail`` end it."""
+
+    head: int
+    tail: int
+    words: Counter[str]
+
+
+Lines = tuple[ConstantWords, ...]
 VaryingLines = Mapping[str, Lines]
 
 
@@ -66,23 +78,27 @@ def lines_of(value: Any, secret_lines: Mapping[str, Sequence[str]]) -> Sequence[
 def varying_lines(
     values: Sequence[Sequence[str]], *, by_word: bool, known: Lines | None = None
 ) -> Lines:
-    """Count for each line the leading and trailing words that agree in ``values`` and ``known``."""
+    """Return the parts of each line that are equal in all ``values``, and constant in ``known``."""
     if len({len(lines) for lines in values}) != 1:
         return ()
     columns = list(zip(*values, strict=True))
-    lines = [_constant_ends(column, by_word) for column in columns]
+    lines = [_constant_words(column, by_word) for column in columns]
     if known is not None:
-        pairs = zip(lines, known, strict=True) if len(lines) == len(known) else ()
-        return tuple((min(new[0], old[0]), min(new[1], old[1])) for new, old in pairs)
-    is_useful = (any(ends) and texts[0].strip() for ends, texts in zip(lines, columns, strict=True))
+        return tuple(map(_common, lines, known)) if len(lines) == len(known) else ()
+    is_useful = (any(line) and texts[0].strip() for line, texts in zip(lines, columns, strict=True))
     return tuple(lines) if any(is_useful) else ()
 
 
-def _constant_ends(texts: Sequence[str], by_word: bool) -> tuple[int, int]:
-    if len(set(texts)) == 1:
-        return _ALL, _ALL
+def _constant_words(texts: Sequence[str], by_word: bool) -> ConstantWords:
     words = [WORD.findall(text) if by_word else [] for text in texts]
-    return _agreeing(words), _agreeing([each[::-1] for each in words])
+    shared = reduce(and_, map(Counter, words))
+    if len(set(texts)) == 1:
+        return ConstantWords(_ALL, _ALL, shared)
+    return ConstantWords(_agreeing(words), _agreeing([each[::-1] for each in words]), shared)
+
+
+def _common(new: ConstantWords, old: ConstantWords) -> ConstantWords:
+    return ConstantWords(min(new.head, old.head), min(new.tail, old.tail), new.words & old.words)
 
 
 def _agreeing(words: Sequence[Sequence[str]]) -> int:
@@ -90,14 +106,17 @@ def _agreeing(words: Sequence[Sequence[str]]) -> int:
     return len(list(takewhile(lambda column: len(set(column)) == 1, zip(*words, strict=False))))
 
 
-def constant_parts(value: Any, ends: Lines, secret_lines: Mapping[str, Sequence[str]]) -> str:
+def constant_parts(value: Any, constant: Lines, secret_lines: Mapping[str, Sequence[str]]) -> str:
     """Return a value with ``*`` for its varying parts. A Secret's value stays a single hash."""
     lines = list(lines_of(value, secret_lines))
-    if len(lines) != len(ends):
+    if len(lines) != len(constant):
         return f"({len(lines)} lines)"
-    for index, (head, tail) in enumerate(ends):
+    for index, (head, tail, shared) in enumerate(constant):
         if head != _ALL:
             words = WORD.findall(lines[index])
-            lines[index] = " ".join((*words[:head], "*", *words[len(words) - tail :]))
+            first, last = words[:head], words[len(words) - tail :]
+            # A generated value may contain separators, so positions in the middle mean nothing.
+            middle = sorted(((shared & Counter(words)) - Counter(first + last)).elements())
+            lines[index] = " ".join((*first, "*", *middle, *(["*"] if middle else ()), *last))
     text = "\n".join(lines)
     return digest(text.encode()) if value in secret_lines else text

@@ -27,7 +27,7 @@ BOOKKEEPING: Final = Exemption(
 )
 LAPSED: Final = Exemption(
     "lapsed-condition",
-    "A False condition that the other run lacks was True before, or is the cluster's own.",
+    "The other run lacks a status field that was reset, or a False condition of the cluster.",
 )
 IGNORED: Final = Exemption(
     "ignored",

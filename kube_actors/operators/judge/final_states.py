@@ -110,7 +110,7 @@ class Comparison:
             ends = (fields, self._records[run]), (expected, self._records[other])
             for path in differing(fields, expected):
                 difference = Difference(key, path, fields.get(path), expected.get(path))
-                if LAPSED in rules and _has_lapsed(key, path, ends):
+                if LAPSED in rules and (_has_lapsed(key, path, ends) or _is_cleared(difference)):
                     continue
                 if OPAQUE_FILE in rules and _is_unused_log(difference):
                     continue
@@ -123,6 +123,13 @@ def _is_unused_log(difference: Difference) -> bool:
     """Check for a log file that is empty in one run, because that run had nothing to log."""
     key, _, actual, expected = difference
     return key.resource == VOLUME_FILES and {actual, expected} == {EMPTY_FILE, LOG_FILE}
+
+
+def _is_cleared(difference: Difference) -> bool:
+    """Check for a custom status field that is "" or 0 in one run, and absent in the other."""
+    key, path, actual, expected = difference
+    is_empty = {repr(actual), repr(expected)} in ({"''", "None"}, {"0", "None"})
+    return is_empty and is_custom(key) and path.startswith(".status.") and "[" not in path
 
 
 def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> bool:

@@ -25,6 +25,7 @@ TEXTS = [
     '{{"token": "{0}", "pool": {1}}}',
     "server --pool={1} --token={0}",
     "postgres://app:{0}@db/shop?pool={1}",
+    "-Ddb.password={0} -Ddb.pool={1} -Dcluster.id={0}",
     "[client]\npassword={0} # pool {1}\n",
 ]
 
@@ -102,6 +103,14 @@ def test_a_generated_word_does_not_mask_the_rest_of_its_line(key, text):
     assert (difference.actual.count("#") == 1 and " " not in difference.actual) == (key == SECRET)
 
 
+@pytest.mark.parametrize(
+    ("value", "differs"), [("", False), (0, False), (False, True), ("timeout", True), (2, True)]
+)
+def test_a_status_field_that_was_reset_equals_an_absent_field(value, differs):
+    runs = writing(status(phase="Done", error=value)), writing(status(phase="Done"))
+    assert bool(Mask().compare(*runs)) == differs
+
+
 def test_a_varying_message_in_a_status_is_masked_whole():
     runs = [writing(status(message=text)) for text in ("synced by a", "synced by b", "waiting")]
     assert not Mask().learn(*runs[:2]).compare(runs[2], runs[0])
@@ -117,8 +126,9 @@ def test_a_password_inside_a_text_must_agree_with_its_copy(client, text):
     mask = Mask().learn(*runs)
     assert not mask.compare(run("cZs9oRb4u", "cZs9oRb4u"), runs[0])
     diverged = run("cZs9oRb4u", "dWt1pSc5t")
-    (difference,) = mask.compare(diverged, runs[0])
-    assert "cZs9oRb4u" not in str(difference)
+    differences = mask.compare(diverged, runs[0])
+    assert differences
+    assert "cZs9oRb4u" not in str(differences)
     assert not evolve(mask, ignored=("*.data.conf",)).compare(diverged, runs[0])
 
 
