@@ -48,7 +48,7 @@ def config_map(text):
         ("240", False),
     ],
 )
-def test_reserved_ip_block_is_recognized_in_its_usual_spellings(text, is_named):
+def test_the_reserved_240_address_block_is_recognized_in_its_usual_spellings(text, is_named):
     assert bool(prefer_private("namespaces", [config_map(text)]).reserved_mention) == is_named
 
 

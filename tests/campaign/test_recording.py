@@ -107,7 +107,7 @@ def test_arbitrary_text_is_parsed_or_rejected_without_a_crash(text: str) -> None
         Recording.from_json_lines(text)
 
 
-def test_close_window_sets_the_end_of_an_open_fault() -> None:
+def test_closing_a_fault_window_sets_its_end_time_in_the_recording() -> None:
     recording = Recording()
     open_window = recording.window(("a", "b"), 1.0, None, "partition")
     recording.close_window(open_window, 4.0)

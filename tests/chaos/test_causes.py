@@ -114,7 +114,7 @@ def test_an_event_is_quoted_with_the_manifest_field_that_causes_it(reason, messa
 
 
 @pytest.mark.parametrize(("changes", "end_s"), [({0: "aB", 90: "ab"}, 90), ({0: "ab"}, 11)])
-def test_an_event_lasts_until_its_pod_is_ready(changes, end_s):
+def test_a_warning_event_of_a_pod_counts_as_a_possible_cause_until_the_pod_is_ready(changes, end_s):
     event = {
         "metadata": {"creationTimestamp": "1970-01-01T00:00:10Z"},
         "involvedObject": {"kind": "Pod", "namespace": "default", "name": "web-1"},
@@ -184,7 +184,9 @@ def test_a_pre_stop_hook_and_shutdown_longer_than_the_grace_period_get_a_warning
 
 
 @pytest.mark.parametrize(("after", "targets"), [("bb", [("node/b",)]), ("cb", [])])
-def test_the_sweep_kills_the_node_onto_which_a_drain_moved_the_pods(after, targets):
+def test_single_fault_runs_include_killing_the_node_onto_which_a_drain_moved_the_pods(
+    after, targets
+):
     schedule = faults.Schedule([faults.Entry(1, faults.Drain("node/a"), 120)])
     drained = result_of(application(), {0: "ab", 9: after}, group="drain", schedule=schedule)
     runs = [found.schedule.entries for found in kills_after_moves(chaos.Plan([]), [drained])]
@@ -203,7 +205,7 @@ def test_a_spread_constraint_is_not_advised_if_a_drain_would_undo_the_spread():
     assert weakness.remedy.text.startswith("run the pods in more than 3 nodes")
 
 
-def test_the_seed_determines_the_fault_times_of_the_sweep():
+def test_the_seed_determines_when_the_single_fault_runs_inject_their_faults():
     def entries(seed):
         runs = sweep(chaos.Plan([]), application(), (), seed=seed)
         return [run.schedule.entries[0] for run in runs if not run.is_preparation]
@@ -236,7 +238,7 @@ def test_a_patch_that_changes_nothing_is_not_offered_as_a_remedy(unavailable):
 
 
 @pytest.mark.system
-def test_a_cluster_restart_exposes_a_webhook_deadlock_and_an_ordered_start():
+def test_a_cluster_restart_exposes_deadlocks_of_a_webhook_and_of_an_ordered_stateful_set():
     rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"]}
     hook = {
         "name": "gate.example.com",
@@ -270,7 +272,7 @@ def test_a_cluster_restart_exposes_a_webhook_deadlock_and_an_ordered_start():
 
 
 @pytest.mark.system
-def test_a_rollout_that_preempts_another_workload_is_named_as_the_cause():
+def test_an_outage_is_blamed_on_the_rollout_of_another_workload_that_preempted_its_pod():
     high = {
         "apiVersion": "scheduling.k8s.io/v1",
         "kind": "PriorityClass",

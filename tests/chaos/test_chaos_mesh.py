@@ -92,7 +92,7 @@ def read(tmp_path: Path, warnings: list[str]) -> Read:
         ),
     ],
 )
-def test_experiment_becomes_a_fault_and_an_unknown_field_is_rejected(
+def test_a_chaos_mesh_experiment_becomes_a_fault_and_an_unknown_field_is_rejected(
     read: Read, warnings: list[str], kind: str, spec: str, fault: faults.Fault
 ) -> None:
     assert read(f"{kind}Chaos", f"{ONE}, duration: 1m30s, {spec}") == (faults.Entry(0, fault, 90),)
@@ -192,7 +192,9 @@ async def test_faults_of_one_chaos_mesh_experiment_hit_the_same_pod(read: Read) 
         (f"'@every 40s', {FAIL}, concurrencyPolicy: Allow", [40, 80, 120]),
     ],
 )
-def test_schedule_starts_experiments_when_due(read: Read, spec: str, times: list[int]) -> None:
+def test_a_chaos_mesh_schedule_starts_its_experiments_when_they_are_due(
+    read: Read, spec: str, times: list[int]
+) -> None:
     assert [entry.at_s for entry in read("Schedule", f"type: PodChaos, schedule: {spec}")] == times
 
 
@@ -211,7 +213,7 @@ def workflow(**templates: str) -> str:
     return f"entry: main, templates: [{', '.join(listed)}]"
 
 
-def test_workflow_orders_its_steps_and_deadlines_cut_them_short(
+def test_a_chaos_mesh_workflow_runs_its_steps_in_order_and_deadlines_cut_them_short(
     read: Read, warnings: list[str]
 ) -> None:
     spec = workflow(

@@ -30,7 +30,7 @@ faults:
 """
 
 
-def test_a_failure_is_shrunk_and_its_command_replays_it(
+def test_a_failing_run_is_shrunk_and_the_printed_command_replays_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)

@@ -79,7 +79,7 @@ def advice(chart, name, remedy):
         ("web", remedies.probe_readiness, "add a readiness probe"),
     ],
 )
-def test_helm_values_are_offered_only_if_they_render_the_patch_and_nothing_else(
+def test_a_remedy_is_offered_as_helm_values_only_if_they_change_nothing_but_its_patch(
     chart, name, remedy, expected
 ):
     assert advice(chart, name, remedy) == expected

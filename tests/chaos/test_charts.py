@@ -80,7 +80,7 @@ def run_chart(directory, templates, *options):
 
 
 @pytest.mark.system("helm")
-def test_hooks_run_in_order_with_lookups_volumes_and_scripted_images(tmp_path):
+def test_helm_hooks_run_in_order_and_work_with_lookups_volumes_and_simulated_images(tmp_path):
     (machine := tmp_path / "machine").mkdir()
     (tmp_path / "before.yaml").write_text(BEFORE)
     volumes = [

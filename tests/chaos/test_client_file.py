@@ -31,7 +31,7 @@ async def copy_of(file, logs=None):
         tasks.cancel_scope.cancel()
 
 
-def test_settings_are_read_without_running_the_file(load):
+def test_settings_of_a_client_file_are_read_without_running_the_file(load):
     file = load(f'#!{sys.executable}\nimport missing\nSETTLE = "30s"\nWATCH: int = 5\n')
     assert (file.settle_s, file.watch_s, file.interpreter) == (30, 5, sys.executable)
 

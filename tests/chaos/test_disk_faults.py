@@ -94,7 +94,7 @@ def titles(wanted, provisioner=FUSE_PROVISIONER):
     return [e.title for e in found if e.schedule.entries[0].fault.spec.group in ("disk", "io")]
 
 
-def test_the_sweep_damages_a_disk_only_on_request():
+def test_single_fault_runs_corrupt_a_disk_only_if_the_user_asks_for_it():
     assert titles([]) == []
     assert titles(["io-error"]) == [
         f"failing syncs{cut} of {member} of db"
@@ -106,7 +106,7 @@ def test_the_sweep_damages_a_disk_only_on_request():
 
 
 @pytest.mark.parametrize("wanted", [["io"], ["disk", "pod-kill"]])
-def test_a_seed_damages_exactly_one_member(wanted):
+def test_a_random_schedule_damages_the_disk_of_exactly_one_member(wanted):
     for seed in range(30):
         plan = evolve(CHECKED, faults=wanted)
         entries = combination(plan, seed, application(), 1, (), {"disk-corrupt"}, [GROUP]).entries
@@ -122,7 +122,7 @@ def test_an_application_is_reinstalled_after_disk_damage_even_if_it_recovered():
     assert not is_damaged(slowed, judge_run(CHECKED, slowed))
 
 
-def test_failed_starts_count_only_after_the_faults_and_only_on_the_damaged_claim():
+def test_a_failed_pod_start_is_blamed_on_disk_damage_only_after_the_fault_and_on_that_claim():
     def pods(restarts, name="db-a", claim="data"):
         status = {"name": "main", "restartCount": restarts, "state": {"waiting": {}}}
         pod = {
@@ -161,7 +161,9 @@ def test_data_that_could_not_be_read_does_not_count_as_checked():
 
 
 @pytest.mark.parametrize(("survivor", "outcome"), [("ab", "passed"), ("a", "FAILED")])
-def test_the_data_of_a_pairs_undamaged_member_is_still_checked(survivor, outcome):
+def test_if_one_of_two_members_has_a_damaged_disk_the_data_of_the_other_is_still_checked(
+    survivor, outcome
+):
     result, lines = printed(CHECKED, refused(2, [f"! ! {survivor}"] * 5))
     assert lines[0] == f"fault: {outcome}"
     assert "acknowledged writes" in result.evidence.checked

@@ -72,7 +72,7 @@ def groups_of(app, packets):
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_the_primary_is_the_member_that_talks_to_all_others(seed):
+def test_the_primary_is_inferred_as_the_member_that_exchanges_packets_with_all_others(seed):
     members = pods("db", 5)
     primary, forwarder = Random(seed).sample(members, 2)
     packets = talk(combinations(members, 2)) | talk(((primary, m) for m in members), 10)
@@ -82,7 +82,7 @@ def test_the_primary_is_the_member_that_talks_to_all_others(seed):
     assert group.members[0] == f"pod/default/{primary}"
 
 
-def test_replicas_and_monitors_belong_to_a_group_and_clients_do_not():
+def test_replicas_and_their_monitors_form_a_replication_group_but_its_clients_do_not():
     app = application(main=(1, "db"), copy=(2, "db"), watch=(3, "watch"), proxy=(2, "proxy"))
     store = [*pods("main", 1), *pods("copy", 2)]
     packets = talk(product(pods("proxy", 2), store))
@@ -197,7 +197,7 @@ def test_a_primary_that_crashes_with_unreplicated_writes_stays_partitioned_while
     ("leaders", "from_clients", "crashed"),
     [((), 0, ["db-0", "db-1"]), (("pod/default/db-1",), 0, ["db-1"]), ((), 90, ["db-1"])],
 )
-def test_each_member_of_a_pair_gets_the_primary_crash_unless_the_primary_is_known(
+def test_both_members_of_a_pair_are_crashed_in_turn_unless_the_primary_is_known(
     leaders, from_clients, crashed
 ):
     app = evolve(application(db=(2, "db")), leaders=leaders)
@@ -217,7 +217,7 @@ def test_each_member_of_a_pair_gets_the_primary_crash_unless_the_primary_is_know
         ("", ("clock-skew",), {"clock-skew"}, 4),
     ],
 )
-def test_clock_jumps_are_injected_only_with_a_history_workload_or_on_request(
+def test_clock_jumps_are_injected_only_on_request_or_if_an_operation_history_is_checked(
     workload, wanted, possible, count
 ):
     app, _, groups = group_of(3)
@@ -231,7 +231,7 @@ def test_clock_jumps_are_injected_only_with_a_history_workload_or_on_request(
 
 
 @pytest.mark.parametrize("wanted", [(), ("operation",), ("scale-down",)])
-def test_a_group_is_scaled_down_only_if_the_fault_is_named(wanted):
+def test_a_replication_group_is_scaled_down_only_if_the_user_asks_for_that_fault(wanted):
     app, _, groups = group_of(3)
     plan = evolve(REAL, faults=wanted)
     swept = [each.schedule for each in sweep(plan, app, (), POSSIBLE, 0, groups)]
@@ -242,7 +242,7 @@ def test_a_group_is_scaled_down_only_if_the_fault_is_named(wanted):
 
 
 @pytest.mark.parametrize("limits", [Limits(), Limits(outage_s=30)])
-def test_random_faults_stop_a_majority_only_if_no_limit_is_set(limits):
+def test_random_faults_stop_a_majority_of_members_only_if_no_availability_limit_is_set(limits):
     app, _, groups = group_of(3)
     plan = evolve(REAL, limits=limits)
     schedules = [combination(plan, seed, app, 1, (), POSSIBLE, groups) for seed in range(30)]
@@ -334,7 +334,9 @@ def test_a_split_brain_is_found_on_virtual_time(is_safe, invariants, tmp_path):
     assert {each.invariant for each in split.violations} == invariants
 
 
-def test_a_leased_primary_loses_unreplicated_writes_only_in_a_crash(tmp_path):
+def test_a_primary_with_a_lease_loses_unreplicated_writes_in_a_crash_but_not_in_a_partition(
+    tmp_path,
+):
     rows, lease = {"db-0": b"", "db-1": b""}, {"holder": "db-0", "renewed_s": math.inf}
 
     async def serve(container):
@@ -372,7 +374,7 @@ def test_a_leased_primary_loses_unreplicated_writes_only_in_a_crash(tmp_path):
     assert found == {titles[0]: [], AHEAD: ["lost-writes"]}
 
 
-def test_a_group_depends_on_the_servers_that_its_pods_connect_to():
+def test_a_replication_group_depends_on_the_servers_that_its_pods_connect_to():
     async def serve(container):
         async def answer(scope, receive, send):
             if scope["type"] == "http":

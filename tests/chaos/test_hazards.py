@@ -100,7 +100,7 @@ def test_a_rollout_warns_of_each_hazard_but_not_for_a_correct_workload():
     assert traffic["unready"].reasons[NOT_LISTENING] > 30
 
 
-def test_a_connection_that_a_scripted_container_refuses_gets_a_warning():
+def test_a_connection_refused_by_a_container_whose_image_is_not_run_gets_a_warning():
     async def web(container):
         while True:
             for url in ("http://cache", "http://localhost:9000", "http://localhost:1"):
@@ -135,13 +135,13 @@ def test_the_load_balancer_drops_a_dead_node_after_its_health_checks():
         ("rancher.io/local-path", {}, "local"),
     ],
 )
-def test_the_kind_of_a_substitute_volume_follows_from_the_classs_provisioner(
+def test_the_provisioner_of_a_storage_class_decides_which_kind_of_volume_replaces_it(
     provisioner, parameters, kind
 ):
     assert volume_kind({"provisioner": provisioner, "parameters": parameters}) == kind
 
 
-def test_a_target_port_that_no_scripted_container_declares_or_probes_gets_a_warning():
+def test_a_service_target_port_that_no_simulated_container_declares_or_probes_is_warned_of():
     other = [{"port": 80, "targetPort": 8000}]
     probe = {"livenessProbe": {"tcpSocket": {"port": 8000}}}
     manifests = [

@@ -129,7 +129,7 @@ def test_without_fuse_a_power_cut_is_left_out_and_not_measured(home):
 
 
 @pytest.mark.parametrize("mode", ["fsync", "careless"])
-def test_the_sweep_exposes_a_server_that_ignores_failed_syncs(mode, home):
+def test_single_fault_runs_expose_a_server_that_ignores_failed_syncs(mode, home):
     result, text = run_server(program(home), home, mode, words="--fault io-error --sweep-only")
     assert "failing syncs of web: recovered" in text
     assert failures(result) == (["lost-writes"] if mode == "careless" else [])
@@ -159,7 +159,7 @@ http.server.HTTPServer(("", 80), Handler).serve_forever(60)
 """
 
 
-def test_the_sweep_exposes_a_server_that_keeps_failed_writes_only_in_memory(home):
+def test_single_fault_runs_expose_a_server_that_keeps_failed_writes_only_in_memory(home):
     words = "--fault disk-full --sweep-only"
     result, _ = run_server(program(home), home, "", words=words, source=FORGETFUL)
     assert failures(result) == ["lost-writes"]

@@ -41,7 +41,7 @@ def nodes_of(result):
 
 
 @pytest.mark.system
-def test_pods_get_the_nodes_of_the_placement_dry_run_whatever_the_clusters_seed():
+def test_pods_land_on_the_nodes_that_a_dry_run_chose_regardless_of_the_cluster_seed():
     nodes = [NodeSpec("process", f"node-{number}", cpu="4", memory="8Gi") for number in range(1, 6)]
     slots = Rehearsal(7, nodes, PLAN).execute()
     placement = Placement(slots)
@@ -63,13 +63,13 @@ def test_the_placement_dry_run_waits_for_the_last_pod_of_a_slow_stateful_set():
 @pytest.mark.parametrize(
     ("requests", "first"), [(None, "rollout-restart"), (REQUESTS, "kill")], ids=["no data", "data"]
 )
-def test_routine_faults_come_first_unless_data_is_checked(requests, first):
+def test_routine_faults_are_tried_first_unless_the_test_checks_for_lost_data(requests, first):
     experiments = sweep(evolve(REAL, requests=requests), baseline().application, (), {"pause"})
     assert experiments[0].schedule.entries[0].fault.name == first
 
 
 @pytest.mark.parametrize("possible", [{"pause", "partition"}, {"pause"}])
-def test_the_sweep_has_the_faults_that_reach_real_pods(possible):
+def test_single_fault_runs_use_the_faults_that_can_affect_real_pods(possible):
     experiments = sweep(REAL, baseline().application, {"cache"}, possible)
     inside = Counter(found.group for found in experiments if found.group.count("/") == 2)
     for name in ("container-exit", "pause", "partition"):

@@ -22,7 +22,7 @@ def exemptions(result):
     return {each.exemption.name for each in result.exempted}
 
 
-def test_a_rollout_that_a_quota_holds_up_fails_and_its_remedy_is_tried():
+def test_a_rollout_blocked_by_a_quota_fails_and_the_suggested_fix_is_tried():
     plan = plan_of([*app("web", 2), QUOTA], ROLLOUT)
     result = chaos.run_once(plan, 0)
     assert (result.violation.invariant, result.violation.object) == ("recovery", *ROLLOUT.targets)
@@ -42,7 +42,9 @@ def test_a_rollout_that_needs_another_node_passes_with_a_warning():
 @pytest.mark.parametrize(
     ("label", "failure"), [("kubernetes.io/hostname", "recovery"), ("pool", None)]
 )
-def test_a_stuck_rollout_is_excused_for_a_node_pool_but_not_for_a_pinned_node(label, failure):
+def test_a_rollout_without_room_is_excused_in_a_node_pool_but_not_if_pinned_to_one_node(
+    label, failure
+):
     port = {"ports": [{"containerPort": 80, "hostPort": 80}]}
     manifests = app("web", container=port, pod={"nodeSelector": {label: "first"}})
     nodes = [NodeSpec("simulated", "first", {"pool": "first"}), NodeSpec("simulated", "second")]
@@ -115,7 +117,7 @@ def test_a_server_that_stops_crashing_has_recovered(lives_s, faults_s):
     assert (result.violation, "recovered-crash" in exemptions(result)) == (None, True)
 
 
-def test_waiting_for_a_late_crash_does_not_lower_the_share_of_failed_requests():
+def test_extra_waiting_for_a_late_crash_does_not_dilute_the_share_of_failed_requests():
     def traffic(annotations):
         manifests = app("web", container=PROBE, annotations=SLOW | annotations)
         result = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=web]")), 0)

@@ -45,7 +45,7 @@ def test_the_report_shows_the_log_lines_near_the_fault_and_the_log_file_has_all(
 
 @pytest.mark.system("chromium")
 @pytest.mark.real_time
-def test_chromium_opens_a_log_at_the_fault_and_filters_it(tmp_path):
+def test_the_html_report_opens_a_log_at_the_time_of_the_fault_and_filters_it_in_chromium(tmp_path):
     hand = """<script>
     const box = document.querySelector(".lines"), input = document.querySelector(".logs input");
     document.body.dataset.gap = Math.round(box.querySelector(".anchor").offsetTop - box.scrollTop);
@@ -59,7 +59,9 @@ def test_chromium_opens_a_log_at_the_fault_and_filters_it(tmp_path):
 
 
 @pytest.mark.anyio
-async def test_a_noisy_start_does_not_push_the_faults_log_lines_over_the_size_limit(monkeypatch):
+async def test_many_startup_log_lines_do_not_crowd_the_lines_near_the_fault_out_of_the_report(
+    monkeypatch,
+):
     monkeypatch.setattr(logs, "LOG_CHARACTERS_MAX", 1000)
     kept = logs.Logs()
     kept.add("id", "web", "start\n" * 1000)
@@ -127,7 +129,7 @@ def test_an_error_overwrites_the_passing_report_of_an_earlier_command(tmp_path):
     assert "ended by an error" in (tmp_path / "report.html").read_text("utf-8")
 
 
-def test_a_limit_is_an_error_if_all_services_are_excluded():
+def test_an_availability_limit_is_an_error_if_all_services_are_excluded():
     result = conclude(PLAN, record(excluded=(WEB,)))
     with pytest.raises(ValueError, match="--exclude"):
         chaos.require_checked(chaos.Limits(outage_s=1), [result])

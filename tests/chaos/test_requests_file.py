@@ -57,18 +57,20 @@ def test_every_field_of_a_requests_file_is_parsed(tmp_path):
         (WRITE, READ, "watch: -1s", "line 3: watch: expected a duration"),
     ],
 )
-def test_an_error_names_the_line_and_the_field(write, read_, more, message, tmp_path):
+def test_an_error_in_a_requests_file_names_the_line_and_the_field(
+    write, read_, more, message, tmp_path
+):
     with pytest.raises(InputError, match=message):
         read(tmp_path, f"write: {{{write}}}\nread: {{{read_}}}\n{more}")
 
 
 @pytest.mark.parametrize("text", ["", "[]", f"write: {{{WRITE}}}"])
-def test_a_file_needs_a_write_and_a_read(text, tmp_path):
+def test_a_requests_file_must_define_a_write_and_a_read(text, tmp_path):
     with pytest.raises(InputError, match="read"):
         read(tmp_path, text)
 
 
-def test_a_single_status_and_the_braced_value_placeholder_are_accepted(tmp_path):
+def test_a_requests_file_accepts_a_single_status_code_and_a_value_placeholder_in_braces(tmp_path):
     text = """
     write: {url: "http://web/${VALUE}", status: 201, body: "${VALUE}x", headers: {a: "${VALUE}"}}
     read: {url: "http://web/"}

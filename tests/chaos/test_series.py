@@ -99,7 +99,7 @@ def test_a_store_that_keeps_losing_writes_is_reinstalled_before_the_next_fault(t
     assert ": recovered" in output
 
 
-def test_a_safe_store_gets_all_faults_without_being_reinstalled(tmp_path):
+def test_a_store_that_loses_no_writes_gets_all_faults_without_being_reinstalled(tmp_path):
     code, output = chaos_run(tmp_path, "safe", "--fault pause --sweep-only --report out")
     assert code == 0, output
     assert "5 of 5 runs of the sweep passed" in output

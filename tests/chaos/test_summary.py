@@ -13,7 +13,7 @@ from tests.chaos.judge import records
 from tests.chaos.test_verdict import app, plan_of
 
 
-def test_an_outage_that_breaks_no_limit_is_the_headline(tmp_path):
+def test_the_summary_headline_reports_an_outage_even_if_it_breaks_no_limit(tmp_path):
     manifests = [obj for name in ("a", "b", "c") for obj in app(name)]
     twin = manifests[1] | {"metadata": {"name": "a-headless"}}
     twin["spec"] = twin["spec"] | {"clusterIP": "None"}

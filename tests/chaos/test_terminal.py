@@ -79,7 +79,7 @@ def test_each_run_that_loses_data_prints_its_own_replay_command():
         assert log.lines(run(fault, violation=lost), "again")[-1] == "replay: again"
 
 
-def test_a_failed_check_is_printed_before_the_single_line_on_all_single_replicas():
+def test_outages_of_single_replicas_are_merged_into_one_line_after_the_other_failures():
     exceeded = [Violation("max-outage", "too long", object=f"service/default/{n}") for n in "ab"]
     down = run(faults.Kill("node/a"), violation=exceeded[0], further_violations=exceeded[1:])
     results = [down, stuck()]

@@ -58,7 +58,9 @@ def workload(kind, label="web", namespace="default", status=None, **spec):
         ([workload("Deployment", replicas=0), workload("StatefulSet", replicas=1)], False),
     ],
 )
-def test_a_service_counts_as_idle_only_if_its_workloads_should_have_no_pod(workloads, is_standby):
+def test_a_service_is_exempt_from_load_only_if_its_workloads_are_meant_to_have_no_pod(
+    workloads, is_standby
+):
     service = app("web")[1] | {"metadata": {"name": "web", "namespace": "default"}}
     objects = {f"{each['kind'].lower()}s": [each] for each in (service, *workloads)}
     assert (WEB in standby_services(objects)) == is_standby
@@ -91,12 +93,12 @@ def test_a_request_that_waits_through_an_outage_counts_as_outage_time_but_not_as
         ("example.com/ready-s", "soon", ""),
     ],
 )
-def test_an_invalid_simulate_annotation_gets_a_warning(key, text, warning):
+def test_an_invalid_annotation_for_simulating_a_pod_gets_a_warning(key, text, warning):
     found = list(ignored_annotations(app("web", annotations={key: text}), lambda _: False))
     assert [warning in each for each in found] == ([True] if warning else [])
 
 
-def test_a_simulate_annotation_without_effect_gets_a_warning():
+def test_an_annotation_for_simulating_a_pod_gets_a_warning_if_it_has_no_effect():
     annotations = {f"{PREFIX}ready-s": "3"}
     deployment, _ = app("web", annotations=annotations)
     deployment["metadata"]["annotations"] = annotations

@@ -130,14 +130,14 @@ def test_outages_during_a_node_kill_get_the_right_causes():
 
 @pytest.mark.system
 @pytest.mark.parametrize("fault", [faults.Partition, faults.Pause])
-def test_a_fault_on_a_pod_makes_the_loads_requests_fail(fault):
+def test_a_fault_on_a_pod_makes_the_load_generators_requests_fail(fault):
     result = chaos.run_once(plan_of([*app("web"), *app("other")], fault("pod[app=web]"), 5), 0)
     assert result.traffic["service/default/web"].worst == pytest.approx((1, 6), abs=0.11)
     assert result.traffic["service/default/other"].failed == 0
 
 
 @pytest.mark.system
-def test_computed_request_counts_equal_the_counts_of_really_sending_the_requests(monkeypatch):
+def test_calculated_request_counts_match_the_counts_from_actually_sending_each_request(monkeypatch):
     plan = plan_of(app("web", 2), faults.Kill("node/node-1"), 20.03)
     plan = evolve(plan, schedule=faults.Schedule([evolve(plan.schedule.entries[0], at_s=3.03)]))
     counted = chaos.run_once(plan, 0).traffic["service/default/web"]
@@ -184,7 +184,7 @@ time.sleep(1e6)
         *(pytest.param(bug, marks=pytest.mark.system) for bug in ("linearizability", "none")),
     ],
 )
-def test_properties_that_pods_report_are_checked(bug, tmp_path):
+def test_a_property_violation_that_a_pod_reports_about_itself_fails_the_run(bug, tmp_path):
     manifests = app("web", container={"command": ["python", "-c", REPORTER, bug]})
     cluster = {"images": {"web": PythonImage(tmp_path)}}
     result = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=web]"), cluster=cluster), 0)
@@ -199,7 +199,9 @@ def test_properties_that_pods_report_are_checked(bug, tmp_path):
 
 
 @pytest.mark.system("kubectl")
-def test_a_sweep_failure_can_be_replayed_and_its_suggested_patch_fixes_it(tmp_path, monkeypatch):
+def test_a_failing_single_fault_run_can_be_replayed_and_its_suggested_patch_fixes_it(
+    tmp_path, monkeypatch
+):
     monkeypatch.setenv("PATH", str(Path(KUBECTL).parent), prepend=os.pathsep)
     monkeypatch.chdir(tmp_path)
     Path("app.yaml").write_text(yaml.safe_dump_all(json.loads(json.dumps(app("web", 2)))))
@@ -250,7 +252,7 @@ def test_more_replicas_are_not_advised_for_a_service_that_selects_only_one_pod()
 
 
 @pytest.mark.system
-def test_a_deleted_bare_pod_fails_a_user_schedule_but_not_the_sweep():
+def test_deleting_a_bare_pod_fails_the_run_only_if_the_fault_is_in_a_user_schedule():
     pod = {"apiVersion": "v1", "kind": "Pod", **app("web")[0]["spec"]["template"]}
     plan = plan_of(
         [pod | {"metadata": {"name": "web"}}], faults.PodKill("pod/web"), faults=["pod-kill"]

@@ -44,7 +44,7 @@ POD = {
 }
 
 
-def test_the_load_requests_the_root_and_the_ports_probe_paths_with_their_host_header():
+def test_load_goes_to_the_root_page_and_the_probe_paths_with_the_probes_host_header():
     host = (("Host", "shop.example"),)
     ready = Page("/ready%20now?full=1", host, is_readiness=True)
     assert pages_of(POD, 8443) == [Page("/", host), ready]
@@ -69,7 +69,7 @@ def test_the_root_page_is_requested_with_the_host_name_of_the_ingress():
 @pytest.mark.parametrize(
     ("routed", "name"), [({}, "admin"), ({"name": "http"}, "http"), ({"number": 9090}, "metrics")]
 )
-def test_the_load_takes_the_port_and_the_paths_of_an_ingress(routed, name):
+def test_the_load_generator_uses_the_port_and_the_paths_of_an_ingress(routed, name):
     names = {"metrics": 9090, "admin": 81, "http": 80}
     spec = {"ports": [{"name": n, "port": port, "protocol": "TCP"} for n, port in names.items()]}
     backend = {"service": {"name": "web", "port": routed}}
@@ -354,7 +354,7 @@ app.run("0.0.0.0", 8080)
 
 
 @pytest.mark.system("nft", "redis-server")
-def test_a_flask_site_is_down_with_its_redis_by_default(tmp_path):
+def test_by_default_a_flask_site_is_reported_as_down_while_its_redis_is_down(tmp_path):
     container = {"image": "redis:7", "readinessProbe": {"tcpSocket": {"port": 6379}}}
     store, front = app("redis", container=container)
     front["spec"]["ports"] = [{"port": 6379}]

@@ -86,7 +86,7 @@ def test_lost_and_duplicated_writes_are_reported_but_late_or_unacknowledged_writ
     assert "of which 1 lost and 1 applied twice; 2 with an unknown outcome" in page
 
 
-def test_a_correct_store_passes_and_lists_what_was_checked(plan):
+def test_a_store_that_loses_no_writes_passes_and_the_result_lists_what_was_checked(plan):
     result = chaos.run_once(plan(store := Store()), 0)
     assert (result.violation, result.writes.acknowledged) == (None, store.count)
     assert "acknowledged writes" in result.evidence.checked
@@ -94,7 +94,7 @@ def test_a_correct_store_passes_and_lists_what_was_checked(plan):
 
 
 @pytest.mark.system
-def test_a_read_of_one_value_finds_a_late_duplicate(plan):
+def test_reading_values_one_at_a_time_finds_a_write_that_is_applied_again_later(plan):
     store = Store(
         lambda number: (200, [0, 15] if number == 8 else [0]),
         lambda store, rows: (200, rows) if rows else (404, [store.key]),

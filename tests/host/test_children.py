@@ -61,7 +61,7 @@ async def test_a_pod_fails_and_names_the_cause_if_its_exit_status_is_lost(monkey
 
 
 @pytest.mark.system
-def test_run_exits_with_its_commands_code():
+def test_kube_actors_run_returns_its_commands_exit_code_even_if_sigchld_is_ignored():
     run = [sys.executable, "-m", "kube_actors", "run", "--runtime", "simulated"]
     with subprocess.Popen([*run, "--", "sh", "-c", "exit 7"]) as process:
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)

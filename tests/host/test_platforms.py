@@ -64,7 +64,7 @@ def output_of(command: list[str]) -> list[str]:
 
 @pytest.mark.system
 @pytest.mark.parametrize(("platform", "fully_synced"), [("macos", "yes"), ("windows", "None")])
-def test_a_cluster_keeps_its_pods_on_disk_on_each_imitated_platform(
+def test_a_cluster_stores_its_data_on_disk_on_each_imitated_platform(
     platform: str, fully_synced: str, tmp_path: Path
 ) -> None:
     locked, phase, rejection, synced = output_of(on(platform, ON_DISK, tmp_path))
@@ -157,7 +157,7 @@ def test_only_an_unsupported_full_sync_is_replaced_by_fsync(
     assert synced == ([7] if falls_back else [])
 
 
-def test_a_file_is_allocated_and_written_without_positional_calls(
+def test_a_file_is_allocated_and_written_without_posix_fallocate_or_pwritev(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delattr(os, "posix_fallocate", raising=False)

@@ -255,7 +255,7 @@ def test_violation_with_only_four_or_only_five_nodes_fails_the_run(node, invaria
 @pytest.mark.parametrize(
     "node", [Majority, OnlyOddSizes, AlwaysTwo, AlwaysTwoAndSplitAtFive, SplitAtFive, RaisesAtFive]
 )
-def test_a_protocol_for_three_nodes_or_for_declared_sizes_passes(node):
+def test_a_protocol_that_supports_only_three_nodes_or_only_its_declared_sizes_passes(node):
     assert seeded(node, seeds=1).finding is None
 
 
@@ -271,7 +271,7 @@ def test_exception_during_calibration_is_a_finding_if_its_faults_are_enabled():
     assert (summary.finding, "measured the protocol" in summary.unchecked[0]) == (None, True)
 
 
-def test_every_output_format_reports_a_violation_seen_by_a_probe(tmp_path):
+def test_every_output_format_reports_a_violation_seen_during_calibration(tmp_path):
     words = ["lab", "run", f"{__file__}:MixesKeys", "--runs=1", "--json", f"--report={tmp_path}"]
     result = CliRunner().invoke(main, words)
     (warning,) = json.loads(result.stdout)["warnings"]
@@ -385,7 +385,7 @@ def test_a_search_that_would_check_nothing_is_refused():
 @pytest.mark.parametrize(
     "functions", [("read", "cas"), ("write", "cas"), ("write",), ("read",), ("cas",)]
 )
-def test_clients_send_only_the_listed_functions(functions):
+def test_clients_send_only_the_request_types_that_the_protocol_lists(functions):
     protocol = load_protocol(type("Narrow", (Server,), {"functions": functions}))
     outcome = simulate(protocol, 0, Schedule(), Setup(nodes=1, duration_s=0.5))
     assert {operation.request.function for operation in outcome.operations} == {*functions}
@@ -398,7 +398,9 @@ def test_a_workload_without_keys_gets_no_warning_about_keys():
 
 
 @pytest.mark.parametrize(("invariant", "excuse"), [("progress", "residual-cut"), ("agreement", "")])
-def test_unsafe_control_run_does_not_excuse_a_liveness_violation(invariant, excuse, monkeypatch):
+def test_a_liveness_violation_is_not_excused_by_a_comparison_run_that_violates_safety(
+    invariant, excuse, monkeypatch
+):
     def ending(name):
         return Outcome(Violation(name, "", 10), (), {}, 0, 0)
 
@@ -407,7 +409,7 @@ def test_unsafe_control_run_does_not_excuse_a_liveness_violation(invariant, excu
     assert promises.unpromised(load_protocol(Server), Setup(), stalled, 0.1) == excuse
 
 
-def test_run_and_explore_count_a_rejection_that_precedes_a_reply():
+def test_run_and_explore_report_a_rejected_write_that_still_takes_effect():
     class RejectsFirst(Server):
         def on_request(self, out, request):
             if request.function == "write":
@@ -486,7 +488,7 @@ def test_a_property_that_returns_a_collection_of_flags_is_an_error(kind, collect
     assert search(lambda nodes: [node for node in nodes if node.id == 1]).passed
 
 
-def test_log_entries_without_equality_are_an_error_and_no_violation():
+def test_log_entries_that_cannot_be_compared_raise_an_error_instead_of_a_violation():
     class Plain:
         def __init__(self, value):
             self.value = value

@@ -138,7 +138,7 @@ def harsh_schedule(seed, setup):
 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("source", [Witness, "multi-paxos", "abd", "epaxos"])
-def test_each_seeded_run_is_a_path_of_the_search_and_of_the_stepper(source, seed):
+def test_each_seeded_run_can_be_reproduced_by_the_exhaustive_search_and_the_stepper(source, seed):
     setup = Setup(duration_s=0.7, clients=1, think_s=lambda random: 0.05, timeout_s=0.1)
     protocol, schedule = load_protocol(source), harsh_schedule(seed, setup)
     simulation, watcher = Simulation(protocol, seed, setup), Inputs()
@@ -337,7 +337,7 @@ def test_the_stepper_offers_only_the_oldest_self_message_and_a_crash_loses_them_
         group.deliver(1, 1)
 
 
-def test_a_program_may_still_drop_or_reorder_local_messages_by_hand():
+def test_a_stepper_script_may_explicitly_drop_or_reorder_a_nodes_messages_to_itself():
     group = with_two_local_messages()
     group.deliver(1, 1, 2)
     assert "only by hand" in group.moment.note

@@ -152,7 +152,7 @@ class Snapshots(Node):
         out.reply(token)
 
 
-async def test_a_record_keeps_registers_and_attributes_that_are_not_fields(tmp_path):
+async def test_a_log_record_keeps_its_registers_and_non_field_attributes_across_a_restart(tmp_path):
     peers = [f"127.0.0.1:{free_ports(1)[0]}"]
     for request, result in ((("write", 7), None), (("read",), 107)):
         async with (

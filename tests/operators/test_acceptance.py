@@ -60,7 +60,9 @@ def test_faults_after_the_same_write_are_accepted_together(wrote: str, same: boo
 
 
 @pytest.mark.parametrize(("searched", "indexes"), [(True, [None, 0]), (False, [0, 1])])
-def test_accepted_findings_are_removed_only_if_the_search_ran(searched: bool, indexes: Any) -> None:
+def test_accepted_findings_are_dropped_from_the_verdict_only_if_the_fault_search_ran(
+    searched: bool, indexes: Any
+) -> None:
     old, new = finding(CRASH), finding(ERROR)
     results = [RunResult("", (), True, index) for index in (0, 1)]
     verdict = Verdict(Record(0), Mask(), [old, new], results=results)
@@ -69,7 +71,7 @@ def test_accepted_findings_are_removed_only_if_the_search_ran(searched: bool, in
     assert [run.finding for run in verdict.results] == indexes
 
 
-def test_a_new_symptom_does_not_hide_behind_an_accepted_cause() -> None:
+def test_a_new_symptom_is_not_accepted_just_because_a_finding_with_its_cause_is_accepted() -> None:
     old, new = finding(CRASH), finding(CRASH, ".data.other")
     grouped = evolve(old, also=(Trigger(new.faults, "", "", cause=new.cause),))
     assert old.explains(new)

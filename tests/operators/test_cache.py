@@ -67,7 +67,7 @@ def test_changed_options_or_environment_invalidate_the_cache(
     [b"[", b"3", pickle.dumps(Record(7)), rb'{"\u0000type": "Path", "content": "a"}'],
     ids=["cut", "number", "pickle", "class"],
 )
-def test_a_damaged_or_foreign_entry_is_ignored(tmp_path: Path, content: bytes) -> None:
+def test_a_damaged_or_unrecognized_cache_entry_is_ignored(tmp_path: Path, content: bytes) -> None:
     for name in ("run", "progress"):
         (tmp_path / name).write_bytes(zlib.compress(content))
     assert (Cache(tmp_path).load("run"), Cache(tmp_path).turn("a")) == (None, 0)

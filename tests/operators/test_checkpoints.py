@@ -104,7 +104,9 @@ def run_forked_and_from_boot(
 
 
 @pytest.mark.system
-def test_a_forked_run_equals_the_run_from_boot(from_boot: list[object]) -> None:
+def test_a_run_forked_from_a_checkpoint_equals_the_same_run_from_boot(
+    from_boot: list[object],
+) -> None:
     planned = [
         [InjectionPoint("api-status:500", 0, "list", "databases", 1)],
         [InjectionPoint("crash-after", 1, "create", "configmaps", 1)],
@@ -198,7 +200,7 @@ def test_forks_do_not_share_temporary_files(folder: Path, from_boot: list[object
     ids=["does not repeat itself", "has restarted"],
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_an_operator_that_cannot_be_replayed_is_forked_before_it_starts(
+def test_a_nondeterministic_operator_is_forked_from_a_checkpoint_taken_before_it_starts(
     folder: Path, from_boot: list[object], start: str, reconcile: str
 ) -> None:
     test = write_operator(folder, start, reconcile)
@@ -209,7 +211,7 @@ def test_an_operator_that_cannot_be_replayed_is_forked_before_it_starts(
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_run_with_other_steps_is_forked_unless_its_seed_differs_or_the_checkpoint_died(
+def test_a_checkpoint_is_reused_for_other_steps_unless_the_seed_differs_or_it_has_died(
     folder: Path, from_boot: list[object]
 ) -> None:
     test = write_operator(folder)
@@ -234,7 +236,9 @@ def test_a_run_with_other_steps_is_forked_unless_its_seed_differs_or_the_checkpo
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_generated_scenarios_are_forked(folder: Path, from_boot: list[object]) -> None:
+def test_runs_of_generated_scenarios_are_forked_from_a_checkpoint(
+    folder: Path, from_boot: list[object]
+) -> None:
     operator = write_operator(folder).operator
     test = OperatorTest(operator, setup=SETUP, example=RESIZE, schedules=1)
     verdict = search_scenarios(test, scenarios="delete", budget=2)
@@ -273,7 +277,7 @@ stop.set()
 
 
 @pytest.mark.system
-def test_an_xdist_worker_is_forked_unless_it_has_another_thread() -> None:
+def test_runs_fork_from_a_checkpoint_in_an_xdist_worker_unless_it_has_an_extra_thread() -> None:
     group = execnet.Group()
     try:
         worker = group.makegateway("popen//execmodel=main_thread_only")

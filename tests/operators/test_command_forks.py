@@ -20,7 +20,7 @@ from tests.operators.widgets import manifests, widget
 
 
 @pytest.mark.linux("operators as commands")
-def test_command_on_the_machines_network_is_not_forked() -> None:
+def test_an_operator_command_on_the_host_network_is_not_forked_from_a_checkpoint() -> None:
     assert not checkpoints.can_fork(OperatorTest(Command("true")))
 
 
@@ -74,7 +74,7 @@ def test_forked_commands_get_more_parallel_jobs_by_default(
 
 
 @pytest.mark.linux("operators as commands")
-def test_a_violation_that_only_the_long_confirmation_run_shows_is_a_warning(
+def test_a_violation_seen_only_in_the_longer_repeat_of_a_run_is_a_warning(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     changed, direct, crashed = (writing(data(size=size)) for size in "122")

@@ -33,7 +33,9 @@ def next_commands(result: Result) -> list[str]:
 
 @pytest.mark.system
 @pytest.mark.parametrize("runs", ["--explore --fault conflict", f"--seed 3 --inject {CONFLICT}"])
-def test_the_next_command_fails_after_an_edit_that_only_adds_a_request(runs: str) -> None:
+def test_the_suggested_rerun_still_finds_the_bug_after_the_operator_gains_an_extra_request(
+    runs: str,
+) -> None:
     commands = next_commands(invoke(f"{TEST} {runs} --findings 1"))
     assert commands[-1] == f"{TEST} --no-cache --jobs 1 --explore --fault conflict"
     assert [f"--seed 3 --inject {CONFLICT}" in each for each in commands[:-1]] == (

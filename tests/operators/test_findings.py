@@ -106,7 +106,9 @@ def test_the_last_exception_is_found_in_the_log(log: str, message: str | None) -
         ('{"retries":1,"success":true}', {"phase": "Running"}, ""),
     ],
 )
-def test_an_unfinished_object_is_an_unmet_goal(annotation: str, status: Any, message: str) -> None:
+def test_an_object_that_never_becomes_ready_is_reported_as_unfinished_work(
+    annotation: str, status: Any, message: str
+) -> None:
     key = Key("example.com", "widgets", "n", "a")
     widget = {"metadata": {"annotations": {"kopf.zalando.org/made": annotation}}, "status": status}
     record = Record(0, [Moment(0, 1, Change(1, key, None, widget))], {key: widget})

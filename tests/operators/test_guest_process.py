@@ -168,7 +168,9 @@ def test_interpreter_start_failure_includes_its_output(folder: Path) -> None:
         run(folder, "", hash_seed="none")
 
 
-def test_guest_sees_its_arguments_and_files_but_no_host_modules(folder: Path) -> None:
+def test_the_operator_process_sees_its_arguments_and_files_but_no_modules_of_the_host(
+    folder: Path,
+) -> None:
     text = """
 import os, pathlib, sys
 print(sys.argv[1:], os.listdir("/no/such"), pathlib.Path("/no/such/folder/tls.key").read_text())

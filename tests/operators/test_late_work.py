@@ -11,7 +11,7 @@ from tests.operators.scripts import ORDER, QUICK, script
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_grace_period_that_spans_two_steps_is_awaited_in_every_run(folder):
+def test_every_run_waits_for_an_operator_delay_that_lasts_across_two_test_steps(folder):
     main = """
     age = 0
     for names in polls():
@@ -28,7 +28,7 @@ def test_a_grace_period_that_spans_two_steps_is_awaited_in_every_run(folder):
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_late_object_is_awaited_although_another_object_of_its_resource_came_earlier(folder):
+def test_a_run_waits_for_an_object_created_late_even_if_one_of_its_kind_came_earlier(folder):
     main = """
     age = 0
     for names in polls():
@@ -44,7 +44,7 @@ def test_a_late_object_is_awaited_although_another_object_of_its_resource_came_e
 
 
 @pytest.mark.parametrize("resource", OUTSIDE_API)
-def test_a_step_lasts_until_its_last_write_outside_the_api(resource):
+def test_the_learned_duration_of_a_step_includes_late_writes_outside_the_kubernetes_api(resource):
     late = Change(-1, Key("", resource, "", "a"), None, {"metadata": {}})
     record = Record(0, [Moment(1, 1, StepTaken("apply")), Moment(21, 1, late)])
     test = OperatorTest(never_run(), steps=[ORDER])

@@ -118,7 +118,7 @@ def test_a_user_without_root_finds_a_crash_bug_in_an_operator_image(
         assert re.search("kube-actors test --operator-image .*--runtime oci.* --inject", output)
 
 
-def test_the_charts_sample_is_tested_although_its_pods_image_is_missing() -> None:
+def test_a_charts_sample_resource_is_tested_even_if_the_image_of_its_pod_is_missing() -> None:
     code, output = search("--runtime=oci", "--scenario=steps", "--runs=0", "--set=sidecar=none:1")
     assert code == 0, output
     assert "apply widget/offered" in output
@@ -138,7 +138,7 @@ def test_a_sidecar_without_its_image_fails_a_strict_test() -> None:
 
 
 @pytest.mark.parametrize("has_other_ids", [False, True])
-def test_the_notes_name_the_settings_that_have_no_effect(
+def test_notes_name_the_settings_of_the_operators_pod_that_have_no_effect(
     monkeypatch: pytest.MonkeyPatch, has_other_ids: bool
 ) -> None:
     monkeypatch.setattr(standalone_pod, "has_other_ids", lambda: has_other_ids, raising=False)

@@ -200,7 +200,9 @@ def test_the_cache_forgets_runs_when_an_image_changes(project: Path) -> None:
     assert Cache(project / "cache").load("slot") is None
 
 
-def test_an_exec_call_excuses_a_difference_only_if_the_pods_are_simulated() -> None:
+def test_an_operators_exec_into_a_pod_excuses_a_state_difference_only_if_pods_are_simulated() -> (
+    None
+):
     moments = [Moment(0, 1, Traced(at_s=0, verb="create", resource="pods/exec", code=101))]
     assert outside_calls(Record(0, moments=moments)) == {"pods/exec"}
     assert outside_calls(Record(0, moments=moments, images={})) == set()
@@ -285,7 +287,7 @@ def test_a_real_pod_that_never_gets_ready_is_unfinished_work(
 
 @pytest.mark.system("runc", "busybox", "nft", "kubectl")
 @pytest.mark.parametrize("is_calling", [False, True])
-def test_endless_failed_calls_to_a_real_pod_are_an_unmet_goal_but_its_probes_are_not(
+def test_endless_failed_operator_calls_to_a_real_pod_are_reported_but_failed_probes_are_not(
     project: Path, is_calling: bool
 ) -> None:
     store_image(project, busybox(), Cmd=["sleep", "1000"])

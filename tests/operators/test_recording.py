@@ -209,7 +209,7 @@ def test_a_mistake_in_a_scenario_file_is_named_with_its_line(text, problem, tmp_
         parse_steps([tmp_path / "s.yaml"])
 
 
-def test_direct_creation_includes_the_patches(tmp_path):
+def test_creating_the_final_spec_directly_includes_the_scenarios_patch_steps(tmp_path):
     steps = [{"apply": config("a", data={"x": "1"})}, {"patch": config("a", data={"y": "2"})}]
     (tmp_path / "s.yaml").write_text(render(list(map(Entry, steps))))
     (step,) = direct_steps(parse_steps([tmp_path / "s.yaml"]))
@@ -379,7 +379,9 @@ def test_a_client_that_installs_the_operator_adds_no_step_to_the_scenario(
 
 
 @pytest.mark.system("kubectl")
-def test_a_recording_that_drafts_stand_ins_answers_every_call(folder, tmp_path):
+def test_every_outgoing_call_gets_a_response_while_a_recording_drafts_stand_in_rules(
+    folder, tmp_path
+):
     main = """
     any(polls()), urllib.request.urlopen("http://idp.test/users")
     api(MAPS, {"metadata": {"name": "answered"}}), time.sleep(999)
@@ -395,7 +397,7 @@ def test_a_recording_that_drafts_stand_ins_answers_every_call(folder, tmp_path):
     assert "idp.test/users" in (tmp_path / "new.yaml").read_text()
 
 
-def test_a_client_can_create_input_objects_that_the_test_had_already_installed():
+def test_recording_the_creation_of_a_preinstalled_object_adds_a_delete_step_before_it():
     session, sample = Session(), config("a", data={"x": "1"})
     session.store("a", sample)
     session.call("patch", "a", sample)

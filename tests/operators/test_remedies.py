@@ -21,7 +21,7 @@ from tests.operators.widgets import manifests
         ("dial tcp", "--save-stand-ins"),
     ],
 )
-def test_a_remedy_for_an_image_names_no_option_that_is_given_or_invalid(
+def test_advice_for_a_missing_image_omits_options_that_are_already_given_or_do_not_apply(
     log: str, remedy: str
 ) -> None:
     deployment = read_deployment(manifests(), namespace="ops", no_args=True)
@@ -33,5 +33,5 @@ def test_a_remedy_for_an_image_names_no_option_that_is_given_or_invalid(
     assert not {"--from", "--interpreter", "--no-args", "--runtime"} & {*text.split()}
 
 
-def test_a_command_without_manifests_is_told_to_give_them() -> None:
+def test_start_failure_of_an_operator_without_manifests_advises_the_from_option() -> None:
     assert "--from" in describe_start_failure(Record(0), OperatorTest(Command("true")))

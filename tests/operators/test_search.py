@@ -27,7 +27,9 @@ from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test, short_te
 
 
 @pytest.mark.system
-def test_first_points_cover_every_fault_and_a_correct_operator_survives_them() -> None:
+def test_the_first_injection_points_cover_every_fault_and_a_correct_operator_survives_them() -> (
+    None
+):
     verdict = search(
         example_test("swallowed_conflict", fixed=True), explore=range(1, len(FAULTS) + 1)
     )

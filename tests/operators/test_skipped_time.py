@@ -45,7 +45,7 @@ def test_leader_election_acquires_and_keeps_the_lease_while_idle_time_is_skipped
 
 
 @pytest.mark.system
-def test_every_command_operator_skips_idle_time_unless_it_has_a_pace():
+def test_an_operator_run_as_a_command_skips_idle_time_unless_the_pace_option_is_set():
     assert Command("make run").skips_idle == (not skipping_obstacle())
     assert not Command("make run", skip_idle=False).skips_idle
     assert not Command("make run", pace=2).skips_idle

@@ -96,7 +96,9 @@ async def database(scope: Any, receive: Any, send: Any) -> None:
 
 
 @pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.system)])
-def test_an_operator_reaches_stand_ins_and_operands_only(folder: Path, real_time: bool) -> None:
+def test_an_operator_can_reach_only_scripted_stand_in_servers_and_the_pods_it_manages(
+    folder: Path, real_time: bool
+) -> None:
     text = """
 while call("http://db/role") != "primary":
     time.sleep(0.2)

@@ -157,7 +157,7 @@ def test_race_is_reported_without_blaming_a_fault() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_path_dependence_revealed_by_a_fault_is_blamed_on_the_fault_free_run() -> None:
+def test_path_dependence_that_a_fault_reveals_is_reported_as_a_bug_that_needs_no_fault() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         size = str(database["spec"]["size"])
         await client.apply(child(database, f"size-{size}"))
@@ -218,7 +218,7 @@ def test_timed_change_during_the_restart_does_not_violate_idempotence() -> None:
 
 
 @pytest.mark.system
-def test_unschedulable_pod_is_a_goal_finding_in_strict_mode() -> None:
+def test_an_unschedulable_pod_is_a_finding_in_strict_mode() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         spec = {"containers": [{"name": "c", "image": "any"}], "nodeSelector": {"disk": "none"}}
         await client.apply(child(database, "server", "Pod", spec=spec))
@@ -229,7 +229,7 @@ def test_unschedulable_pod_is_a_goal_finding_in_strict_mode() -> None:
 
 
 @pytest.mark.system
-def test_unschedulable_pod_from_the_setup_causes_no_goal_warning() -> None:
+def test_an_unschedulable_pod_from_the_setup_manifests_causes_no_warning() -> None:
     spec = {"containers": [{"name": "c", "image": "any"}], "nodeSelector": {"disk": "none"}}
     template = {"metadata": {"labels": {"app": "a"}}, "spec": spec}
     other: Object = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "other"}}

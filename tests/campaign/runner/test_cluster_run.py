@@ -41,7 +41,7 @@ class ScheduledRun(ClusterRun):
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
-def test_faults_are_timed_from_the_end_of_the_set_up_and_counted(backend):
+def test_fault_times_count_from_the_end_of_the_setup_and_injected_faults_are_counted(backend):
     spans, evidence, _ = ScheduledRun(KILL, backend=backend).execute()
     assert spans == [(1, 3)]
     assert evidence.lines()[::2] == ["injected: 1 fault (kill ×1); 1 withheld", "checked: recovery"]

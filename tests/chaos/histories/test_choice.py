@@ -55,7 +55,9 @@ def test_client_functions_and_model_option_select_the_workload(source, model, wo
         "from store import connect\nfrom library import cas",
     ],
 )
-def test_optional_functions_are_found_behind_packages_and_assignments(source, tmp_path):
+def test_client_functions_are_found_even_if_imported_from_a_package_or_assigned_to_a_name(
+    source, tmp_path
+):
     (tmp_path / "store").mkdir()
     files = {
         "client.py": source,

@@ -202,7 +202,7 @@ MODELS = ["register", "list-append", "lock", "queue", "unique-ids"]
 
 @pytest.mark.parametrize("seed", range(2))
 @pytest.mark.parametrize("model", MODELS)
-async def test_a_correct_store_passes_in_consecutive_runs(model, seed):
+async def test_a_correct_store_passes_consecutive_runs_without_being_reset(model, seed):
     clients = clients_of(store := Store(), model, seed)
     assert await clients.begin(60) is None
     for _ in range(3):
@@ -223,7 +223,7 @@ async def test_an_unlocked_read_modify_write_fails_without_any_fault(model):
 
 
 @pytest.mark.parametrize("model", MODELS)
-async def test_data_lost_in_a_crash_is_also_detected_in_the_second_run_of_a_series(model):
+async def test_data_lost_in_a_crash_is_also_detected_in_a_second_run_on_the_same_store(model):
     clients = clients_of(store := Forgetful(), model)
     await clients.begin(60)
     assert (await run(clients, store, crashes=False))[0].anomaly is None
@@ -253,7 +253,7 @@ async def test_the_loss_of_any_key_is_found_after_a_long_outage(model, seed):
     assert (await run(clients, store, down_s=100))[0].anomaly is not None
 
 
-async def test_an_append_that_was_never_stored_fails_even_if_it_can_be_ordered_last():
+async def test_an_acknowledged_append_that_was_never_stored_is_reported_as_a_lost_append():
     class Drops(Store):
         async def transact(self, steps):
             is_dropped = len(steps) == 1 and steps[0][0] == "append"
@@ -264,7 +264,7 @@ async def test_an_append_that_was_never_stored_fails_even_if_it_can_be_ordered_l
     assert (await run(clients, store, crashes=False))[0].anomaly.name == "lost-append"
 
 
-async def test_a_key_that_can_no_longer_be_read_leaves_the_history_unknown():
+async def test_the_history_verdict_is_unknown_if_a_key_can_no_longer_be_read():
     class Damaged(Store):
         async def get(self, key):
             if key in getattr(self, "damaged", ()):
@@ -303,7 +303,7 @@ async def test_queue_elements_that_clients_prefetched_are_not_reported_as_lost()
     assert (audit.anomaly, audit.doubt) == (None, "")
 
 
-async def test_clients_retry_a_lock_of_the_old_primary_on_the_new_primary():
+async def test_a_lock_lost_in_a_failover_is_found_by_acquiring_it_again_on_the_new_primary():
     clients = clients_of(store := Store(), "lock")
     await clients.begin(60)
     await clients.overlap(keeps_lock=True)
@@ -324,7 +324,7 @@ async def test_a_duplicate_queue_delivery_is_reported_but_does_not_fail():
 
 
 @pytest.mark.parametrize("model", ["register", "queue"])
-async def test_bound_clients_reach_every_member_and_standbys_may_swap_roles(model):
+async def test_clients_pinned_to_members_reach_every_member_and_survive_a_change_of_primary(model):
     clients = clients_of(store := WithStandbys(), model, connect=("address",))
     assert await clients.begin(60) is None
     audit, _, failure = await run(clients, store)
@@ -406,7 +406,7 @@ class Ticks(Ascending):
     ("name", "functions"), [("Ascending", {"generate": ()}), ("Ticks", {"tick": ("value",)})]
 )
 @pytest.mark.parametrize(("kind", "is_valid"), [(Store, True), (Forgetful, False)])
-async def test_a_custom_workload_class_checks_its_own_or_the_client_files_operations(
+async def test_a_custom_workload_class_checks_operations_that_it_or_the_client_file_generates(
     name, functions, kind, is_valid, tmp_path
 ):
     (tmp_path / "own.py").write_text(OWN_MODEL, encoding="utf-8")

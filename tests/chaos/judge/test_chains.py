@@ -131,7 +131,9 @@ def site_and_stores(seconds, reason=ERROR, changes=None, stores=("db",), **field
         ),
     ],
 )
-def test_a_site_depends_on_a_store_if_its_failures_begin_during_the_stores_outage(record, cause):
+def test_a_service_depends_on_a_database_if_its_failures_begin_during_the_database_outage(
+    record, cause
+):
     assert of_site(record).cause == cause
 
 
@@ -188,7 +190,7 @@ def test_a_remedy_is_marked_untried_until_it_has_been_tried():
 
 
 @pytest.mark.parametrize(("events", "advice"), [([], ""), ([event("Killing", KILLING, 40)], "own")])
-def test_a_liveness_probe_that_needs_the_store_gets_a_remedy(events, advice):
+def test_a_liveness_probe_that_fails_while_the_database_is_down_gets_a_remedy(events, advice):
     result = conclude(PLAN, site_and_stores(range(11, 90), objects={"events": events}))
     (row,) = (row for row in chaos.worst_rows([result]) if row.weakness.subject == SITE)
     assert (bool(row.advice), advice in row.advice) == (bool(advice), True)

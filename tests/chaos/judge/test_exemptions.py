@@ -322,13 +322,13 @@ def test_each_exemption_is_listed_tested_and_documented():
         (faults.DnsError(POD), True, ["error"]),
     ],
 )
-def test_a_fault_may_miss_real_pods_only_if_earlier_releases_accepted_that(
+def test_a_fault_that_cannot_be_injected_into_real_pods_is_an_error_unless_exempted(
     fault, is_unsupported, failures
 ):
     assert outcome(REAL, record(withheld=withheld(fault, is_unsupported))) == failures
 
 
-def test_final_reads_continue_while_every_third_read_has_a_duplicate():
+def test_reading_after_recovery_continues_while_every_third_read_has_a_duplicate():
     history = reads("aab", "ab", "ab", "aab", "ab")
     assert reads_left_s(PLAN.requests, history) > 0
 

@@ -54,7 +54,9 @@ def limited(outage_s):
         "one fails",
     ],
 )
-def test_final_reads_continue_until_a_loss_persists_or_the_reads_stay_correct(rounds, left_s):
+def test_reading_after_recovery_continues_until_a_loss_persists_or_reads_stay_correct(
+    rounds, left_s
+):
     assert reads_left_s(REQUESTS, reads(*rounds)) == left_s
 
 
@@ -107,7 +109,9 @@ EXIT, KILL = injected(faults.ContainerExit(POD), 5), injected(faults.Kill(NODE),
         ([EXIT], [ended(90, reason=LOST)], [90]),
     ],
 )
-def test_a_fault_explains_one_exit_of_each_container_that_it_ends(injections, exits, crashes_s):
+def test_only_one_exit_of_each_container_that_a_fault_kills_is_excused_from_being_a_crash(
+    injections, exits, crashes_s
+):
     crashes = find_crashes(record(injections=tuple(injections), exits=tuple(exits)))
     assert [crash.seen_s for crash in crashes] == crashes_s
 
@@ -224,7 +228,7 @@ def test_a_stall_of_the_host_machine_neither_passes_nor_fails_an_outage_limit():
         (CpuWait(40, 70, 24), 10, False, False),
     ],
 )
-def test_an_outage_is_not_blamed_on_pods_that_waited_for_a_processor(
+def test_an_outage_while_pods_were_starved_of_host_cpu_is_not_blamed_on_the_application(
     wait, limit_s, is_spoilt, is_noted
 ):
     found = record(traffic=down(range(10, 40)), cpu_waits=(wait,))

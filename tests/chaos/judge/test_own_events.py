@@ -36,7 +36,9 @@ def event(reason, message, first_s, last_s=None, pod="web-0"):
         (event("FailedMount", "no such secret", 3), False),
     ],
 )
-def test_only_simulator_notices_and_probe_failures_of_a_paused_pod_are_filtered_out(found, is_ours):
+def test_only_simulator_events_and_probe_failures_of_paused_pods_are_left_out_of_the_causes(
+    found, is_ours
+):
     kept = without_own_events(record(objects={"events": [found]}))["events"]
     assert kept == ([] if is_ours else [found])
 

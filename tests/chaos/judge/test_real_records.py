@@ -85,7 +85,7 @@ def run(restart):
     return evolve(plan, cluster={}), record
 
 
-def test_a_lagging_replica_passes_and_is_named_in_the_output():
+def test_a_replica_that_catches_up_late_passes_and_is_named_in_the_output():
     result = conclude(*run("catches up"))
     assert (result.violation, result.crashes) == (None, [])
     assert ("lagging-replica", "pod/default/shop-1") in [(e.name, s) for e, s in result.exempted]
@@ -107,7 +107,7 @@ def test_the_log_of_a_container_that_cannot_start_is_quoted():
 
 
 @pytest.mark.parametrize("restart", ["catches up", "forgets", "fails"])
-def test_a_saved_record_gets_the_same_verdict(restart, tmp_path):
+def test_a_saved_run_of_real_pods_gets_the_same_verdict_when_it_is_judged_again(restart, tmp_path):
     plan, record = run(restart)
     write_record(tmp_path / "run.json.gz", Record(0))
     again = read_record(write_record(tmp_path / "run.json.gz", record))

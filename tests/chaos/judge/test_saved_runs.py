@@ -19,7 +19,7 @@ def reasons(record):
     return {event["reason"] for event in record.objects["events"]}
 
 
-def test_a_rollout_stuck_on_a_file_lock_is_not_blamed_on_a_simulator_notice():
+def test_a_rollout_stuck_on_a_file_lock_is_not_blamed_on_an_event_from_the_simulator():
     """The rollout of a server that locks a file on its claim, and requests CPU, without root."""
     record = saved("locked-file")
     assert "NotEnforced" in reasons(record)

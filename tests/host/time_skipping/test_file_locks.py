@@ -75,7 +75,7 @@ def test_a_timeout_does_not_fire_early_while_an_untraced_process_holds_the_lock(
         assert "waits for a file lock that a program outside holds" in status.notes[0]
 
 
-def test_jumps_stop_once_only_an_untraced_lock_holder_is_left():
+def test_time_skipping_stops_once_only_an_untraced_process_holds_the_lock():
     script = """
         shared = take("POSIX", is_shared=True)
         child = take_in_child("POSIX")

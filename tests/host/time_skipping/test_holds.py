@@ -48,7 +48,7 @@ def test_a_timeout_does_not_fire_early_while_a_process_is_working(work, tmp_path
 
 
 @pytest.mark.parametrize("family", [socket.AF_INET, socket.AF_UNIX], ids=["TCP", "Unix"])
-def test_a_connection_to_an_untraced_peer_prevents_jumps_and_is_reported(family):
+def test_a_connection_to_an_untraced_peer_prevents_time_skipping_and_is_reported(family):
     with socket.socket(family) as server:
         server.bind(("127.0.0.1", 0) if family == socket.AF_INET else "")
         server.listen()
@@ -65,7 +65,7 @@ def test_a_connection_to_an_untraced_peer_prevents_jumps_and_is_reported(family)
     assert note.endswith(", outside the cluster")
 
 
-def test_an_unsupported_wait_prevents_jumps_and_is_reported():
+def test_an_unsupported_kind_of_wait_prevents_time_skipping_and_is_reported():
     _, status = skipped("""
         import ctypes
         libc, context, events = ctypes.CDLL(None), ctypes.c_long(), (ctypes.c_long * 4)()
@@ -106,7 +106,7 @@ def test_no_time_is_skipped_inside_a_real_time_only_block():
     assert (lines, status.jumps) == (["0"], 1)
 
 
-def test_waits_end_late_only_inside_a_coarse_jumps_block():
+def test_waits_may_end_late_only_inside_a_block_that_allows_coarse_clock_jumps():
     _, status = skipped("""
         with time_skipping.coarse_jumps(100_000):
             time.sleep(1000)
@@ -176,7 +176,7 @@ def test_a_skipped_time_block_runs_in_real_time_if_the_self_test_fails(monkeypat
 
 
 @pytest.mark.parametrize("rate", [0.5, 3])
-def test_a_drifting_process_waits_and_reads_by_its_own_clock_also_after_exec(rate):
+def test_a_process_with_clock_drift_sleeps_and_reads_time_by_its_own_clock_even_after_exec(rate):
     inner = (
         "import os, select, signal, time\nbegan = time.monotonic()\n"
         "time.sleep(100); select.select([], [], [], 100)\n"

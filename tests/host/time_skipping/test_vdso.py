@@ -35,7 +35,7 @@ for _ in sys.stdin:
 
 
 @pytest.mark.parametrize("shifted", [(0,), (0, 1)], ids=["skew", "skipped time"])
-def test_only_the_chosen_clocks_are_ahead_by_the_offset(shifted):
+def test_the_patched_vdso_adds_the_offset_only_to_the_chosen_clocks(shifted):
     if obstacle := skipping_obstacle():
         pytest.skip(obstacle)
     random, pipe = Random(0), subprocess.PIPE

@@ -120,7 +120,9 @@ def test_sometimes_property_is_reported_unreachable_only_by_a_complete_search() 
         (Limits(memory_mb=1, states=50_000), "the memory limit of 1 MiB"),
     ],
 )
-def test_a_limit_makes_the_search_incomplete(limits: Limits, reason: str) -> None:
+def test_reaching_a_resource_limit_marks_the_search_as_incomplete(
+    limits: Limits, reason: str
+) -> None:
     result = explore(Endless, limits=limits)
     assert result.incomplete.startswith(reason)
     assert not result.complete

@@ -44,7 +44,7 @@ def test_default_bounds_find_a_stale_read(deepen: bool) -> None:
     assert explore(Unreplicated, bounds=Bounds()).passed
 
 
-def test_deepening_adds_crashes_unless_the_protocol_excludes_them() -> None:
+def test_iterative_deepening_adds_crashes_unless_the_protocol_excludes_them() -> None:
     result = explore(Unreplicated, 1, deepen=True, limits=SMALL, walks=0)
     assert result.counterexample_notes == ("write 1 1", "restart 1", "read 1")
     volatile = type("Volatile", (Unreplicated,), {"excluded_faults": ("process",)})
@@ -54,7 +54,7 @@ def test_deepening_adds_crashes_unless_the_protocol_excludes_them() -> None:
     assert {(bounds.requests, states) for bounds, states in result.completed.items()} == {(4, 31)}
 
 
-def test_equal_replies_from_different_logs_do_not_violate_agreement() -> None:
+def test_logs_that_differ_between_explored_paths_do_not_violate_agreement() -> None:
     class Logged(Node):
         log: tuple[int, ...] = ()
 
@@ -80,7 +80,7 @@ def test_violation_that_comes_from_a_global_variable_is_an_error(tmp_path: Path)
         explore(f"{tmp_path}/mine.py:Mine", deepen=True)
 
 
-def test_deepening_postpones_bounds_whose_state_space_explodes() -> None:
+def test_iterative_deepening_postpones_bounds_whose_state_space_explodes() -> None:
     deepening = Deepening(STALE_READ, ["ordered", "clients"])
     completed = []
     for _ in range(40):
@@ -93,7 +93,7 @@ def test_deepening_postpones_bounds_whose_state_space_explodes() -> None:
     assert any(covers(bounds, evolve(STALE_READ, requests=3, crashes=1)) for bounds in completed)
 
 
-def test_deepening_reaches_a_second_election_although_other_bounds_are_cheaper() -> None:
+def test_iterative_deepening_reaches_a_second_election_although_other_bounds_are_cheaper() -> None:
     deepening = Deepening(evolve(STALE_READ, timeouts=1), [])
     other_states = 0
     while True:

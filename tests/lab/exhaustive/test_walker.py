@@ -21,7 +21,7 @@ from tests.lab.exhaustive.test_strategies import Announcer
 
 @pytest.mark.parametrize("seed", range(6))
 @pytest.mark.parametrize("name", ["abd", "multi-paxos"])
-def test_walk_respects_its_bounds_and_reaches_the_same_state_as_the_stepper(name, seed):
+def test_a_random_walk_respects_its_bounds_and_reaches_the_same_state_as_the_stepper(name, seed):
     bounds = Bounds(3, 4, 2, 2, 2, ordered=seed % 2 == 0)
     stepper = Stepper(name, slow_disks=seed % 3 == 0)
     driver = stepper.machine.driver
@@ -76,7 +76,7 @@ class FailsLate(Node):
         out.reply(request.id, request.apply(vars(self).setdefault("values", {})))
 
 
-def test_deepening_takes_walks_between_its_searches(monkeypatch):
+def test_iterative_deepening_takes_random_walks_between_its_exhaustive_searches(monkeypatch):
     monkeypatch.setattr(searcher, "_SEARCHES_ALONE_S", 0)
     result = explore(FailsLate, 1, deepen=True, limits=Limits(states=5000, time_s=3600))
     assert (result.violation.invariant, result.found_by_walk) == ("exception", True)

@@ -64,7 +64,7 @@ def value(row: Row, name: str) -> float:
         (Silent, {"rate_per_s": 100}, "unanswered"),
     ],
 )
-def test_unserved_clients_show_in_every_format(
+def test_clients_that_got_no_reply_are_reported_in_every_output_format(
     protocol: type[Node], settings: dict[str, Any], kind: str
 ) -> None:
     results = run(protocol, **settings)
@@ -124,7 +124,7 @@ def test_command_prints_the_counts_of_failing_clients(tmp_path: Path) -> None:
 
 
 @pytest.mark.system
-def test_cluster_counts_the_client_of_a_master_that_is_cut_off() -> None:
+def test_a_cluster_experiment_counts_the_client_of_a_partitioned_master_as_not_served() -> None:
     faults = [{"at_s": 0, "fault": "partition", "targets": ["follower"]}]
     settings = {"cluster": {"nodes": 1, "replicas": 1}, "think_ms": 200, "reads": 0, "seeds": "0"}
     (row,) = compare({**BASE, **settings, "faults": faults, "metrics": METRICS}).rows
@@ -176,14 +176,14 @@ def test_error_for_a_history_too_hard_to_check_names_the_request_rate(
         compare({**BASE, "protocol": "abd", "rate_per_s": 300, "keys": 1, "cas": 0})
 
 
-def test_the_plots_numeric_axis_is_the_sweep_axis_with_the_most_values() -> None:
+def test_the_plots_x_axis_is_the_varied_parameter_with_the_most_values() -> None:
     labels = [["raft", "3", "1s"], ["abd", "5", "20"], ["abd", "5", "5ms"]]
     assert numeric_axis(["protocol", "nodes", "disk_ms"], labels) == 2
     assert numeric_axis(["disk_ms"], [["10..20"], ["0"]]) is None
 
 
 @pytest.mark.system
-def test_lines_are_sorted_and_have_their_intervals() -> None:
+def test_plot_lines_are_sorted_and_have_their_confidence_intervals() -> None:
     panel = pytest.importorskip("matplotlib.figure").Figure().add_subplot()
     labels = [["a", "10"], ["a", "9"], ["b", "10"], ["b", "9"]]
     data = {"latency_ms": [(Estimate(y, y - 1, y + 1), "") for y in (2, 4, 6, 8)]}

@@ -113,7 +113,7 @@ def test_election_metrics_count_only_faults_that_depose_the_leader(
     assert tuple(values(results).values()) == pytest.approx(expected)
 
 
-def test_a_leader_that_serves_with_a_small_quorum_is_not_counted_as_an_election() -> None:
+def test_a_leader_that_keeps_serving_with_a_small_quorum_does_not_count_as_an_election() -> None:
     timer = ElectionTimer(3, warmup_s=1)
     leader = {1: Status("leader")}
     timer.observe(0, {**leader, 2: Status("follower")}, (), ())

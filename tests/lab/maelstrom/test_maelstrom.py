@@ -118,7 +118,7 @@ def test_a_reply_without_its_result_is_an_error(tmp_path):
         run_workload("broadcast", "g-set", tmp_path)
 
 
-def test_the_topology_is_a_grid():
+def test_the_topology_sent_to_maelstrom_nodes_is_a_grid():
     neighbours = {name: "".join(near) for name, near in grid("abcde").items()}
     assert neighbours == {"a": "bd", "b": "ace", "c": "b", "d": "ae", "e": "bd"}
 

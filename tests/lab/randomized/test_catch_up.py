@@ -16,7 +16,9 @@ from kube_actors.lab.randomized.simulator import Simulation
         ([("follower", 0, 1), ("follower", 0, 2)], [1, 2]),
     ],
 )
-def test_catch_up_follows_the_more_advanced_of_two_leaders_in_one_term(statuses, sources):
+def test_replicas_must_catch_up_with_the_more_advanced_of_two_leaders_in_one_term(
+    statuses, sources
+):
     hosts = {
         node: SimpleNamespace(status=SimpleNamespace(role=role, term=term, committed=committed))
         for node, (role, term, committed) in enumerate(statuses, 1)

@@ -35,7 +35,7 @@ def test_corpus_prefers_rare_states_and_the_cheapest_inputs_that_reach_them() ->
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(n, marks=pytest.mark.system) for n in (1, 2, 3))]
 )
-def test_variant_repeats_the_start_of_its_parent_and_replays_from_its_schedule(seed) -> None:
+def test_a_branched_run_repeats_the_start_of_its_parent_and_replays_from_its_schedule(seed) -> None:
     protocol, setup, random = load_protocol(Raft), Setup(), Random(seed)
     profile = Profile(0.2, 0.02, ("append", "voted"), ("voted",), elects=True, takes_five=False)
     # A variant may insert a loss before its branch.
@@ -80,7 +80,9 @@ class FearsLateMessages(Node):
 
 
 @pytest.mark.system
-def test_finding_of_a_variant_replays_from_the_printed_command(monkeypatch, tmp_path) -> None:
+def test_a_finding_of_a_branched_run_replays_from_the_printed_command(
+    monkeypatch, tmp_path
+) -> None:
     monkeypatch.setattr(campaign, "_FIRST_SEEDS", 1)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     options = ["--clients=0", "--faults=partition,postpone", "--runs=50"]
@@ -113,7 +115,7 @@ class RepairsSmallGaps(MultiPaxos):
 
 
 @pytest.mark.system
-def test_catch_up_is_required_only_of_a_protocol_that_repairs_gaps_or_declares_catches_up() -> None:
+def test_lagging_replicas_must_catch_up_only_if_the_protocol_repairs_gaps_or_promises_to() -> None:
     absence = Entry(0, faults.Kill("node/3"), 1.5)
     assert verdict(MultiPaxos, absence) == (None, "")
     violation, excuse = verdict(RepairsSmallGaps, absence)

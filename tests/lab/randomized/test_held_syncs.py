@@ -46,7 +46,9 @@ def swarm_of(node):
 @pytest.mark.parametrize(
     ("broken", "correct"), [(HastyPaxos, MultiPaxos), (HastyZab, Zab), (HastyAbd, Abd)]
 )
-def test_held_sync_exposes_a_leader_that_counts_its_own_vote_before_the_sync(broken, correct):
+def test_delaying_a_disk_sync_exposes_a_leader_that_counts_its_own_vote_before_the_sync(
+    broken, correct
+):
     swarm, protocol = swarm_of(broken), load_protocol(broken)
     mixes = ((seed, swarm.draw_mix(seed)) for seed in range(120))
     held = ((seed, mix) for seed, mix in mixes if mix.rotation and mix.rotation.hold_s)
@@ -77,7 +79,7 @@ class Logger(Node):
         (Entry(0.3, Kill("node/1"), 0.1), None),
     ],
 )
-def test_holding_a_disk_also_delays_a_sync_that_has_already_begun(other, text):
+def test_a_fault_that_stalls_a_disk_also_delays_a_sync_that_has_already_begun(other, text):
     schedule = Schedule(filter(None, [Entry(0.0001, DiskHold("node/1"), 0.4999), other]))
     outcome = simulate(load_protocol(Logger), 0, schedule, Setup(nodes=1, clients=0, duration_s=1))
     assert text in outcome.violation.text if text else outcome.violation is None

@@ -59,7 +59,7 @@ def test_known_failing_steps_break_the_flawed_protocol_but_not_the_correct_proto
 
 @pytest.mark.system
 @pytest.mark.parametrize("name", SEEDS)
-def test_the_saved_seed_finds_each_planted_bug(name) -> None:
+def test_the_saved_seed_finds_each_deliberately_injected_bug(name) -> None:
     (bug,) = (bug for half in HALVES for bug in bugs(half) if bug.__name__ == name)
     protocol, setup, seed = load_protocol(bug), Setup(), SEEDS[name]
     swarm = Swarm(bug, calibrate(protocol, setup, SIZES), setup, enabled_faults(bug, ()), SIZES)

@@ -154,7 +154,7 @@ def test_timers_follow_a_clock_that_stops_or_jumps() -> None:
     assert len(seen("beat", faults.ClockJump("node/1", 50))) == 35
 
 
-def test_a_residual_fault_begins_when_all_other_faults_have_ended() -> None:
+def test_a_permanent_partition_begins_when_all_other_faults_have_ended() -> None:
     assert len(seen("from 2", faults.ResidualCut("node/1"), faults.Pause("node/3"))) == 20
 
 

@@ -85,7 +85,7 @@ def test_calibration_detects_support_for_five_nodes_and_several_keys() -> None:
         assert (profile.takes_five, profile.takes_four, profile.takes_keys) == (expected,) * 3
 
 
-def test_swarm_randomizes_only_settings_left_at_their_defaults() -> None:
+def test_swarm_testing_randomizes_only_settings_left_at_their_defaults() -> None:
     assert {mix_of(seed, Setup(), SIZES).overrides.nodes for seed in range(60)} == {3, 4, 5}
     drawn = mix_of(0, Setup(reads=0.9, think_s=lambda _: 1)).overrides
     assert (drawn.nodes, drawn.clients, drawn.reads, drawn.think_s) == (0, 0, 0, 0)
@@ -127,7 +127,9 @@ def rotated(protocol, nodes, cuts):
 
 
 @pytest.mark.parametrize("nodes", [3, 4, 5])
-def test_rotation_restarts_the_nodes_that_two_successive_quorums_share(nodes: int) -> None:
+def test_rotating_partitions_restart_the_nodes_that_two_successive_quorums_share(
+    nodes: int,
+) -> None:
     entries = rotated("abd", nodes, ("hold",))
     holds = [entry for entry in entries if entry.fault.name == "hold"]
     restarted = {e.at_s: {*e.fault.targets[0].split(",")} for e in entries if e not in holds}
@@ -139,7 +141,7 @@ def test_rotation_restarts_the_nodes_that_two_successive_quorums_share(nodes: in
         assert after.at_s < before.end_s < after.at_s + 0.001
 
 
-def test_a_rotation_without_partitions_restarts_one_node_at_a_time() -> None:
+def test_quorum_rotation_without_partitions_restarts_one_node_at_a_time() -> None:
     kills = {entry.fault for entry in rotated("abd", 2, ())}
     assert kills == {faults.Kill("node/1"), faults.Kill("node/2")}
 
@@ -198,7 +200,7 @@ def test_every_kind_of_request_must_complete_after_the_faults() -> None:
     assert violation(Single) == ""
 
 
-def test_request_type_that_is_never_served_is_reported_even_if_recovers_is_false() -> None:
+def test_a_request_type_that_is_never_served_is_reported_even_if_recovery_is_not_required() -> None:
     class ReadOnly(Node):
         recovers = False
 

@@ -5,7 +5,9 @@ from kube_actors.lab import Status
 from kube_actors.lab.untimed import first_conflict
 
 
-def test_first_conflict_prefers_the_violated_entry_and_then_committed_entries() -> None:
+def test_the_log_conflict_shown_is_the_violating_entry_or_else_the_first_committed_conflict() -> (
+    None
+):
     stale = Status(log="x")
     one = Status("", 0, "abc", 3)
     other = Status("", 0, "abd", 3)

@@ -66,13 +66,15 @@ def test_local_dependencies_render_as_after_helm_dependency_build(tmp_path):
     assert ours == by_name(yaml.safe_load_all(run_helm("template", app)))
 
 
-def test_a_local_dependency_needs_no_version_and_survives_ignored_archives(tmp_path):
+def test_a_local_chart_dependency_renders_without_a_version_and_if_helmignore_has_tgz(tmp_path):
     write_chart(tmp_path / "db")
     app = write_chart(tmp_path / "app", [local("db", version="")], {".helmignore": "*.tgz\r\n"})
     assert "db-1.0.0" in by_name(render(app))
 
 
-def test_the_archive_of_a_chart_with_a_longer_name_is_not_the_dependency(tmp_path):
+def test_a_chart_archive_whose_name_only_starts_with_a_dependencys_name_is_not_taken_for_it(
+    tmp_path,
+):
     write_chart(tmp_path / "db")
     app = write_chart(tmp_path / "app", [local("db")])
     run_helm("package", write_chart(tmp_path / "db-viewer"), "--destination", app / "charts")

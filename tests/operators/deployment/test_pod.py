@@ -112,7 +112,7 @@ def test_an_optional_webhook_that_never_answers_is_a_warning() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_step_that_the_webhook_denies_is_a_usage_error() -> None:
+def test_a_test_step_that_the_operators_webhook_denies_is_a_usage_error() -> None:
     with pytest.raises(InvalidTest, match="denied the request: four is unlucky"):
         run(Program(OPERATOR), rendered(), steps=[widget(size=4)])
 

@@ -79,7 +79,7 @@ def test_missing_helm_binary_is_named_in_the_error(
         read_deployment(CHART)
 
 
-def test_operator_is_the_workload_with_a_role_binding_without_its_rbac_proxy() -> None:
+def test_the_operator_is_the_workload_with_a_role_binding_and_its_rbac_proxy_is_left_out() -> None:
     binding = {
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "RoleBinding",

@@ -21,7 +21,9 @@ metadata: {name: migrate, annotations: {helm.sh/hook: "pre-install, pre-upgrade"
 
 
 @pytest.mark.system("helm")
-def test_a_chart_is_offered_no_removed_api_version_and_a_note_names_its_hook(tmp_path, monkeypatch):
+def test_a_chart_is_rendered_without_removed_api_versions_and_its_hook_is_named_in_a_note(
+    tmp_path, monkeypatch
+):
     monkeypatch.setenv("PATH", str(Path(HELM).parent), prepend=os.pathsep)
     (tmp_path / "templates").mkdir()
     (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0}")

@@ -64,7 +64,7 @@ def test_file_comparison_ignores_timestamps_logs_and_binary_content(
     ],
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_verdict_names_the_files_that_do_not_count_as_work_if_the_operator_wrote_no_other(
+def test_verdict_names_the_ignored_files_if_they_are_all_that_the_operator_wrote(
     folder: Path, mount: str, reason: str
 ) -> None:
     main = """

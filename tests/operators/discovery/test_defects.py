@@ -115,7 +115,7 @@ def test_discovery_keeps_the_input_that_reveals_a_missing_permission():
     ("start", "defect"),
     [("api(MAPS)", "do not allow `list configmaps`"), ("os.environ['ZONE']", "variable ZONE")],
 )
-def test_discovery_does_not_drop_a_defective_installation_to_make_the_operator_start(start, defect):
+def test_discovery_does_not_drop_defective_manifests_to_make_the_operator_start(start, defect):
     code, output = tried(
         f"{start}, api('/version'), time.sleep(9999)", roles("a"), "--step=wait 1s"
     )

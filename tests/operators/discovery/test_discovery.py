@@ -166,7 +166,7 @@ def test_example_resource_is_placed_in_the_watched_namespace() -> None:
     )
 
 
-def test_process_mode_makes_paths_relative_to_the_working_directory() -> None:
+def test_a_discovered_operator_run_as_a_process_gets_paths_relative_to_its_workdir() -> None:
     image = "FROM a\nCOPY . /app\nWORKDIR /app/src\nENV PYTHONPATH=/app\nCMD python op.py"
     repository({"src/op.py": "", ".venv/pyvenv.cfg": "", "Dockerfile": image})
     assert [choice[:2] for choice in discover({}, as_process=True)][2:-3] == [
@@ -330,7 +330,7 @@ def tried(text: str, files: dict[str, str], *words: str, **container: Any) -> tu
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_trials_supply_the_objects_that_the_operator_lacks_and_build_it_only_once() -> None:
+def test_discovery_supplies_the_objects_that_the_operator_lacks_and_builds_it_only_once() -> None:
     text = """
     os.environ["TOKEN"], os.environ["SHOP_REGION"] or exit("SHOP_REGION must be set")
     while not time.sleep(20):
@@ -354,7 +354,7 @@ def test_trials_supply_the_objects_that_the_operator_lacks_and_build_it_only_onc
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_second_candidate_gets_a_built_in_object_with_the_label_that_the_readme_names() -> None:
+def test_discovery_tries_a_second_program_with_an_object_annotated_as_the_readme_shows() -> None:
     text = """# import kubernetes
 while "shop.io/copy" not in str(api(MAPS)):
     time.sleep(20)
@@ -412,7 +412,7 @@ def test_discovery_reads_the_operators_label_from_a_settings_default_value() -> 
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_discovery_saves_a_config_to_complete_if_the_operator_does_no_work() -> None:
+def test_discovery_saves_a_config_template_if_the_operator_does_no_work() -> None:
     text = "api('/version'), time.sleep(9999)"
     code, output = tried(text, {}, "--save-config", "--from", "deploy")
     assert (code, "does no real work" in output, "--record -- COMMAND" in output) == (2, True, True)

@@ -71,7 +71,7 @@ def test_a_jar_is_found_once_it_is_built():
     assert "operator java -jar target/b.jar" in discovered_options()
 
 
-def test_placeholders_in_an_installation_are_filled():
+def test_placeholders_in_the_operators_manifests_are_filled_in():
     workload, binding = manifests({"image": " "})
     workload["metadata"]["namespace"], workload["spec"]["replicas"] = "${NS:-shop}", "$COUNT"
     del binding["subjects"][0]["namespace"]
@@ -130,7 +130,7 @@ def test_a_subprocess_that_is_slow_to_start_does_not_hang_the_operator():
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_an_operator_that_only_reports_an_error_is_still_tested():
+def test_an_operator_that_only_writes_a_failed_status_is_still_tested():
     text = """
     url = "/apis/example.com/v1/namespaces/default/widgets"
     while not time.sleep(20):
@@ -145,7 +145,7 @@ def test_an_operator_that_only_reports_an_error_is_still_tested():
     assert (code, "no input lets the operator finish" in output) == (0, True), output
 
 
-def test_an_example_without_roles_installs_the_projects_own_image():
+def test_an_example_deployment_of_the_projects_own_image_is_used_and_given_a_role_binding():
     workload, _ = manifests({"image": f"a/{Path.cwd().name}:1"}, serviceAccountName="shop")
     files = {"deploy/workload.yaml": "", "deploy/rbac.yaml": "", "op.py": HANDLERS}
     repository(files | {"examples/a.yaml": json.dumps(workload)})
@@ -183,7 +183,7 @@ def test_discovery_generates_the_crd_that_a_kopf_operator_lacks():
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_no_further_candidate_is_tried_after_the_time_limit(monkeypatch):
+def test_discovery_tries_no_further_program_after_the_time_limit(monkeypatch):
     monkeypatch.setattr(selection, "_TIME_MIN_S", 0)
     code, output = tried("exit(3)", {"b.py": HANDLERS}, "--time", "1ms")
     assert (code, output.count("trying "), "used up --time" in output) == (2, 1, True), output

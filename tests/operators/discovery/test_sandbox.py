@@ -64,7 +64,9 @@ def stack():
         ({"a.py": CLIENT, "setup.cfg": "uninstall-operator = a:b\noperator = a:c"}, ["operator"]),
     ],
 )
-def test_only_named_programs_and_plain_controllers_are_candidates(files, expected):
+def test_discovery_considers_only_watch_or_poll_loops_and_scripts_declared_as_operators(
+    files, expected
+):
     repository(files)
     assert [words[-1] for words, _ in guess_programs(Repository())] == expected
 
@@ -86,7 +88,7 @@ def test_a_missing_dependency_is_named(failure, name):
     assert missing_dependency(failure, Repository()) == name
 
 
-def test_no_other_program_is_tried_after_a_missing_dependency():
+def test_discovery_stops_trying_programs_once_a_dependency_is_missing():
     repository({"a.py": "import absent", "h.py": HANDLERS, "Dockerfile": "FROM a\nCMD python a.py"})
     code, output = run("--without", "goal")
     assert (code, output.count("trying ")) == (2, 1)
@@ -136,7 +138,7 @@ def test_only_go_and_cargo_builds_get_the_network():
 
 
 @pytest.mark.system("node")
-def test_a_discovered_build_replaces_only_its_outputs(home):
+def test_a_sandboxed_build_can_change_only_its_output_files(home):
     compiler = "#!/bin/sh\nrm a.ts ~/dump.sql; echo 'console.log(6 * 7e3)' | tee out/a.js notes.js"
     package = json.dumps({"name": "k8s", "main": "out/a.js"})
     files = {"package.json": package, "tsconfig.json": '{"compilerOptions": {"outDir": "./out"}}'}
@@ -154,7 +156,7 @@ def test_a_discovered_build_replaces_only_its_outputs(home):
 
 
 @pytest.mark.parametrize("has_namespaces", [False, pytest.param(True, marks=pytest.mark.system)])
-def test_a_recorded_client_finds_only_the_test_cluster(
+def test_the_command_being_recorded_can_find_only_the_test_cluster(
     has_namespaces, home, stack, monkeypatch, capsys
 ):
     real = [home / name for name in (".kube/config", ".kube/prod.yaml", "listed", "terraform")]
@@ -270,6 +272,8 @@ def test_a_client_file_that_cannot_be_moved_is_kept_and_named_in_a_warning(
     assert list(texts(left).values()) == ["a"]
 
 
-def test_a_change_to_the_tests_kubeconfig_is_dropped_with_a_note(record, capsys):
+def test_a_change_to_the_test_kubeconfig_during_a_recording_is_discarded_with_a_note(
+    record, capsys
+):
     record('echo >> "$KUBECONFIG"').close()
     assert "changes to the test's kubeconfig are dropped" in capsys.readouterr().err

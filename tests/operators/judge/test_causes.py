@@ -174,13 +174,15 @@ def test_an_ignored_change_and_an_ignored_removal_of_a_field_are_one_finding(pat
     assert add_finding([stale(".data.size", "2")], stale(path, None)) == index
 
 
-def test_a_denied_crd_listing_of_kopf_is_not_quoted_as_the_last_error() -> None:
+def test_kopfs_forbidden_request_to_list_crds_is_not_quoted_as_the_last_error() -> None:
     probe = "ERROR GET https://api/customresourcedefinitions -> APIForbiddenError()\n"
     finding = failed("conflict", "secrets", f"ERROR the size is invalid\n{probe}")
     assert finding.error.text == "ERROR the size is invalid"
 
 
-def test_a_path_dependent_field_is_not_reported_as_varying_between_runs() -> None:
+def test_a_field_in_a_path_independence_finding_is_not_also_listed_as_varying_between_runs() -> (
+    None
+):
     finding = evolve(failed("conflict", "secrets", ""), invariant="path-independence")
     key, path, *_ = finding.differences[0]
     mask = Mask().hide([(key, path), (key, ".token")]).with_reported([(key, path)])

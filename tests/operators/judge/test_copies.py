@@ -50,7 +50,7 @@ def test_revisions_and_short_values_do_not_count_as_copies_of_a_generated_value(
     assert len(differences(IN_STATUS, values)) == count
 
 
-def test_a_copy_of_a_generated_value_may_differ_if_its_field_is_ignored() -> None:
+def test_a_field_that_copies_a_generated_value_may_differ_from_it_if_the_field_is_ignored() -> None:
     assert not differences(IN_STATUS, TOKENS, "widgets.status.id")
 
 

@@ -64,7 +64,7 @@ def test_revisions_of_one_object_are_equivalent(one: Any, other: Any, differs: b
 
 @pytest.mark.parametrize("name", ["seen", "observedGeneration"])
 @pytest.mark.parametrize(("values", "differs"), [((1, 3), False), ((1, 2), True), ((3, 3), True)])
-def test_stored_generation_is_not_a_difference_if_it_is_current(
+def test_a_field_that_stores_the_objects_current_generation_is_not_a_difference(
     name: str, values: Any, differs: bool
 ) -> None:
     def version(generation: int, size: int, value: int) -> tuple[Key, Any]:
@@ -75,7 +75,9 @@ def test_stored_generation_is_not_a_difference_if_it_is_current(
 
 
 @pytest.mark.parametrize(("ip", "differs"), [("10.0.0.7", False), ("10.0.0.6", True)])
-def test_a_pod_address_is_equivalent_unless_the_pod_is_gone(ip: str, differs: bool) -> None:
+def test_different_pod_addresses_are_equivalent_unless_the_pod_is_gone(
+    ip: str, differs: bool
+) -> None:
     old, new, other = ((POD, {"status": {"podIP": f"10.0.0.{number}"}}) for number in (6, 7, 8))
     record = run(old, (POD, None), new, widget(url=f"http://{ip}:80"))
     assert bool(paths(record, run(other, widget(url="http://10.0.0.8:80")))) == differs
@@ -136,7 +138,7 @@ def run_through_states(status: Any, *states: str) -> Record:
 
 
 @pytest.mark.parametrize("status", HISTORIES.values(), ids=list(HISTORIES))
-def test_only_the_newest_entry_of_a_history_is_compared(status: Any) -> None:
+def test_only_the_newest_entry_of_a_history_list_in_an_object_is_compared(status: Any) -> None:
     expected = run_through_states(status, "ready")
     assert paths(run_through_states(status, "new", "error", "ready"), expected) == []
     assert paths(run_through_states(status, "ready", "error"), expected)
@@ -205,7 +207,7 @@ def test_missing_subtree_is_collapsed_into_one_difference() -> None:
     ]
 
 
-def test_the_divergence_is_the_first_change_to_a_field_that_ends_wrong() -> None:
+def test_a_run_diverges_at_the_first_change_to_a_field_whose_final_value_is_wrong() -> None:
     record, expected = run(widget(error="500"), widget(size=5)), run(widget(size=3))
     differences = Mask().compare(record, expected)
     assert Mask().divergence(record, expected, differences) == record.changes[1]
@@ -222,7 +224,7 @@ def test_the_divergence_is_the_first_change_to_a_field_that_ends_wrong() -> None
         ((20, 40, 60), "ready", False),
     ],
 )
-def test_endless_retries_are_an_unmet_goal(
+def test_endless_retries_are_reported_as_unfinished_work(
     evidence: str, times_s: Any, state: str, is_stuck: bool
 ) -> None:
     record = run((WIDGET, {"spec": {"secret": "login"}, "status": {"stage": state}}))
@@ -239,7 +241,7 @@ def test_endless_retries_are_an_unmet_goal(
 
 
 @pytest.mark.parametrize(("times_s", "is_stuck"), [((1, 30), True), ((1,), False), ((30,), False)])
-def test_a_failure_that_returns_after_a_restart_is_an_unmet_goal(
+def test_a_failure_that_returns_after_a_restart_is_reported_as_unfinished_work(
     times_s: Any, is_stuck: bool
 ) -> None:
     record = run(widget())
@@ -261,7 +263,9 @@ def test_a_secret_that_json_has_escaped_is_redacted() -> None:
 
 
 @pytest.mark.parametrize(("later_code", "optional"), [(201, 1), (403, 0)])
-def test_forbidden_at_start_omits_writes_that_are_denied_again_later(later_code, optional):
+def test_a_write_forbidden_at_startup_is_optional_only_if_it_is_not_denied_again_later(
+    later_code, optional
+):
     lines = (
         Traced(at_s=0, verb="create", resource="pods", code=code) for code in (403, later_code)
     )

@@ -22,7 +22,7 @@ SECRET = Key("", "secrets", "n", "login")
 POD = Key("", "pods", "n", "web-0")
 
 
-def test_a_learned_field_is_listed_as_an_ignore_pattern_that_the_user_can_negate():
+def test_a_field_that_varies_without_faults_is_listed_as_a_pattern_that_the_user_can_negate():
     runs = [writing((CONFIG, {"items": [{"token": token}]})) for token in ("a", "b", "c", "d")]
     mask, racy = schedules.learn_variations(Mask(), runs)
     (pattern,) = notes.learned_fields(mask)
@@ -41,7 +41,7 @@ def with_claim(*, has_claim, has_owner):
 
 
 @pytest.mark.parametrize("has_owner", [True, False])
-def test_a_varying_count_hides_only_objects_that_still_have_their_owner(has_owner):
+def test_an_object_count_that_varies_without_faults_does_not_hide_orphaned_objects(has_owner):
     mask = Mask().learn(*(with_claim(has_claim=each, has_owner=True) for each in (True, False)))
     left, gone = (with_claim(has_claim=each, has_owner=has_owner) for each in (True, False))
     assert bool(mask.compare(left, gone)) != has_owner
@@ -69,7 +69,9 @@ def restarted(before, after, *, created_in=1):
         (["token"], 0, False),
     ],
 )
-def test_a_replaced_password_is_a_finding_and_a_certificate_a_warning(keys, created_in, is_finding):
+def test_replacing_a_password_is_a_finding_but_replacing_a_certificate_is_a_warning(
+    keys, created_in, is_finding
+):
     record = restarted(*(dict.fromkeys(keys, value) for value in "ab"), created_in=created_in)
     ((symptom, _),) = Expectations(None, Mask(), 1).symptoms(record)
     assert (symptom.invariant, symptom.is_warning) == ("idempotent", not is_finding)
@@ -89,7 +91,7 @@ def test_a_password_that_a_crash_replaces_is_a_finding_although_its_value_varies
     ("writes", "expect", "is_idle"),
     [([status(phase="Done")], (), True), ([data()], (), False), ([status()], "widget/a", False)],
 )
-def test_the_headline_of_a_pass_says_if_the_operator_never_did_its_main_job(
+def test_a_passing_verdict_says_if_the_operator_only_updated_the_users_objects(
     writes, expect, is_idle
 ):
     record = evolve(writing((WIDGET, {}), *writes), supplied={WIDGET})

@@ -60,7 +60,7 @@ def test_a_rollout_is_not_missing_if_the_pods_get_the_final_configuration(writes
 
 
 @pytest.mark.parametrize(("period_s", "signs"), [(10, [Sign.ENDLESS_ROLLOUT]), (0.1, [])])
-def test_periodic_rollouts_are_unfinished_work_and_a_burst_is_not(period_s, signs):
+def test_periodic_rollouts_mean_the_operator_never_settles_but_one_burst_does_not(period_s, signs):
     record = writing(*map(stamped, range(6)))
     record.moments = [
         moment._replace(at_s=index // 2 * period_s) for index, moment in enumerate(record.moments)
@@ -109,7 +109,9 @@ def test_a_varying_message_in_a_status_is_masked_whole():
 
 @pytest.mark.parametrize("client", [CONFIG, SECRET._replace(name="client")])
 @pytest.mark.parametrize("text", TEXTS)
-def test_a_password_inside_a_text_must_agree_with_its_copy(client, text):
+def test_a_generated_password_embedded_in_a_string_must_match_its_copy_in_another_field(
+    client, text
+):
     def run(password, copy):
         return holding({SECRET: password, client: text.format(copy, 3)})
 
@@ -150,7 +152,7 @@ def denied(*steps):
 
 
 @pytest.mark.parametrize(("steps", "is_needed"), [([2], True), ([1, 2], False), ([0], False)])
-def test_a_forbidden_read_violates_progress_if_the_operator_never_works_without_it(
+def test_a_forbidden_read_is_a_progress_violation_only_if_the_operator_then_does_no_work(
     steps, is_needed
 ):
     assert bool(lack_of_progress(denied(*steps), ["widgets"])) == is_needed
@@ -173,7 +175,7 @@ def test_a_request_that_is_reported_as_failing_is_not_also_exempted_as_optional(
     ("namespace", "uid", "is_invalid"),
     [("n", "owner", False), ("", "owner", False), ("other", "owner", True), ("n", "typo", True)],
 )
-def test_a_child_that_is_collected_for_an_invalid_owner_is_unfinished_work(
+def test_a_child_garbage_collected_for_an_invalid_owner_reference_is_reported(
     namespace, uid, is_invalid
 ):
     owner = WIDGET, {"metadata": {"uid": "owner", "namespace": namespace}}

@@ -36,7 +36,9 @@ def expectations_of(saved):
         ("immortal-containers", "immortalpod: there are 0, not 1", "final-state-05682b85"),
     ],
 )
-def test_a_saved_run_with_a_fault_gives_the_released_finding(name, text, released_id):
+def test_a_saved_run_with_a_fault_gives_the_same_finding_as_in_earlier_releases(
+    name, text, released_id
+):
     saved = load(name)
     ((symptom, _),) = expectations_of(saved).symptoms(saved["faulty"])
     finding = diagnose(symptom, saved["faulty"], faults=(parse_point(saved["fault"]),))
@@ -45,7 +47,7 @@ def test_a_saved_run_with_a_fault_gives_the_released_finding(name, text, release
 
 
 @pytest.mark.parametrize("name", ["kopf-children", "immortal-containers"])
-def test_a_saved_fault_free_run_passes_and_shows_the_operators_main_job(name):
+def test_a_saved_fault_free_run_passes_and_shows_that_the_operator_did_real_work(name):
     saved = load(name)
     assert not judged(saved["first"], Expectations(None, Mask(), saved["steps"])).violations
     assert not judged(saved["second"], expectations_of(saved)).violations

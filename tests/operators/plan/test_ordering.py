@@ -47,7 +47,7 @@ def test_findings_and_novel_behaviour_raise_the_priority_of_similar_runs(
     assert queue.pop().faults[0].verb == verb
 
 
-def test_time_travel_across_a_recreation_comes_first() -> None:
+def test_a_restart_against_a_stale_api_server_is_tried_first_if_an_object_was_recreated() -> None:
     key = Key("", "pods", "n", "a")
     changes = [Moment(0, 2, Change(1, key, {}, None)), Moment(0, 3, Change(2, key, None, {}))]
     plans = [

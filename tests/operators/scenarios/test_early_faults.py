@@ -48,7 +48,7 @@ def early_faults(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("early_faults")
-def test_an_early_fault_is_not_blamed_for_a_race_that_fault_free_schedules_also_show() -> None:
+def test_a_race_that_fault_free_runs_also_show_is_not_blamed_on_a_fault_injected_earlier() -> None:
     verdict = search_scenarios(databases(claim_twice, faults="api-delay"), budget=1)
     assert [(finding.invariant, finding.scenario) for finding in verdict.findings] == [
         ("race", "steps")
@@ -57,7 +57,7 @@ def test_an_early_fault_is_not_blamed_for_a_race_that_fault_free_schedules_also_
 
 
 @pytest.mark.usefixtures("early_faults")
-def test_an_early_failure_is_judged_after_the_fault_free_runs_even_if_time_is_up() -> None:
+def test_pending_fault_free_runs_finish_after_the_time_limit_so_that_a_failure_is_judged() -> None:
     heard: list[tuple[int, int, int]] = []
 
     def progress(verdict: Verdict, planned: int) -> None:

@@ -34,7 +34,9 @@ def test_injection_queue_prefers_scenarios_with_untried_writes() -> None:
     assert [queue.pop().scenario for _ in range(3)] == ["a0", "c0", "b0"]
 
 
-def test_scenario_queue_tries_each_field_once_and_defers_siblings_of_ineffective_fields() -> None:
+def test_each_field_is_changed_once_first_and_siblings_of_fields_without_effect_come_later() -> (
+    None
+):
     fields = [
         change_scenario("x.a"),
         change_scenario("x.a", 1),
@@ -91,7 +93,7 @@ def test_path_independence_check_tolerates_history_and_bookkeeping(
     assert tuple(map(len, compare_paths(changed_run, direct_run, Mask()))) == expected
 
 
-def test_only_four_boolean_toggles_are_prioritized():
+def test_at_most_four_scenarios_that_toggle_a_boolean_field_are_moved_to_the_front():
     toggles = (Mutation("toggle", (name,), True, {}, {}) for name in "abcde")
     queue = ScenarioQueue(
         [change_scenario("text"), *(Scenario(toggle.field, [], (), toggle) for toggle in toggles)]
@@ -116,7 +118,7 @@ def test_crash_between_two_related_creates_is_tried_first():
     assert first_point([request(1, "create", *pair) for pair in created], points) == points[1]
 
 
-def test_time_travel_to_the_operators_own_delete_is_tried_before_a_crash():
+def test_a_stale_restart_at_the_operators_own_delete_is_tried_before_a_crash():
     key = Key("", "pods", "", "a")
     changes = [Moment(0, 2, Change(1, key, {}, None)), Moment(0, 3, Change(2, key, None, {}))]
     crash = InjectionPoint("crash-after", 3, "create", "pods", 1)

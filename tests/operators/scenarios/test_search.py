@@ -25,7 +25,7 @@ def widgets(bug: str = "", env: Any = (), **options: Any) -> OperatorTest:
     return OperatorTest(program, **options)
 
 
-def test_the_scenarios_cover_prefixes_deletions_and_every_field() -> None:
+def test_generated_scenarios_cover_partial_step_lists_deletions_and_every_field() -> None:
     scenarios = list_scenarios(
         widgets(example=widget(size=3, colour="red"), steps=[widget(size=5)])
     )
@@ -59,7 +59,7 @@ def test_the_recreate_scenario_applies_the_examples_other_objects_again() -> Non
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_removed_field_that_stays_violates_path_independence() -> None:
+def test_a_field_removal_that_the_operator_ignores_violates_path_independence() -> None:
     test = widgets("keeps-fields")
     verdict = search_scenarios(test, scenarios="remove:*", with_faults=False)
     (finding,) = verdict.findings
@@ -74,7 +74,7 @@ def test_a_removed_field_that_stays_violates_path_independence() -> None:
     [("creates-only", (0, 1)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_ignored_update_is_a_finding_unless_all_are_ignored_or_a_server_is_needed(
+def test_an_ignored_update_is_a_finding_unless_all_updates_are_ignored_or_need_a_server(
     bug: str, counts: Any
 ) -> None:
     test = widgets(bug, example=widget(size=3, colour="red"))
@@ -230,7 +230,7 @@ def test_update_blocked_by_an_unreachable_server_is_only_a_warning(folder):
     assert "the operator may be waiting for its server" in verdict.warnings[-1].text
 
 
-def test_an_example_needs_a_custom_resource() -> None:
+def test_an_example_file_must_contain_a_custom_resource() -> None:
     example = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}
     with pytest.raises(InvalidTest, match="example: the manifest has no custom resource"):
         list_scenarios(widgets(example=example, without="progress"))
