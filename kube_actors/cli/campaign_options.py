@@ -28,15 +28,21 @@ RUNS_MAX: Final = UNBOUNDED
 _JOBS_MAX: Final = 256
 _OPTIONS: Final[dict[str, tuple[str, dict[str, Any]]]] = {
     "seed": (
-        "Run this seed; with --runs, this is the first seed.",
+        "Run with this random seed; with --runs, this is the first seed.",
         {"type": SEED, "multiple": True},
     ),
-    "runs": ("Run this many seeds.", {"type": click.IntRange(0, RUNS_MAX), "metavar": "N"}),
-    "seeds": ("Run these seeds, both ends included.", {"metavar": "A..B"}),
+    "runs": (
+        "The number of runs, each with its own random seed.",
+        {"type": click.IntRange(0, RUNS_MAX), "metavar": "N"},
+    ),
+    "seeds": ("Run this range of seeds, both ends included.", {"metavar": "A..B"}),
     "time": ("Start no further run after this long, such as 5m.", {"type": Duration()}),
     "jobs": ("The number of parallel runs.", {"type": JOBS, "metavar": "N"}),
     "fault": ("Inject only these faults.", {"multiple": True, "metavar": "NAME"}),
-    "mutant": ("Run with this deliberately injected bug.", {"metavar": "NAME"}),
+    "mutant": (
+        "Deliberately inject this known bug (a mutant) into the code under test.",
+        {"metavar": "NAME"},
+    ),
     "report": (
         "Write report.html and junit.xml to this directory.",
         {"type": DIRECTORY},
@@ -107,7 +113,10 @@ class CampaignOptions:
             from kube_actors.faults import Evidence
 
             if self.report:
-                title, text = click.get_current_context().command_path, "stopped without a result"
+                title, text = (
+                    click.get_current_context().command_path,
+                    "the command stopped without a result",
+                )
                 Report(title, text, False).write(self.report, [junit.Case("all runs", text)])
             self.finish(Evidence(), (), passed=False, runs=0)
         raise click.Abort
@@ -143,7 +152,7 @@ def campaign_options(
     """
     names = [name for name in _OPTIONS if name not in without]
     if runs:
-        helps["runs"] = f"Run this many seeds [default: {runs}]."
+        helps["runs"] = f"The number of runs, each with its own random seed [default: {runs}]."
 
     def decorate(command: Command) -> Command:
         @wraps(command)
@@ -181,7 +190,7 @@ def _choose_seeds(
         # With a count, `test` has always let --seed win.
         if runs is not None or (seed and (".." in seeds or not bare_is_count)):
             raise click.UsageError(
-                "--seeds names every seed, so it cannot be combined with --seed or --runs"
+                "--seeds lists all the seeds to run, so it cannot be combined with --seed or --runs"
             )
         return seed or _parse_range(seeds, bare_is_count)
     if runs is None:

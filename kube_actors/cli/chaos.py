@@ -88,7 +88,7 @@ def _complete_fault(context: click.Context, parameter: click.Parameter, start: s
     "fields",
     multiple=True,
     metavar="FIELD=VALUE",
-    help="Set a field of the fault; `chaos list --json` shows the fields.",
+    help="Set a parameter of the fault; `chaos list --json` shows the fields.",
 )
 @click.option(
     "--for", "for_s", type=Number("s"), help="Heal the fault after this long, such as 30s."
@@ -178,7 +178,7 @@ def api() -> None:
 LISTS = {
     "user": ("users", "Match requests of this authenticated user."),
     "user-agent": ("userAgents", "Match this User-Agent header, such as 'kubectl/*'."),
-    "address": ("addresses", "Match this client IP address."),
+    "address": ("addresses", "Match requests from this client IP address."),
     "certificate": (
         "certificates",
         "Match this subject of a client certificate, such as '*,O=staff'.",
@@ -190,7 +190,7 @@ LISTS = {
         "Match this resource, written as in RBAC: pods, pods/status, 'pods/*'.",
     ),
     "in": ("namespaces", "Match this namespace."),
-    "name": ("names", "Match this object name."),
+    "name": ("names", "Match requests for the object with this name."),
     "event": ("events", "Match this type of watch event: ADDED, MODIFIED, DELETED."),
 }
 """Repeatable options, of whose values one must match: the rule's field and the help text."""
@@ -215,7 +215,7 @@ VALUES: dict[str, tuple[str, Callable[[str], Any] | type, str]] = {
         int,
         "The first store revision at which the rule no longer applies.",
     ),
-    "age": ("ageS", _SECONDS, "For `stale-read`: omit the changes of the last this many seconds."),
+    "age": ("ageS", _SECONDS, "For `stale-read`: serve the data as it was this many seconds ago."),
     "skew": ("skewS", _SECONDS, "For `skew-clock`: how many seconds the server's clock is ahead."),
     "code": ("code", int, "For `status`: 403, 404, 409, 410, 429, 500 or 503."),
     "retry-after": (
@@ -233,7 +233,11 @@ VALUES: dict[str, tuple[str, Callable[[str], Any] | type, str]] = {
         _SECONDS,
         "For faults that delay: add a random delay of up to this many seconds.",
     ),
-    "changes": ("changes", int, "For `stale-read`: omit this many of the latest changes."),
+    "changes": (
+        "changes",
+        int,
+        "For `stale-read`: serve the data without this many of the latest changes.",
+    ),
     "revision": ("revision", int, "For `stale-read`: the resourceVersion to read at."),
 }
 """Options with one value: the rule's field, its type and the help text."""
@@ -342,7 +346,7 @@ def heal_rules(kubeconfig: Kubeconfig, rules: tuple[str, ...]) -> None:
     _request_rules(kubeconfig, heal=list(rules), healAll=not rules)
     for name in (one["rule"]["name"] for one in active if not one["struck"]):
         if name in rules or not rules:
-            echo(f"warning: rule {name} affected no request", err=True)
+            echo(f"warning: the fault rule {name} affected no request", err=True)
     echo(" ".join(rules) + " healed" if rules else "all rules healed")
 
 

@@ -48,7 +48,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
         {"default": None},
     ),
     "--no-jumps": (
-        "Set everything up as for --skip-idle, but wait in real time. Use this to confirm a "
+        "Set up the cluster as --skip-idle does, but never skip time. Use this to confirm a "
         "result.",
         {"is_flag": True},
     ),
@@ -59,7 +59,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
         "range [default: namespaces on skipped time, else loopback].",
         {"type": click.Choice(["loopback", "namespaces", "private", "reserved"])},
     ),
-    "--probe": ("Send GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
+    "--probe": ("Measure availability by sending GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
     "--exclude": (
         "Send no requests to this Service, and do not check it.",
         _MANY | {"metavar": "[NS/]SERVICE"},
@@ -93,7 +93,8 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "--expect": ("A file of checks that must hold after recovery.", _PATHS),
     "--model": (
         "The consistency model for checking the client's operations or the pods' history, "
-        "such as list-append/serializable or file.py:Class [default: the first that fits].",
+        "such as list-append/serializable or file.py:Class [default: the first model "
+        "that fits the operations].",
         {},
     ),
     "--schedule": (
@@ -163,7 +164,10 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     )
     echo(*(f"warning: {text}" for text in warnings), err=True)
     if warnings and not schedule.entries:
-        raise ValueError("--schedule: every experiment is left out, so no fault would be injected")
+        raise ValueError(
+            "--schedule: all Chaos Mesh experiments in the file are skipped, so "
+            "no fault would be injected"
+        )
     manifests, charts = _read_manifests(options)
     plan = chaos.Plan(
         manifests,
@@ -189,8 +193,8 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     )
     if plan.workload and options["max_stale"] is not None:
         raise ValueError(
-            "--max-stale is for write and read functions only; remove it, because this "
-            "workload's model checks the reads"
+            "--max-stale applies only to a client with just write() and read(); remove it, "
+            "because this workload's model checks the reads"
         )
     return choose_pods(plan, options)
 
@@ -221,7 +225,7 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         network = network or "namespaces"
     needs = [need, runtime and f"--runtime {runtime} runs real containers"]
     needs += (f"the cluster file has the runtime {name}" for name in real)
-    needs += ["--client runs as a real process"] if plan.client else []
+    needs += ["the --client file runs as a real process"] if plan.client else []
     choice = pod_programs.choose_time(
         usages,
         pod_programs.THIS_MACHINE,
@@ -265,7 +269,7 @@ def _warn_of_scripted_hooks(plan: "Plan", scripted_images: set[str]) -> None:
         if scripted_images & {each.image for each in pod_programs.survey([hook], {})}:
             name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
             echo(
-                f"warning: the hook {name} is scripted and runs no program, so whatever it "
+                f"warning: the Helm hook {name} is simulated and runs no program, so whatever it "
                 "would create is missing; --runtime oci runs its image"
             )
 
@@ -278,7 +282,7 @@ def _without_hooks(plan: "Plan", choice: "Choice") -> "Plan":
 
     for hook in (hook for chart in plan.charts for hook in chart.hooks if is_hook_workload(hook)):
         name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
-        echo(f"warning: the hook {name} does not run: it needs real pods", err=True)
+        echo(f"warning: the Helm hook {name} does not run: it needs real pods", err=True)
     # A run on virtual time may yet start again with real pods.
     return plan if choice.time == "virtual" else evolve(plan, charts=())
 
@@ -293,7 +297,9 @@ def _check_choice(
 ) -> None:
     """Raise ValueError for an option that needs another time. ``real`` has the real runtimes."""
     if choice.time == "virtual" and has_client:
-        raise ValueError("; ".join(("--client needs real pods, on skipped time", *choice.notes)))
+        raise ValueError(
+            "; ".join(("--client needs real pods, run with idle time skipped", *choice.notes))
+        )
     if choice.time == "virtual" and real:
         path = "--runtime" if options["runtime"] else options["config"]
         raise ValueError(f"{path}: the runtime {real[0]} needs --real-time or --skip-idle")
@@ -302,7 +308,7 @@ def _check_choice(
             "--pod-network needs --real-time or --skip-idle: simulated pods have their own network"
         )
     if options["no_jumps"] and "--skip-idle" not in choice.flags:
-        raise ValueError("--no-jumps only applies to skipped time: add --skip-idle")
+        raise ValueError("--no-jumps only applies to runs that skip idle time: add --skip-idle")
 
 
 def require_simulated(result: "Result", options: dict[str, Any]) -> None:
@@ -348,7 +354,9 @@ def _read_cluster_file(path: Path | None) -> dict[str, Any]:
     in_file = read_cluster_file(path) if path else {}
     for name in sorted(in_file.keys() & {"data_dir", "listen", "seed"}):
         field = name.replace("_d", "D")
-        raise ValueError(f"{path}: remove {field}, because each run has a cluster of its own")
+        raise ValueError(
+            f"{path}: remove {field}, because each run creates its own temporary cluster"
+        )
     return in_file
 
 

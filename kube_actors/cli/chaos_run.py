@@ -63,7 +63,7 @@ class SetUpError(click.ClickException):
 @click.option(
     "--sweep-only",
     is_flag=True,
-    help="Run only the sweep of single faults, and no combinations of faults.",
+    help="Only try each fault on its own; run no combinations of faults.",
 )
 @click.option(
     "--remedies/--no-remedies",
@@ -147,7 +147,7 @@ class _Test:
         try:
             self._run(plan)
         except NeedsRealPods as need:
-            echo("starting again with real pods", err=True)
+            echo("restarting the test with real pods instead of simulated pods", err=True)
             self.results, self._log = [], RunLog()
             self._commands.replays.clear()
             self._run(choose_pods(plan, self._options, str(need)))
@@ -180,12 +180,15 @@ class _Test:
             runs = chaos.run_sweep(searching, seed, jobs=jobs, budget=budget, planned=planned)
             self._collect(runs, bar)
         if is_cut := budget.reached:
-            echo("warning: --time ended the sweep before every single fault was tried")
+            echo(
+                "warning: the --time limit was reached before each fault had been tried on its own"
+            )
         is_broken = any(result.violation for result in self.results[:1])
         is_swept = len(self.results) > 1
         if only and not (is_swept or is_broken):
             raise ValueError(
-                "the sweep is empty: the manifests create no pod, or --fault excludes all "
+                "there is no single fault to try: the manifests create no pod, "
+                "or --fault excludes all "
                 "single faults"
             )
         if not (only or is_broken or (is_swept and campaign.expired())):
@@ -236,7 +239,10 @@ class _Test:
             return bool(self._options["sweep"])
         # A limit is a claim about each single fault, which only the sweep is sure to try.
         if is_given("seeds") and is_given("duration") and plan.limits == Limits():
-            echo("note: only the faults of these seeds run; add --sweep to try each single fault")
+            echo(
+                "note: only the seeds' random faults are injected; add --sweep "
+                "to try each single fault"
+            )
             return False
         return True
 

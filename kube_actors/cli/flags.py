@@ -26,7 +26,7 @@ backend = click.option(
     type=click.Choice(["asyncio", "trio"]),
     default="asyncio",
     show_default=True,
-    help="The async library to run on.",
+    help="The async library that runs the event loop.",
 )
 
 
@@ -162,7 +162,12 @@ def runtime(command: Any) -> Any:
     """Add the container runtime and eviction options."""
     runtimes = click.Choice(["process", "simulated", "oci", "runc", "crun", "cri"])
     for name, kind, default, meaning in (
-        ("cri-socket", str, "/run/containerd/containerd.sock", "Socket of the cri runtime."),
+        (
+            "cri-socket",
+            str,
+            "/run/containerd/containerd.sock",
+            "The CRI socket that --runtime cri connects to.",
+        ),
         (
             "eviction-max-pod-grace-period",
             Number("s", whole=True),
@@ -175,7 +180,12 @@ def runtime(command: Any) -> Any:
             "",
             "Grace period per soft threshold: 'pid.available=1m30s'.",
         ),
-        ("eviction-soft", str, "", "Eviction thresholds that apply after their grace period."),
+        (
+            "eviction-soft",
+            str,
+            "",
+            "Soft thresholds for evicting pods, which apply only after their grace period.",
+        ),
         (
             "eviction-hard",
             str,

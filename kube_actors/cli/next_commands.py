@@ -148,11 +148,13 @@ class Commands:
             values += row.weakness.remedy.values if is_promising else ()
         if values:
             settings = [word for value in dict.fromkeys(values) for word in ("--set", value)]
-            return Step("test with the remedy", self._again(settings))
+            return Step("test again with the suggested fix", self._again(settings))
         outage_s = next((row.weakness.outage_s for row in ranked if row.weakness.outage_s), 0)
         if outage_s and self._options["max_outage"] is None:
             limit_s = next(limit_s for limit_s in _OUTAGE_LIMITS_S if limit_s < outage_s)
-            return Step("make such an outage fail", self._again(["--max-outage", f"{limit_s}s"]))
+            return Step(
+                "make such an outage fail the test", self._again(["--max-outage", f"{limit_s}s"])
+            )
         if self._campaign.report is None and not chaos.headline(results, rows)[1]:
             return Step("see timelines and logs", self._again(["--report", "chaos-report"]))
         if any(map(is_given, _NARROWING)):

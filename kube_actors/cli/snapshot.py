@@ -82,7 +82,8 @@ def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
     if new.may_be_behind and not new.outranks(old):
         raise click.ClickException(
             f"{file} ({_position(old)}) was not replaced, because the new snapshot "
-            f"({_position(new)}) may not continue it, and {_BEHIND}; save it under another name"
+            f"({_position(new)}) may not contain its data, and {_BEHIND}; "
+            "save it under another name"
         )
     _keep_copy(file, data, old.sha256, "may have data that the new snapshot lacks")
 
@@ -129,10 +130,14 @@ def status(file: Path) -> None:
     "--data-dir",
     required=True,
     type=DIRECTORY,
-    help="The new data directory.",
+    help="The new data directory to restore the snapshot into.",
 )
 @click.option("--masters", default=3, show_default=True, help="Number of masters: 1, 3 or 5.")
-@click.option("--token", default="", help="Distinguishes clusters restored from the same file.")
+@click.option(
+    "--token",
+    default="",
+    help="A string that distinguishes clusters restored from the same snapshot file.",
+)
 @click.option(
     "--bump-revision",
     default=0,

@@ -78,7 +78,10 @@ def _harm(kubeconfig: Kubeconfig, member: int) -> str:
     left, left_well = len(voters) - 1, len(well) - 1
     if member not in well or left_well > left // 2 + 1:
         return ""
-    return f"without member {member}, {left_well} of {left} voters answer and no more may fail"
+    return (
+        f"without member {member}, {left_well} of {left} voters answer, and one more "
+        "failure would lose the quorum"
+    )
 
 
 @store.command()
@@ -93,7 +96,7 @@ def promote(kubeconfig: Kubeconfig, member: int) -> None:
 @store.command()
 @kubeconfig_option
 @click.argument("member", type=int)
-@click.option("--name", default="", help="The name of the member's process.")
+@click.option("--name", default="", help="The name of the process that runs this store member.")
 @click.option(
     "--peer-url",
     "peer_urls",

@@ -103,7 +103,7 @@ def test_helm_hooks_run_in_order_and_work_with_lookups_volumes_and_simulated_ima
     code, output = run_chart(tmp_path, templates, "-n", "shop", "-f", "before.yaml")
     assert code == 0, output
     assert "image example/unknown: scripted" in output
-    assert (output.count("is scripted and"), "the hook pod/c is scripted" in output) == (1, True)
+    assert (output.count("runs no program"), "hook pod/c is simulated" in output) == (1, True)
     assert "StorageClass efs-sc, so it gets directories that all nodes share" in output
     assert "pd.csi.storage.gke.io does not run, so the StorageClass standard gets" in output
     assert "pod/shop/c" not in output

@@ -119,7 +119,7 @@ def test_outages_during_a_node_kill_get_the_right_causes():
         "together": ("spread over nodes", True),
         "pinned": ("replicas: 2", False),
         "db": ("replicate its data in /data; a second pod would not share it", None),
-        "spread": ("retry in its clients", None),
+        "spread": ("make its clients retry", None),
     }
     assert rows["together"].weakness.cause == "2 replicas on one node; tolerates 30 s"
     assert "unschedulable (0/2 nodes" in rows["pinned"].weakness.cause
@@ -225,7 +225,7 @@ def test_a_failing_single_fault_run_can_be_replayed_and_its_suggested_patch_fixe
         ("--max-errors lots", "a count or a share"),
         ("--set a=b", "no -f argument is a chart"),
         ("--config real.yaml", "needs --real-time"),
-        ("--sweep-only --fault loss", "the sweep is empty"),
+        ("--sweep-only --fault loss", "no single fault"),
         pytest.param(
             "--no-sweep --fault pod-kill --duration 2 --max-drain 1m",
             "no run had a drain",

@@ -380,7 +380,7 @@ LOST_FOR_GOOD = "(stopping if not database_answers() and stopping.append(1) else
         (f"{INSTALLER} if {LOST_FOR_GOOD} else 200", 1, "were redirected in a loop"),
         (f"500 if {LOST_FOR_GOOD} and int(time.monotonic()) % 16 < 2 else 200", 1, "status 500"),
         ("200 if database_answers() else 404", 0, "web answered differently under the faults"),
-        (INSTALLER, 0, "web did not serve visitors even before the faults"),
+        (INSTALLER, 0, "web did not serve its pages even before the faults"),
         (response(301, "Location: https://web/"), 0, "web: no request failed"),
     ],
     ids=["missing", "installer", "loop", "pool", "passing", "always a loop", "to TLS"],

@@ -30,4 +30,4 @@ def test_it_asks(
 
     monkeypatch.setattr("kube_actors.cli.remote.request_json", ask)
     said = CliRunner().invoke(main, ["store", "remove", "1", *options], input="n\n").output
-    assert ("store/remove" in asked, "no more may fail" in said) == (removed, not removed)
+    assert ("store/remove" in asked, "lose the quorum" in said) == (removed, not removed)

@@ -42,7 +42,7 @@ def test_injection_point_round_trips_through_its_string_form(fault: str) -> None
         ("kill:operator,step=one", "expected step=N, .* not step=one"),
         ("kill:operator,stpe=1", "not stpe=1"),
         ("conflict,step=1,verb=update,resource=pods,nth=0", "nth counts from 1"),
-        ("time-travel,step=1,span=2", "a span from 1 up to"),
+        ("time-travel,step=1,span=2", "needs span=N"),
     ],
 )
 def test_malformed_injection_point_is_rejected_with_the_reason(text: str, message: str) -> None:

@@ -113,7 +113,7 @@ def test_a_user_without_root_finds_a_crash_bug_in_an_operator_image(
     assert code == (0 if is_mended else 1), output
     assert "simulated" not in output
     if not is_mended:
-        assert "--operator-image  # there is no source to run" in output
+        assert "--operator-image  # the operator's source code was not found" in output
         assert "final-state: pods default/a: there are 0, not 1" in output
         assert re.search("kube-actors test --operator-image .*--runtime oci.* --inject", output)
 

@@ -166,7 +166,7 @@ async def crashing_apply(call: Any) -> Any:
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"faults": ["meteor"]}, "faults takes some of crash-before"),
+        ({"faults": ["meteor"]}, "faults takes one or more of crash-before"),
         ({"faults": ["crash-afer"]}, "did you mean 'crash-after'"),
         ({"without": ["no-leaks"]}, "did you mean 'no-leak'"),
         ({"ignore": "database.status"}, "ignore: database.status: .*did you mean 'databases'"),

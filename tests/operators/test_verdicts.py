@@ -114,7 +114,10 @@ def test_a_long_back_off_is_no_finding_and_a_leak_does_not_stop_the_search() -> 
 
     verdict = verdict_on(polling(reconcile), inject=FAILED_WRITE)
     assert (verdict.findings, verdict.runs, verdict.missed) == ([], 1, 0)
-    assert "1 run recovered only with the longer wait, after up to 25 s" in verdict.coverage
+    assert (
+        "1 run recovered only when repeated with a longer wait, after up to 25 s"
+        in verdict.coverage
+    )
     assert [warning.invariant for warning in verdict.warnings] == ["no-leak"]
     assert {"slow", "outlives"} <= {each.exemption.name for each in verdict.exemptions}
 

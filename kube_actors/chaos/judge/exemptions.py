@@ -15,7 +15,8 @@ SMALL_CLUSTER: Final = Exemption(
 )
 RESTART: Final = Exemption(
     "restart",
-    "Requests failed while the sweep restarted all pods or took down a group's majority. No "
+    "Requests failed while a single-fault run restarted all pods or "
+    "took down a group's majority. No "
     "system stays available through that.",
 )
 LEFT_OUT: Final = Exemption(
@@ -38,7 +39,7 @@ CHANGED_RESPONSE: Final = Exemption(
 )
 BARE_POD: Final = Exemption(
     "bare-pod",
-    "The sweep deleted a pod that no controller replaces.",
+    "A single-fault run deleted a pod that no controller replaces.",
 )
 RECOVERED_CRASH: Final = Exemption(
     "recovered-crash", "A container crashed by itself, and the application recovered."

@@ -106,7 +106,9 @@ def _request(name: str, entry: _Write | _Read, namespace: str) -> Request:
             problem = "expected a header name, and one line of ASCII as its value"
             raise Malformed(f"{name}.headers.{key}", problem)
         if key.lower() in _FRAMING:
-            raise Malformed(f"{name}.headers.{key}", "remove this header: it is set for you")
+            raise Malformed(
+                f"{name}.headers.{key}", "remove this header: kube-actors sets it automatically"
+            )
         headers[key.lower()] = _unbraced(text.strip())
     return Request(target, entry.method.upper(), headers, _unbraced(body))
 

@@ -109,7 +109,9 @@ def write_report(
         blocks.append(Section("Notes on the load and the machine", about_test, folded=True))
     patches = "---\n".join(map(dump_yaml, patches_of([row for row in rows if row.helps])))
     if patches:
-        blocks.append(Section("The patches that helped", [Code(patches, copy=True)], folded=True))
+        blocks.append(
+            Section("Manifest patches that helped", [Code(patches, copy=True)], folded=True)
+        )
     cases, cited = [], {row.result.name for row in rows}
     cited |= {crashes.run.name for crashes in crashes_of(results)}
     for index, result in enumerate(sorted(results, key=_gravity)):
@@ -305,7 +307,10 @@ def _observations(result: Result, directory: Path, anchor: str) -> Iterator[Bloc
             [(write.value, f"{write.sent_s:.1f} s", fate) for write, fate in fates],
         )
     if result.losses:
-        head = f"What the faults took away (up to {_WRITES_MAX} of {len(result.losses):,} changes)"
+        head = (
+            f"Disk changes that the faults undid or damaged (up to {_WRITES_MAX} of "
+            f"{len(result.losses):,} changes)"
+        )
         yield Table((head,), [(describe_loss(loss),) for loss in result.losses[:_WRITES_MAX]])
     yield Table(
         ("Requests to", "sent", "failed", "longest outage"),

@@ -77,7 +77,7 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
         for name in result.traffic.keys() - found.keys() - twins(result).keys():
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
             if any(Exempted(RESTART, name) in run.exempted for run in results):
-                cause += ", except under faults that no system can serve through"
+                cause += ", except under faults during which no system can stay available"
             service = name.partition(":")[0]  # Strip the suffix that names a probe or the writes.
             if failed := sorted({each.invariant for each in violations if each.object == service}):
                 cause += f", but see {', '.join(failed)}"

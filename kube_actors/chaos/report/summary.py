@@ -157,7 +157,7 @@ def _worst_outage(down: Sequence[Row]) -> Iterator[str]:
 
 def _lesser_weaknesses(rows: Sequence[Row]) -> Iterator[str]:
     if weak := len({row.weakness.subject for row in rows if row.weakness.under}):
-        yield f"{weak} Service{' has' if weak == 1 else 's have'} lesser weaknesses"
+        yield f"{weak} Service{' has' if weak == 1 else 's have'} weaknesses other than outages"
 
 
 def _doubts(results: Sequence[Result]) -> Iterator[str]:
@@ -168,7 +168,7 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
         yield f"the loss of data was not measured in {counted(count, 'run')}"
     if broken := services_with_only_errors(results):
         names = ", ".join(short_object(name, results[0]) for name in broken)
-        yield f"{names} did not serve visitors even before the faults"
+        yield f"{names} did not serve its pages even before the faults"
     changed = {n: run for run in results for n, each in run.traffic.items() if each.changes}
     if changed:
         names = ", ".join(short_object(name, run) for name, run in changed.items())

@@ -371,7 +371,10 @@ def describe_trouble(trouble: Stall | Starvation | Unstartable) -> str:
 
 
 def _stall(begin_s: float, end_s: float) -> str:
-    return f"this machine held up the load for {seconds(end_s - begin_s)}, from {seconds(begin_s)}"
+    return (
+        "this machine stalled the load generator for "
+        f"{seconds(end_s - begin_s)}, from {seconds(begin_s)}"
+    )
 
 
 def _starvation(found: Starvation) -> str:
@@ -448,11 +451,14 @@ def _note(note: Note, plan: Plan) -> str:
             hint = f"; its annotation {SIMULATED_VOLUMES} chooses the kind"
             return text if kind in _REAL_VOLUMES else text + hint
         case UnreadWorkload(name, rejection) if plan.workload:
-            return f"no client is bound to the pods of {name}: their operations {_why(rejection)}"
+            return f"no client is pinned to the pods of {name}: their operations {_why(rejection)}"
         case UnreadWorkload(name, rejection):
             return f"the pods of {name} are not checked one by one: read_member {_why(rejection)}"
         case Misplaced(name):
-            return f"the nodes of {name} do not follow the seed, so a fault of a node may miss it"
+            return (
+                f"the pod placements of {name} do not follow the seed, so a node "
+                "fault may miss its pods"
+            )
         case SparedVolume(name, volume, cause):
             why = describe_no_disks(cause) if isinstance(cause, NoDisks) else _NO_DISKS[cause]
             return f"a node's kill loses no unsynced write in the volume {volume} of {name}: {why}"

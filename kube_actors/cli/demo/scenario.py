@@ -33,7 +33,7 @@ def run_demo(*, backend: str, manifest: Path | None) -> None:
         echo("", f"FAILED {first_error(failed)}", err=True)
         sys.exit(1)
     except* KeyboardInterrupt:
-        echo("", "stopped before the end", err=True)
+        echo("", "the demo was stopped before its end", err=True)
         sys.exit(130)
 
 

@@ -85,7 +85,7 @@ def usage_lines(urls: Sequence[str], certificates: Path | None) -> list[str]:
     more = ["kube-actors", "pki", "issue", os.path.relpath(certificates), "--etcd", "NAME"]
     return [
         shlex.join([*words, "endpoint", "status"]),
-        f"{shlex.join(more)}    # lets another etcd client in",
+        f"{shlex.join(more)}    # issues a certificate for another etcd client",
     ]
 
 

@@ -29,46 +29,69 @@ def _bound(name: str, default: int | None, text: str) -> Callable[[F], F]:
 @click.command()
 @click.argument("protocol")
 @subject_options
-@_bound("timeouts", 1, "How many timers may expire.")
-@_bound("requests", 1, "How many requests clients may send.")
-@_bound("crashes", 0, "How often a node may crash and restart.")
-@_bound("losses", 0, "How many messages may be lost.")
-@_bound("duplicates", 0, "How many messages may arrive twice.")
-@_bound("terms", None, "The highest term, view or round.")
-@_bound("clients", None, "How many requests may be open at once.")
-@click.option("--deepen", is_flag=True, help="Widen the given bounds until the time is used.")
+@_bound("timeouts", 1, "How many timers may expire in each explored execution.")
+@_bound("requests", 1, "How many requests clients may send in each explored execution.")
+@_bound("crashes", 0, "How often a node may crash and restart in each explored execution.")
+@_bound("losses", 0, "How many messages may be lost in each explored execution.")
+@_bound("duplicates", 0, "How many messages may arrive twice in each explored execution.")
+@_bound("terms", None, "The highest term, view or round number that the search explores.")
+@_bound("clients", None, "How many client requests may be in flight at once.")
 @click.option(
-    "--walks", type=click.IntRange(min=0), help="Take this many random walks instead of searching."
+    "--deepen",
+    is_flag=True,
+    help="Repeat the search with ever larger bounds until --time is used up.",
+)
+@click.option(
+    "--walks",
+    type=click.IntRange(min=0),
+    help="Take this many random walks through the state space instead of searching exhaustively.",
 )
 @click.option("--seed", default=0, show_default=True, help="The seed of the random walks.")
-@click.option("--ordered", is_flag=True, help="Each link delivers in the order sent.")
+@click.option(
+    "--ordered",
+    is_flag=True,
+    help="Deliver the messages between each pair of nodes in the order they were sent.",
+)
 @click.option(
     "--function",
     "functions",
     type=click.Choice(["read", "write", "cas"]),
     multiple=True,
-    help="A kind of request to send; by default read and write, and in walks also cas.",
+    help="A kind of request to send; by default read and write, and in random walks also cas.",
 )
 @click.option(
     "--symmetry", is_flag=True, help="Treat states that differ only in node IDs as equal."
 )
-@click.option("--exact", is_flag=True, help="Compare whole states instead of fingerprints.")
-@click.option("--max-states", type=click.IntRange(min=1), help="Give up after this many states.")
-@click.option("--max-depth", type=click.IntRange(min=1), help="Give up after this many steps.")
 @click.option(
-    "--max-seconds", "--time", type=Duration(zero_okay=True), help="Give up after this long."
+    "--exact",
+    is_flag=True,
+    help="Recognize visited states by comparing them in full, not by their hashes.",
+)
+@click.option(
+    "--max-states",
+    type=click.IntRange(min=1),
+    help="Stop the search after visiting this many states.",
+)
+@click.option(
+    "--max-depth", type=click.IntRange(min=1), help="Limit the search to this depth, in steps."
+)
+@click.option(
+    "--max-seconds",
+    "--time",
+    type=Duration(zero_okay=True),
+    help="Stop the search after this long.",
 )
 @click.option(
     "--max-memory-mb",
     type=click.IntRange(min=1),
     default=2048,
     show_default=True,
-    help="Give up when the search needs this many MiB.",
+    help="Stop the search when it needs this many MiB of memory.",
 )
 @click.option(
     "--trace",
     type=UserPath(path_type=Path),
-    help="The file for a counterexample; by default a new file.",
+    help="Save a counterexample's trace to this file; by default to a new file.",
 )
 def explore(protocol: str, trace: Path | None, **given: Any) -> None:
     """Search every state of PROTOCOL, a name or file.py:Class, within bounds.
@@ -152,7 +175,7 @@ def _print_coverage(result: "Exploration", deepen: bool) -> None:
     if deepen and result.bounds and not result.incomplete:
         echo(f"complete only within {_describe(result.bounds)}: {found}")
         if all(bounds.timeouts < 2 for bounds in result.completed):
-            echo("note: no complete search allowed two timeouts, which a change of leader may need")
+            echo("note: no finished search allowed two timeouts, so leader changes may be untested")
     elif not result.incomplete:
         echo(f"complete: {found}")
     elif result.states or not result.passed:

@@ -44,7 +44,9 @@ _ATTEMPTS_MIN = 20
     help="The number in the first node's name: 0 for n0 (default), or 1 for n1.",
 )
 @click.option("--clients", default=5, show_default=True, help="Concurrent clients.")
-@click.option("--keys", default=5, show_default=True, help="The number of keys.")
+@click.option(
+    "--keys", default=5, show_default=True, help="The number of keys that the clients use."
+)
 @click.option(
     "--duration",
     default=30.0,
@@ -53,9 +55,16 @@ _ATTEMPTS_MIN = 20
     help="The duration of the run, in seconds of real time.",
 )
 @click.option(
-    "--faults", "--fault", multiple=True, help="Faults or groups to generate, with commas; or none."
+    "--faults",
+    "--fault",
+    multiple=True,
+    help="Comma-separated faults or groups of faults to inject, or `none`.",
 )
-@click.option("--schedule", type=InputPath(), help="A schedule file instead of generated faults.")
+@click.option(
+    "--schedule",
+    type=InputPath(),
+    help="Inject the faults of this schedule file instead of random faults.",
+)
 @click.option(
     "--report",
     type=DIRECTORY,

@@ -17,10 +17,16 @@ if TYPE_CHECKING:
 TlsFiles = tuple[str, str, str] | None
 _FILE = click.Path(exists=True, dir_okay=False)
 _group_options = together(
-    click.option("--node", required=True, type=int, help="The node's position in --peers, from 1."),
-    click.option("--peers", required=True, help="HOST:PORT of every node, with commas."),
+    click.option(
+        "--node", required=True, type=int, help="The node's position in --peers, counting from 1."
+    ),
+    click.option(
+        "--peers", required=True, help="The HOST:PORT of every node, separated by commas."
+    ),
     click.option("--tls", nargs=3, type=_FILE, metavar="CA CERT KEY", help="Use mutual TLS."),
-    click.option("--plain", is_flag=True, help="Allow plain TCP beyond loopback."),
+    click.option(
+        "--plain", is_flag=True, help="Allow TCP without TLS on addresses other than loopback."
+    ),
 )
 
 
@@ -53,7 +59,9 @@ def _run(main: Callable[[], Any]) -> None:
 @click.command()
 @click.argument("protocol")
 @_group_options
-@click.option("--data-dir", required=True, type=Path, help="This node's directory for its log.")
+@click.option(
+    "--data-dir", required=True, type=Path, help="The directory in which this node stores its log."
+)
 @click.option("--option", multiple=True, help="A protocol option, as NAME=VALUE.")
 def serve(
     *,

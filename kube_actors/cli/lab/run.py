@@ -33,29 +33,46 @@ _NO_REPLY = "no-reply"
 @campaign_options(
     runs=1000,
     without=(),
-    fault="Generate only these faults or groups; or none.",
-    mutant="A built-in mutant of the protocol, or one of Raft's rules (see `sim mutants`).",
+    fault="Inject only these faults or groups of faults; `none` injects no faults.",
+    mutant="Inject this built-in bug into the protocol, or into Raft's rules (see `sim mutants`).",
 )
-@click.option("--nodes", type=int, help="The number of nodes [default: 3 to 5, by seed].")
+@click.option(
+    "--nodes", type=int, help="The number of nodes [default: 3 to 5, chosen by the seed]."
+)
 @click.option("--option", multiple=True, help="A protocol option, as NAME=VALUE.")
-@click.option("--workload", help="A built-in name or file.py:Class [default: the protocol's].")
-@click.option("--clients", type=int, help="Concurrent clients [default: 2 to 5, by seed].")
-@click.option("--keys", type=int, help="The number of registers [default: 1 to 3, by seed].")
+@click.option(
+    "--workload",
+    help="The client workload: a built-in name or file.py:Class [default: the protocol's own].",
+)
+@click.option(
+    "--clients", type=int, help="Concurrent clients [default: 2 to 5, chosen by the seed]."
+)
+@click.option(
+    "--keys", type=int, help="The number of registers [default: 1 to 3, chosen by the seed]."
+)
 @click.option(
     "--duration",
     type=Number("s"),
-    help="Simulated seconds per seed [default: 12 to 30 of the protocol's timeouts].",
+    help="Simulated seconds per seed [default: 12 to 30 times the protocol's timeout].",
 )
 @click.option(
     "--shrink-time",
     default=10.0,
     show_default=True,
     type=Duration(zero_okay=True),
-    help="Seconds for shrinking a finding's run, and as many for its steps.",
+    help="Seconds to spend shrinking a failing run's faults, and as many again for its trace.",
 )
-@click.option("--faults", default="", help="The same as --fault, with commas.")
-@click.option("--schedule", type=InputPath(), help="A schedule file instead of generated faults.")
-@click.option("--no-variants", is_flag=True, help="Run only the seeds, without coverage guidance.")
+@click.option("--faults", default="", help="Like --fault, but takes a comma-separated list.")
+@click.option(
+    "--schedule",
+    type=InputPath(),
+    help="Inject the faults of this schedule file instead of random faults.",
+)
+@click.option(
+    "--no-variants",
+    is_flag=True,
+    help="Run only the seeds; do not branch further runs from those that reach new states.",
+)
 def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
     """Simulate PROTOCOL, a name or file.py:Class; exit with 1 at the first violation.
 
@@ -161,7 +178,10 @@ def _print_summary(summary: "Summary", clients: int | None) -> str | None:
     noun = "seed" if summary.seeds == 1 else "seeds"
     echo(f"{summary.seeds} {noun}, {summary.completed:,} completed requests, no violation")
     if summary.variants:
-        echo(f"with {summary.variants:,} variants, they reached {summary.states:,} abstract states")
+        echo(
+            f"with {summary.variants:,} variants (runs branched from earlier runs), the "
+            f"seeds reached {summary.states:,} abstract states"
+        )
     for warning in _warnings(summary, clients):
         echo(f"warning: {warning}")
     return None
@@ -176,7 +196,10 @@ def _warnings(summary: "Summary", clients: int | None) -> Iterator[str]:
     for name in sorted(checked):
         workload, _, missing = name.partition(" without ")
         if missing and workload not in checked:
-            yield f"every run of {workload} ended without {missing}, so a loss may be unseen"
+            yield (
+                f"every run of {workload} ended without {missing}, so lost data "
+                "may have gone unnoticed"
+            )
     if count := summary.evidence.withheld:
         yield f"scheduled faults were withheld {count:,} times: no node matched their targets"
     if stalled := summary.stalled:
@@ -192,7 +215,7 @@ def _print_finding(finding: "Counterexample") -> None:
     count = f"The run's faults, shrunk from {before} to {len(entries)}:"
     if before == len(entries):
         count = "Its faults:"
-    echo("", count if entries else "The violation needs no fault.")
+    echo("", count if entries else "The violation occurs even without any fault.")
     shown = entries
     if len(entries) > _LINES_MAX + 1:
         shown = [entry for entry in entries if entry.at_s <= finding.violation.time_s][-_LINES_MAX:]
@@ -203,7 +226,10 @@ def _print_finding(finding: "Counterexample") -> None:
     _print_losses(finding)
     echo("")
     if finding.is_variant:
-        echo(f"This is a variant of seed {finding.seed}, so it repeats only with its schedule.")
+        echo(
+            f"This run is a variant of seed {finding.seed} with other faults, so "
+            "replaying it needs its schedule file."
+        )
     if len(finding.replay.outcome.statuses) == 4:
         echo("If the protocol needs an odd number of nodes, reject even numbers in its `validate`.")
     if finding.violation.invariant == "catch-up":
@@ -213,7 +239,10 @@ def _print_finding(finding: "Counterexample") -> None:
             'If the protocol assumes that partitions heal, add "residual-cut" to `excluded_faults`.'
         )
     elif finding.violation.invariant == "progress" and entries:
-        echo("If the protocol need not recover from this, set `recovers = False` on its class.")
+        echo(
+            "If the protocol need not recover from these faults, set `recovers "
+            "= False` on its class."
+        )
     if any(entry.fault.spec.group == "clock" for entry in entries):
         echo('If the protocol assumes good clocks, set `excluded_faults = ["clock"]` on its class.')
     logs = finding.replay.logs(columns=6)

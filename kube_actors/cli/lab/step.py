@@ -23,12 +23,27 @@ _SHRINK_STEPS: Final = 200_000
 @click.command()
 @click.argument("protocol", required=False)
 @subject_options
-@click.option("--trace", type=Path, help="A trace to open, such as a finding of run or explore.")
-@click.option("--port", default=0, help="The page's port on 127.0.0.1; by default any free port.")
 @click.option(
-    "--print", "prints", is_flag=True, help="Print the steps and the last state instead of serving."
+    "--trace",
+    type=Path,
+    help="A trace file to open, such as one saved by `lab run` or `lab explore`.",
 )
-@click.option("--shrink", is_flag=True, help="Remove the steps that the violation does not need.")
+@click.option(
+    "--port",
+    default=0,
+    help="The port of the stepper's web page on 127.0.0.1; by default any free port.",
+)
+@click.option(
+    "--print",
+    "prints",
+    is_flag=True,
+    help="Print the steps and the last state instead of serving the web page.",
+)
+@click.option(
+    "--shrink",
+    is_flag=True,
+    help="Remove the trace's steps that are not needed to reproduce its violation.",
+)
 def step(
     protocol: str | None, trace: Path | None, port: int, prints: bool, shrink: bool, **given: Any
 ) -> None:

@@ -7,11 +7,15 @@ from kube_actors.cli.flags import together
 subject_options = together(
     click.option("--nodes", default=3, show_default=True, help="The number of nodes."),
     click.option("--option", multiple=True, help="A protocol option, as NAME=VALUE."),
-    click.option("--mutant", default="", help="A mutant of Raft's rules, from `sim mutants`."),
+    click.option(
+        "--mutant",
+        default="",
+        help="Inject this known bug into Raft's rules; `sim mutants` lists the bugs.",
+    ),
     click.option(
         "--slow-disks",
         is_flag=True,
-        help="Make finishing a write a step, so that a crash can lose it.",
+        help="Complete each disk write in a separate step, so that a crash can lose the write.",
     ),
 )
 """Adds ``--nodes``, ``--option``, ``--mutant`` and ``--slow-disks`` to a command."""

@@ -264,7 +264,7 @@ def _adapted(ctx: click.Context, choices: "Iterable[Choice]") -> "Iterator[Choic
     if has_steps and given.keys().isdisjoint((*_RUNS, "inject", "explore")):
         yield Choice("explore", True, "scenarios are generated only for custom resources")
         if "time" not in given:
-            yield Choice("time", "5m", "the same limit as with --example")
+            yield Choice("time", "5m", "the same time limit that --example has by default")
 
 
 def _shown(ctx: click.Context, choices: "Iterable[Choice]") -> list[Setting]:

@@ -44,7 +44,9 @@ deployment_options = together(
         "if the file name contains `key`.",
     ),
     click.option(
-        "--no-args", is_flag=True, help="With --from: do not pass the container's arguments."
+        "--no-args",
+        is_flag=True,
+        help="With --from: do not pass the container's arguments to the operator.",
     ),
     click.option(
         "--host-network",

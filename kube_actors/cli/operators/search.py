@@ -121,7 +121,7 @@ _SEEDS = 20
     "place",
     multiple=True,
     type=_COUNT,
-    help="Repeat only the run of --explore at this injection point.",
+    help="Of the runs that --explore makes, repeat only the one at this injection point.",
 )
 @click.option(
     "--inject",
@@ -159,7 +159,7 @@ _SEEDS = 20
 @campaign_options(
     runs=_SEEDS,
     bare_is_count=True,
-    seeds="Run these seeds, both ends included; a bare number is a count.",
+    seeds="Run this range of seeds, both ends included; a bare number is a count.",
     time="Start no further run after this long [default with --example: 5m].",
     jobs="The number of parallel runs [default: one per core; with --operator, up to four per "
     "core].",
@@ -172,7 +172,7 @@ _SEEDS = 20
     "--ignore",
     multiple=True,
     metavar="FIELD",
-    help="Ignore this field when comparing states, e.g. 'widgets.status.tries'.",
+    help="Ignore this field when comparing final states, e.g. 'widgets.status.tries'.",
 )
 @click.option(
     "--account",
@@ -182,7 +182,10 @@ _SEEDS = 20
 @click.option("--masters", type=int, help="Number of masters: 1, 3 or 5 [default: 1].")
 @click.option("--nodes", type=click.IntRange(max=NODES.max), help="Worker nodes [default: 1].")
 @click.option(
-    "--quiet", "quiet_s", type=Number("s"), help="Seconds without a write that count as quiescence."
+    "--quiet",
+    "quiet_s",
+    type=Number("s"),
+    help="Consider the operator idle after this many seconds without a write.",
 )
 @click.option(
     "--settle", "settle_s", type=Number("s"), help="Seconds that the operator gets to converge."

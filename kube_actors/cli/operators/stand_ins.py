@@ -32,7 +32,8 @@ stand_in_options = together(
     click.option(
         "--save-stand-ins",
         type=FILE,
-        help="Make one run, and write a --stand-ins file with the calls that had no response.",
+        help="Run the operator once, and draft a --stand-ins file from its "
+        "unanswered HTTP and exec calls.",
     ),
     click.option(
         "--images",

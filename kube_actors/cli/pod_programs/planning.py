@@ -69,7 +69,10 @@ def explain_choice(
     if is_fetching:
         usages = [usage for usage in usages if usage.kind in ("python", "program")]
     elif choice.time != "virtual" and (others := _others(runtimes)):
-        return [*choice.notes, *(f"image {u.image}: left to the runtime {others}" for u in usages)]
+        return [
+            *choice.notes,
+            *(f"image {u.image}: handled by the runtime {others}" for u in usages),
+        ]
     suggest = Suggester(manifests, catalogue.parent if catalogue else Path(), usages)
     return [*choice.notes, *image_lines(usages, choice, suggest)]
 

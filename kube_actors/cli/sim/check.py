@@ -65,7 +65,7 @@ class _ModelChoice(click.Choice):  # type: ignore[type-arg]
 @click.option(
     "--keyed/--not-keyed",
     default=None,
-    help="Whether values are [key value] pairs; detected by default.",
+    help="Whether the history's values are [key value] pairs; detected by default.",
 )
 @click.option(
     "--strict-cas",
@@ -83,7 +83,7 @@ class _ModelChoice(click.Choice):  # type: ignore[type-arg]
     type=Duration(),
     default=60.0,
     show_default=True,
-    help="Stop after this long, reading and shrinking included.",
+    help="Stop after this long, including the time to read and to shrink the history.",
 )
 @click.option(
     "--memory",

@@ -34,13 +34,13 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
             for name, text in table.items():
                 echo(f"{name:<26} {text}")
     if verbs:
-        echo("", "Faults of the catalogue (see `chaos list`)", "")
+        echo("", "Faults that schedules may use (see `chaos list`)", "")
         for name in ("raft-5", "store", "cluster"):
             supported = getattr(selftest.find_scenario(name), "catalogue_faults", ())
             echo(f"{name.removesuffix('5') + '…':<16} {', '.join(supported)}")
         rules = old_verbs().RULES
-        echo("", "Verbs of earlier releases, which schedules may still use")
-        echo("", "raft-…: a target is a member, such as 1; a link is two, such as 1>2", "")
+        echo("", "Fault names of earlier releases, which schedules may still use")
+        echo("", "raft-…: a target is a member, such as 1; a link is two members, such as 1>2", "")
         _list_verbs(rules["raft"])
         echo("", "store…: a target is a member slot, such as store/1", "")
         _list_verbs(rules["store"])

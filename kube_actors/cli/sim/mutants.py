@@ -26,7 +26,8 @@ from kube_actors.cli.sim.options import FOUND_EXIT
     "--runs",
     type=click.IntRange(1),
     metavar="N",
-    help="Inject each mutant and run up to N seeds of its scenario, until an invariant fails.",
+    help="Inject each mutant (a known bug) and run up to N seeds of its scenario, "
+    "until an invariant fails.",
 )
 @click.option(
     "--json", "as_json", is_flag=True, help="Print one JSON document instead of lines of text."

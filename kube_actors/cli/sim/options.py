@@ -30,7 +30,8 @@ seed_options = together(
     click.option(
         "--mutant",
         metavar="NAME",
-        help="Inject this mutant (see `sim mutants`); the scenario then defaults to the mutant's.",
+        help="Inject this known bug (see `sim mutants`); the scenario then "
+        "defaults to the bug's own.",
     ),
     click.option(
         "--fault",

@@ -26,7 +26,9 @@ from kube_actors.cli.sim.reports import findings_of, write_pages
     runs=100,
     without=(),
     fault="Inject only these faults or groups of faults; see `chaos list`.",
-    mutant="Inject this mutant (see `sim mutants`); the scenario then defaults to the mutant's.",
+    mutant=(
+        "Inject this known bug (see `sim mutants`); the scenario then defaults to the bug's own."
+    ),
 )
 @click.option(
     "--scenario",

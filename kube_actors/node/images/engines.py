@@ -106,7 +106,9 @@ def _find_in(engine: str, name: str, report: Callable[[str], None]) -> list[Loca
     chosen = max((*builds.values(), *found.values()), key=lambda image: image.id in meant)
     for reference, image in builds.items():
         if image.id != chosen.id:
-            report(f"{engine} has another image as {reference}; use that full name to run it")
+            report(
+                f"{engine} has a different image named {reference}; use that full name to run it"
+            )
     return [chosen]
 
 

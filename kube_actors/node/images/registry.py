@@ -139,7 +139,7 @@ class _Repository:
     def check_wanted(self) -> None:
         """Raise BadImage if the pull was cancelled."""
         if self._given_up.is_set():
-            raise BadImage("the pull was cancelled")
+            raise BadImage("the image pull was cancelled")
 
     def _request(
         self, method: str, kind: str, reference: str, headers: Mapping[str, str] | None = None

@@ -92,7 +92,7 @@ class Fetch:
 
     def _copying(self, done: int, total: int) -> None:
         if self._given_up.is_set():
-            raise BadImage("the copy was cancelled")
+            raise BadImage("the copy of the image was cancelled")
         self._meter(done, total)
 
     def note_loaded(self) -> None:
@@ -134,7 +134,10 @@ class Fetch:
         if origin := self.without_registry(policy):
             return origin
         if policy == "Never":
-            text = "no engine or image store can supply it, and its pull policy is Never"
+            text = (
+                "the image is not in Docker, Podman or the image store, and "
+                "its pull policy is Never"
+            )
             raise BadImage("; ".join((text, *self.problems)))
         try:
             return self.from_registry(logins)

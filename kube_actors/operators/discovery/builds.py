@@ -28,7 +28,7 @@ class _Needs(NamedTuple):
 def build_prefix(command: str, show: Callable[[str], None]) -> list[str]:
     """Return the command prefix that sandboxes a build, and ``show`` what the build can reach."""
     if (needs := _needs(command)) is None:
-        show("  this build is your own, so it runs outside the sandbox")
+        show("  you gave this build command yourself, so it runs outside the sandbox")
     if needs is None or not has_sandbox():
         return []
     network = "use this machine's network, and " if needs.downloads else ""

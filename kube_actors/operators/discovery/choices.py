@@ -39,9 +39,12 @@ _ANTI_AFFINITY = re.compile(r"[pP]odAntiAffinity|pod_anti_affinity")
 _LISTS, _NAMES = ("from", "values", "set"), ("namespace", "deployment")
 _NEED_INSTALLATION = {"values", "set", *_NAMES, "no-args", "host-network"}
 _SANDBOX = Choice(
-    "sandbox", True, "the program is a guess; --no-sandbox lets it reach this machine"
+    "sandbox",
+    True,
+    "the operator's program was guessed, so it is isolated; --no-sandbox "
+    "lets it reach this machine",
 )
-_IMAGE = Choice("operator-image", True, "there is no source to run")
+_IMAGE = Choice("operator-image", True, "the operator's source code was not found")
 
 
 @frozen
@@ -73,7 +76,7 @@ class Candidate:
         unnamed = "the operator's image" if self.is_image else "the operator"
         text = f"`{programs[0]}`" if programs else unnamed
         if self.deployment is None:
-            return f"{text} without an installation"
+            return f"{text} without a chart or manifests"
         return f"{text} from {self.installation[0].value}" if self.installation else text
 
 
@@ -187,7 +190,7 @@ class Candidates:
     @cached_property
     def definitions(self) -> list[tuple[Choice, list[Object]]]:
         """The options that install the repository's CRDs, each with its objects."""
-        reason = "nothing else installs the CRDs in this path"
+        reason = "this path has CRDs that the other manifests do not install"
         return [
             (Choice("setup", path.as_posix(), reason), objects)
             if is_whole
@@ -203,7 +206,7 @@ class Candidates:
             return []
         is_admin = "roleRef" in objects[-1]
         lacks = "roles, so the operator gets all permissions" if is_admin else "service account"
-        return [Choice("setup", inline(objects), f"the installation has no {lacks}")]
+        return [Choice("setup", inline(objects), f"the operator's manifests have no {lacks}")]
 
     def _installations(self, passed_over: Callable[[str], None]) -> Iterator[list[Choice]]:
         if "from" not in self.given:

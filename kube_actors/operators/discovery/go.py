@@ -53,7 +53,9 @@ def find_go_programs(repository: Repository, executable: str) -> Iterator[list[C
             yield [
                 *env,
                 Choice("build", build, f"{main.as_posix()} starts the manager"),
-                Choice("operator", _command(module / output), "the program that --build makes"),
+                Choice(
+                    "operator", _command(module / output), "the executable that --build produces"
+                ),
             ]
         elif binary:
             obstacle = "go is not on the PATH" if has_module else "there is no go.mod"
@@ -63,7 +65,7 @@ def find_go_programs(repository: Repository, executable: str) -> Iterator[list[C
             yield [
                 *env,
                 Choice("build", _build_without_module(repository, output, package), reason),
-                Choice("operator", _command(Path(output)), "the program that --build makes"),
+                Choice("operator", _command(Path(output)), "the executable that --build produces"),
             ]
         else:
             problems.append(f"the operator is not built, and go is not on the PATH: run `{build}`")

@@ -108,10 +108,12 @@ def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
     if not has_custom_group(chosen.main):
         yield Choice("step", value, reason)
         if chosen.update:
-            yield Choice("step", inline(chosen.update), "an update of the previous step")
+            yield Choice("step", inline(chosen.update), "updates the objects of the previous step")
         if chosen.wait_s:
             yield Choice(
-                "step", f"wait {chosen.wait_s}s", "the operator acts only on older objects"
+                "step",
+                f"wait {chosen.wait_s}s",
+                "the operator acts only on objects that have existed for a while",
             )
         return
     others: dict[str, str] = {}

@@ -38,7 +38,7 @@ def find_installations(
         if has_found and (is_part or (is_example and not _has_own_image(repository, sources[0]))):
             continue
         options = [
-            Choice("from", path.as_posix(), "part of the same installation") for path in sources
+            Choice("from", path.as_posix(), "more of the operator's manifests") for path in sources
         ]
         options += _crd_switches(repository, sources[0])
         try:
@@ -52,7 +52,7 @@ def find_installations(
                 continue
             name = deployment.pod["metadata"]["name"].removesuffix("-test")
             (container,) = deployment.pod["spec"]["containers"]
-            reason = f"this installs {name}, with the container {container.get('name')}"
+            reason = f"these manifests install {name}, with the container {container.get('name')}"
             choices[0] = choices[0]._replace(reason=reason)
             is_own = re.match(_own_image(repository), container.get("image") or "")
             if _bound_namespaces(deployment):
@@ -111,7 +111,14 @@ def _renderable(
         read(choices)
     except AmbiguousWorkload as error:
         for name in sorted(error.names, key=lambda name: not _OPERATOR.search(name)):
-            yield [*choices, Choice("deployment", name, "one of several workloads")]
+            yield [
+                *choices,
+                Choice(
+                    "deployment",
+                    name,
+                    "the manifests have several workloads; this one may be the operator",
+                ),
+            ]
     except ValueError as error:
         value = _required_value(repository, Path(str(choices[0].value)), str(error))
         if value is None or value in choices:

@@ -124,7 +124,11 @@ def _rust(repository: Repository, project: Path, command: Sequence[str]) -> Iter
         raise NotDiscovered(f"the operator is not built, and cargo is not on the PATH: `{build}`")
     yield [
         Choice("build", build, f"{project} has a Kubernetes client"),
-        Choice("operator", shlex.quote(f"{target}/debug/{name}"), "the program that --build makes"),
+        Choice(
+            "operator",
+            shlex.quote(f"{target}/debug/{name}"),
+            "the executable that --build produces",
+        ),
     ]
 
 

@@ -131,7 +131,9 @@ def python_options(
     implied = (None, workdir) if modules not in ([], ["kopf"]) else (None,)
     if paths := dict.fromkeys(str(root) for root in roots if root not in implied):
         yield Choice(
-            "env", f"PYTHONPATH={os.pathsep.join(paths)}", "the operator's modules are there"
+            "env",
+            f"PYTHONPATH={os.pathsep.join(paths)}",
+            "the operator's modules are in these directories",
         )
 
 
@@ -192,7 +194,9 @@ def find_environments(repository: Repository) -> list[list[Choice]]:
         if marker not in among_source or (marker.parent / "bin/python").exists()
     ]
     active = os.environ.get("VIRTUAL_ENV")
-    return own[:2] or [[Choice("interpreter", active, "the active environment")] if active else []]
+    return own[:2] or [
+        [Choice("interpreter", active, "the active virtual environment")] if active else []
+    ]
 
 
 def with_console_script(

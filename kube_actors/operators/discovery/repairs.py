@@ -212,7 +212,7 @@ def repair_start(
     for missing in missing_objects(record, served_kinds([])):
         keys = list(_keys_used(pod, missing.name))
         for obj in _supply(missing, "", keys, inputs):
-            yield Choice("setup", inline([obj]), "the operator does not start without this")
+            yield Choice("setup", inline([obj]), "the operator does not start without this option")
     if pod and _BAD_FLAG.search(output):
         yield Choice("no-args", True, "the operator rejects the arguments of its container")
     yield from missing_arguments(log)
@@ -258,7 +258,9 @@ def missing_files(output: str, repository: Repository) -> Iterator[Choice]:
             key = path.with_suffix(".key") if path.suffix == ".crt" else path
             for each in dict.fromkeys((path, key)):
                 yield Choice(
-                    "certificate", each.as_posix(), "the operator does not start without this"
+                    "certificate",
+                    each.as_posix(),
+                    "the operator does not start without this option",
                 )
             continue
         similar = [
@@ -269,7 +271,9 @@ def missing_files(output: str, repository: Repository) -> Iterator[Choice]:
         ]
         if similar:
             local = max(similar, key=lambda each: each.parent.name == path.parent.name)
-            yield Choice("copy", f"{local}:{path}", "the operator does not start without this")
+            yield Choice(
+                "copy", f"{local}:{path}", "the operator does not start without this option"
+            )
 
 
 def _keys_used(value: Any, name: str) -> Iterator[str]:

@@ -44,7 +44,7 @@ _OF_PYTHON = ("python", "interpreter", "workdir")
 _ISOLATION = Choice(
     "from",
     "{apiVersion: v1, kind: Namespace, metadata: {name: default}}",
-    "an empty installation keeps the operator off this machine's network",
+    "placeholder manifests, which keep the operator off this machine's network",
 )
 
 
@@ -108,9 +108,14 @@ class Selection:
 
         self._show("looking for the operator in this repository")
         if given.get("sandbox") is False:
-            self._show("--no-sandbox: tried programs can reach your files, processes and servers")
+            self._show(
+                "--no-sandbox: programs that are tried as the operator can reach your "
+                "files, processes and servers"
+            )
         elif "host-network" in given:
-            self._show("--host-network: a process that is tried can reach your servers")
+            self._show(
+                "--host-network: a program that is tried as the operator can reach your servers"
+            )
 
         def pass_over(error: str) -> None:
             errors.append(error)
@@ -118,7 +123,9 @@ class Selection:
 
         for candidate in filter(self._is_promising, self._candidates.ranked(pass_over)):
             if self._left_s <= 0:
-                self._show(f"the trials have used up --time; not tried: {candidate}")
+                self._show(
+                    f"the search for the operator has used up --time; not tried: {candidate}"
+                )
                 break
             is_fallback = self._results or errors
             last = self._try(self._isolated(candidate) if is_fallback else candidate)
@@ -424,7 +431,9 @@ class _InputSearch:
                 Grade.IDLE if self.repairs else Grade.WORKS, "the operator starts", candidate
             )
         best = _Result(
-            Grade.IDLE, f"{_describe_watches(self._seen)}; no input was found", candidate
+            Grade.IDLE,
+            f"{_describe_watches(self._seen)}; no input object for it was found",
+            candidate,
         )
         if self._tried:
             tried, reaction = max(self._tried, key=lambda pair: _closeness(*pair))

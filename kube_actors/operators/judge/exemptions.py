@@ -9,25 +9,30 @@ from typing import Final
 from kube_actors.campaign import Exemption
 
 ISSUED: Final = Exemption(
-    "issued", "The value or name came from the clock or the cluster, or is generated anew."
+    "issued",
+    "The value or name came from the clock or the cluster, or is generated anew in every run.",
 )
 VARIES: Final = Exemption(
     "varies",
     "The difference also occurs without faults: in another schedule, on a timer, or later.",
 )
 REPORTED: Final = Exemption(
-    "reported", "The field is in a finding or warning, or ends as it does after direct creation."
+    "reported",
+    "The field is already reported, or has the same final value as when the "
+    "final spec is created directly.",
 )
 HISTORY: Final = Exemption(
     "history",
-    "The field is a history, which differs in its older entries or their order or number.",
+    "The field is a list of past events, and only its older entries, their "
+    "order or their number differ.",
 )
 BOOKKEEPING: Final = Exemption(
     "bookkeeping", "The field is kopf's or kubectl's record of how the object was handled."
 )
 LAPSED: Final = Exemption(
     "lapsed-condition",
-    "A False condition that the other run lacks was True before, or is the cluster's own.",
+    "Only one of the compared runs has this False condition, and it was True earlier "
+    "or was set by Kubernetes itself.",
 )
 IGNORED: Final = Exemption(
     "ignored",
@@ -38,10 +43,11 @@ OPAQUE_FILE: Final = Exemption(
     "opaque-file", "The file is a log, a scratch file, binary or large, so its bytes say little."
 )
 OUTLIVES: Final = Exemption(
-    "outlives", "Such an object remains after the user's objects without faults too."
+    "outlives", "Even without faults, such an object remains after the user's objects are deleted."
 )
 RESTARTED: Final = Exemption(
-    "restarted", "The operator exited, too seldom for a crash loop, and was restarted."
+    "restarted",
+    "The operator exited and was restarted, but not often enough to count as a crash loop.",
 )
 SLOW: Final = Exemption("slow", "The violation was gone when the run was repeated with more time.")
 NOT_REPEATED: Final = Exemption(

@@ -242,7 +242,9 @@ def _select_names(name: str, value: Iterable[str], known: Collection[str]) -> fr
     chosen = frozenset(variants | (words - expanded))
     if unknown := sorted(chosen.difference(known)):
         hint = suggestion(unknown[0], known)
-        raise InvalidTest(f"{name} takes some of {', '.join(known)}, not {unknown[0]!r}{hint}")
+        raise InvalidTest(
+            f"{name} takes one or more of {', '.join(known)}, not {unknown[0]!r}{hint}"
+        )
     return chosen
 
 
@@ -258,7 +260,10 @@ def _read_images(value: Any, *, is_real: bool) -> dict[str, Any]:
         value = read_document(Path(value)).convert(partial(parse_images, base=Path(value).parent))
     for name, image in dict(value).items():
         if is_real and callable(image):
-            raise ValueError(f"{name}: only simulated nodes run a coroutine: leave out the runtime")
+            raise ValueError(
+                f"{name}: an image that is a coroutine runs only on simulated "
+                "nodes: leave out the runtime"
+            )
         if not (is_real or callable(image) or isinstance(image, PythonImage)):
             raise ValueError(
                 f"{name}: simulated nodes run only Python: "

@@ -149,11 +149,14 @@ def parse_point(text: str) -> InjectionPoint:
     if missing := [name for name in needed if name not in values]:
         raise ValueError(f"{text!r} needs {missing[0]}=…")
     if values.get("resource") == STAND_IN and fault not in _STAND_IN_FAULTS:
-        raise ValueError(f"a call to a stand-in takes {', '.join(_STAND_IN_FAULTS)}, not {fault}")
+        raise ValueError(
+            "a call to a stand-in server supports only the faults "
+            f"{', '.join(_STAND_IN_FAULTS)}, not {fault}"
+        )
     if values.get("nth") == 0 and fault not in _STEP_FAULTS:
         raise ValueError(f"nth counts from 1 in {text!r}")
     if fault == "time-travel" and not 0 < values.get("span", 0) <= values["step"]:
-        raise ValueError(f"{text!r} needs a span from 1 up to the number of its step")
+        raise ValueError(f"{text!r} needs span=N, with N from 1 up to the value of step=")
     return InjectionPoint(fault, **values)
 
 

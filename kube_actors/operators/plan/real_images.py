@@ -23,7 +23,7 @@ def check_runtime(
     if runtime not in images.IMAGE_RUNTIMES:
         raise ValueError(f"expected one of {', '.join(images.IMAGE_RUNTIMES)}, got {runtime!r}")
     if operator.pace != 1:
-        raise ValueError("real pods do not follow a faster clock: leave out --pace")
+        raise ValueError("real pods cannot run on an accelerated clock: leave out --pace")
     if deployment and deployment.host_network:
         raise ValueError("the operator must be on the pods' network: leave out --host-network")
     if not nodes:

@@ -11,11 +11,17 @@ from kube_actors.operators.record import COUNT, Timing, truncated
 
 LISTED_MAX, _REJECTION_MAX = 4, 300
 NO_FINAL_STATE = "no fault was injected: there is no final state to compare"
-COLLIDED = "runs did not overlap, because two instances of the operator disturb each other"
+COLLIDED = (
+    "runs were not made in parallel, because two instances of the operator disturb each other"
+)
 POINT_NOT_REACHED = "an injection point was not reached, so its fault was tried at all other points"
-NOTHING_ACCEPTED = "no finding is accepted while a finding prevents the runs with faults"
+NOTHING_ACCEPTED = (
+    "no finding counts as accepted, because a failure without faults prevented the runs with faults"
+)
 _OBSTACLES = {
-    updates.Obstacle.OTHER_SPEC: "the operator or a webhook gives direct creation another spec",
+    updates.Obstacle.OTHER_SPEC: (
+        "the operator or a webhook changes the spec if the object is created directly"
+    ),
     updates.Obstacle.UNSATISFIABLE: "the operator cannot satisfy the spec even if created directly",
     updates.Obstacle.NO_WORK: "the operator wrote nothing that could be compared",
 }
@@ -29,7 +35,10 @@ def abbreviate(items: Sequence[str], separator: str) -> str:
 
 def tolerated(failed: Collection[str], unchecked: Collection[str]) -> str:
     """Name the invariants that fail without faults, and the invariants turned off as a result."""
-    note = f"the other runs tolerate what fails without faults ({', '.join(sorted(failed))})"
+    note = (
+        "the runs with faults tolerate the checks that already fail without faults "
+        f"({', '.join(sorted(failed))})"
+    )
     return f"{note}, and do not check {', '.join(sorted(unchecked))}" if unchecked else note
 
 
@@ -58,7 +67,9 @@ def scenarios(total: int, run: Mapping[str, int], rejected: Mapping[str, str]) -
 
 def scenario_points(runs: int, total: int, faults: Iterable[str], novel: int) -> str:
     """Count the injection points of the generated scenarios."""
-    tried = f"their injection points: {runs} of {total} ({_counts(Counter(faults))})"
+    tried = (
+        f"injection points tried in the scenarios: {runs} of {total} ({_counts(Counter(faults))})"
+    )
     return f"{tried}; {novel} kinds of injection point were not tried"
 
 

@@ -91,4 +91,4 @@ def _literal(value: Any) -> str:
         return "{" + ", ".join(items) + "}"
     if isinstance(value, int | float | bytes | None):
         return repr(value)
-    raise TypeError(f"{value!r} has no literal")
+    raise TypeError(f"{value!r} cannot be written as a Python literal")

@@ -22,7 +22,10 @@ _REMEDIES: dict[str, tuple[str, ...]] = {
     r"flag \S+ set at \S+ before being defined": (
         "build the operator with the Go version in its go.mod",
     ),
-    r"SyntaxError": ("run the operator on its own Python version", "name that with --interpreter"),
+    r"SyntaxError": (
+        "run the operator on its own Python version",
+        "name that Python with --interpreter",
+    ),
     r"(?i)no such option|unrecognized arguments|flag provided but not|unknown flag|usage: ": (
         "give the operator's arguments after --",
         "leave out the container's arguments with --no-args",
@@ -40,7 +43,7 @@ _REMEDIES: dict[str, tuple[str, ...]] = {
     ),
     r"(?i)No such file or directory": (
         "give the file with --copy",
-        "mount it through --from",
+        "mount the file through the manifests in --from",
         "name a webhook's certificate with --certificate",
     ),
     r"(?i)simulated world|dial tcp|no such host": _STAND_INS,

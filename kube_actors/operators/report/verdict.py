@@ -31,7 +31,9 @@ _GAPS = {
     Gap.NO_FAULT: "no fault was injected (to test without faults, give --runs 0)",
     Gap.OUT_OF_TIME: "no fault was injected before the time was up (give a longer --time)",
     Gap.NO_SCENARIO: "no scenario was run (give a longer --time, or choose other scenarios)",
-    Gap.NOTHING_COMPARED: "all that the operator wrote is exempted (give --expect to check it)",
+    Gap.NOTHING_COMPARED: (
+        "all that the operator wrote is exempted from comparison (give --expect to check it)"
+    ),
 }
 _CAVEATS: dict[object, str] = {
     IncidentType.POD_CANNOT_START: "a cluster would not start its pod",
@@ -160,7 +162,9 @@ class Verdict:
         elif self.gap:
             text = f"the test proves nothing: {_GAPS[self.gap]}"
         elif self.accepted:
-            text = f"nothing new in {_runs(self.runs)} with faults ({len(self.accepted)} accepted)"
+            text = (
+                f"no new finding in {_runs(self.runs)} with faults ({len(self.accepted)} accepted)"
+            )
         elif self.runs > self.missed:
             text = f"the operator has survived {_runs(self.runs - self.missed)} with faults"
         else:
@@ -193,7 +197,7 @@ class Verdict:
     def coverage(self) -> list[str]:
         """Describe, line by line, what the search tested and what it left out."""
         remarks = self.fault_free.remarks
-        slow = f"{_runs(len(self.slow))} recovered only with the longer wait"
+        slow = f"{_runs(len(self.slow))} recovered only when repeated with a longer wait"
         lines = [
             *(self._describe_scenario(self.test) if self.test else ()),
             self._describe_points(),

@@ -115,7 +115,7 @@ class Cache:
         """The lines that tell the user what the cache has contributed."""
         notes = [self._problem] if self._problem else []
         if self.reused:
-            notes.append(f"fault-free runs from the cache: {self.reused}, checked by a new run")
+            notes.append(f"fault-free runs from the cache: {self.reused}, confirmed by one new run")
         if others := len(self._earlier_progress.keys() - self._new_progress.keys()):
             notes.append(f"other runs with the same inputs, made by earlier commands: {others}")
         return notes

@@ -72,7 +72,10 @@ def confine_to(kubeconfig: Path, stack: ExitStack) -> tuple[list[str], dict[str,
 
 def _note_if_changed(kubeconfig: Path, before: _Identity | None) -> None:
     if _identity(kubeconfig) != before:
-        _say("note: the client's changes to the test's kubeconfig are dropped with the cluster")
+        _say(
+            "note: the client's changes to the test's kubeconfig are discarded "
+            "when the test cluster ends"
+        )
 
 
 def _substitute(original: Path, fill: Callable[[Path], None], stack: ExitStack) -> Path:

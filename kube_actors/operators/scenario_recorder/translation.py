@@ -68,7 +68,9 @@ class _Translation:
         if not line.resource or line.resource in NOISE:
             return
         if subresource in _STREAMS:
-            self._entries.append(Entry(line.about, "a scenario cannot talk to pods"))
+            self._entries.append(
+                Entry(line.about, "a scenario cannot exec into, attach to or connect to pods")
+            )
         elif line.verb not in WRITES:
             if line.event or (line.code in (200, 404) and line.verb != "watch"):
                 self._reads.append(call)
@@ -108,7 +110,7 @@ class _Translation:
         self._known[key] = None
         self._entries.append(Entry(self._command("delete", key)))
         if (policy := (call.body or {}).get("propagationPolicy")) in ("Orphan", "Foreground"):
-            reason = "a scenario deletes dependents in the background"
+            reason = "a scenario always deletes dependents in the background"
             self._entries.append(Entry(f"propagation policy {policy}", reason))
 
     def _add_write(self, call: Call, key: Key, subresource: str) -> None:

@@ -200,7 +200,7 @@ class _Campaign:
     def start(self, points: Sequence[str | InjectionPoint]) -> None:
         """Replay the given injection points, or search the scenarios if there are none."""
         if points and (count := len(self._scenarios)) > 1:
-            raise InvalidTest(f"inject needs one scenario, but {count} are selected")
+            raise InvalidTest(f"inject needs exactly one scenario, but {count} are selected")
         if points:
             self.replay(self._scenarios[0], points)
         else:

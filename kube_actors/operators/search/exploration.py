@@ -184,7 +184,9 @@ def _plans(
     else:
         chosen = set(explore)
     if max(chosen, default=0) > len(possible):
-        raise InvalidTest(f"there is no point {max(chosen)}: this scenario has {len(possible)}")
+        raise InvalidTest(
+            f"there is no injection point {max(chosen)}: this scenario has {len(possible)}"
+        )
     if (seeds or explore) and not (possible or verdict.findings):
         faults = ", ".join(sorted(test.faults)) or "none were chosen"
         raise InvalidTest(

@@ -212,7 +212,7 @@ def test_a_file_missing_from_a_real_image_is_not_blamed_on_the_host_machine(
 
 def test_a_stall_of_the_host_machine_neither_passes_nor_fails_an_outage_limit():
     stalled = record(stalls=((20, 29),))
-    assert "held up the load for 9 s" in conclude(limited(1), stalled).set_up_error
+    assert "load generator for 9 s" in conclude(limited(1), stalled).set_up_error
     assert not conclude(limited(30), stalled).violation
     failing = record(traffic=down((19, 20)))
     assert conclude(limited(1), evolve(failing, stalls=((20, 23),))).set_up_error

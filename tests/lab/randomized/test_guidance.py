@@ -87,7 +87,7 @@ def test_a_finding_of_a_branched_run_replays_from_the_printed_command(
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     options = ["--clients=0", "--faults=partition,postpone", "--runs=50"]
     first = CliRunner().invoke(main, ["lab", "run", f"{__file__}:FearsLateMessages", *options])
-    assert "This is a variant" in first.output
+    assert "is a variant" in first.output
     command = first.output.partition("schedule and report: ")[2].splitlines()[0]
     again = CliRunner().invoke(main, [*shlex.split(command)[1:-1], str(tmp_path)])
     assert (again.exit_code, "violates exception" in again.output) == (1, True)

@@ -426,7 +426,7 @@ async def test_a_node_warns_of_a_failed_copy_and_leaves_the_image_to_the_pull_po
 def test_a_cancelled_copy_does_not_lead_to_the_registry(store, home):
     build(home, "docker", b"1")
     (given_up := threading.Event()).set()
-    with pytest.raises(BadImage, match=r"^the copy was cancelled$"):
+    with pytest.raises(BadImage, match=r"^the copy of the image was cancelled$"):
         Fetch(store, "shop:dev", given_up).without_registry()
 
 
@@ -485,7 +485,7 @@ async def test_a_node_does_not_run_a_copy_of_what_no_engine_has(store, home, gon
         (
             "docker.io/library/shop:dev",
             b"pulled",
-            "podman has another image as localhost/shop:dev; use that full name to run it",
+            "podman has a different image named localhost/shop:dev; use that full name to run it",
         ),
     ],
 )

@@ -119,7 +119,7 @@ def test_discovery_does_not_drop_defective_manifests_to_make_the_operator_start(
     code, output = tried(
         f"{start}, api('/version'), time.sleep(9999)", roles("a"), "--step=wait 1s"
     )
-    assert (code, "without an installation" in output) == (2, False), output
+    assert (code, "without a chart" in output) == (2, False), output
     assert defect in output.partition("error: ")[2]
     assert "--from deploy/rbac.yaml --runtime oci --operator-image" in output
 

@@ -140,7 +140,7 @@ def test_webhook_deployment_is_not_mistaken_for_the_operator():
     named = [workload | {"metadata": {"name": name}} for name in ("operator-webhook", "operator")]
     bundle = "\n---\n".join([CRD.read_text(), *map(json.dumps, [*named, binding])])
     repository({"h.py": HANDLERS + "podAntiAffinity = {}", "bundle.yaml": bundle})
-    assert next(discover({})).reason.startswith("this installs operator, ")
+    assert next(discover({})).reason.startswith("these manifests install operator, ")
     assert {"from bundle.yaml", "nodes 3"} <= set(discovered_options())
 
 

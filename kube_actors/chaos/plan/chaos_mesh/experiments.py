@@ -25,7 +25,10 @@ _OTHER_IO_METHODS: Final = (
 
 def experiment_faults(kind: str, spec: Fields, namespace: str) -> tuple[Fault, ...]:
     """Return the faults that begin together in an experiment of one of ``KINDS``."""
-    spec.warn("remoteCluster", "the experiment runs in the cluster under test instead")
+    spec.warn(
+        "remoteCluster",
+        "remote clusters are not supported; the experiment runs in the cluster under test",
+    )
     try:
         return tuple(KINDS[kind](spec, pod_selector(spec, namespace), namespace))
     except Malformed as error:
@@ -54,7 +57,7 @@ def _network(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
     for name in ("device", "targetDevice"):
         spec.choice(name, ("eth0",), "eth0")
     if spec.strings("externalTargets"):
-        problem = "pods reach nothing outside the cluster here"
+        problem = "pods of the test cluster cannot reach anything outside it"
         if not peers:
             remedy = "run that server as a pod, and select it with target"
             raise spec.error("externalTargets", f"{problem}; {remedy}")

@@ -16,7 +16,7 @@ _START_S: Final = datetime(2024, 1, 1, tzinfo=UTC).timestamp()
 """The time at which a run begins, for cron expressions: a Monday, at midnight."""
 _DEPTH_MAX: Final = 50
 _LEFT_OUT: Final = {
-    "StressChaos": "there is no fault for CPU or memory load",
+    "StressChaos": "faults that cause CPU or memory load are not supported",
     "StatusCheck": "the step's request is not sent; check Services with --probe",
     "Task": "the step's container is not run",
 }

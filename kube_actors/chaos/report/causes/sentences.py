@@ -67,7 +67,7 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
             advice = "give its clients a Service without publishNotReadyAddresses"
             return f"{evidence}: the Service publishes unready pods", Remedy(advice)
         case kinds.StaleEndpoint():
-            return evidence, Remedy("retry in its clients")
+            return evidence, Remedy("make its clients retry")
         case kinds.LongToleration():
             verb = "set" if workload.lost_node_s == math.inf else "lower"
             advice = f"{verb} tolerationSeconds in its tolerations"
@@ -80,7 +80,7 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
             grace = fields(workload.template["spec"], "terminationGracePeriodSeconds")
             return f"for a pod to stop ({grace})", Remedy()
         case kinds.NoRoom():
-            return f"no old pod makes room ({_pace(workload)})", remedies.roll(
+            return f"no old pod is stopped to make room ({_pace(workload)})", remedies.roll(
                 workload, unavailable=1
             )
         case kinds.CrashBesideOldPod(crash, claims):

@@ -178,7 +178,7 @@ def _of_workload(result: Result, diagnosis: Diagnosis) -> Weakness:
             text = ": ".join(filter(None, ("the rollout did not finish", parts)))
             under = "rollout-restart"
         case kinds.FailedRequests():
-            raise TypeError("failed requests belong to a Service")
+            raise TypeError("FailedRequests applies only to a Service")
         case _:
             assert_never(harm)
     kind = _KINDS_OF_HARMS[type(harm)]
