@@ -241,7 +241,7 @@ DOUBLING = {f"t{n}": f"Parallel, children: [t{n + 1}, t{n + 1}]" for n in range(
         ("StressChaos", ONE, 'kind: "StressChaos" is not supported'),
         ("PodChaos", "mode: fixed-percent, value: '101'", "spec.value: expected a whole percent"),
         ("PodChaos", "mode: all, selector: {namespaces: ['a,node/*']}", "not a valid name"),
-        ("NetworkChaos", f"{ONE}, action: partition, externalTargets: [a.test]", "nothing outside"),
+        ("NetworkChaos", f"{ONE}, action: partition, externalTargets: [a.test]", "outside it"),
         ("NetworkChaos", f"{ONE}, action: netem", "netem needs one of"),
         ("IOChaos", f"{ONE}, action: fault, errno: 0, volumePath: /d", "errno: must be from 1"),
         ("Schedule", f"type: PodChaos, {KILL}, schedule: '0 0 31 2 *'", "matches no date"),

@@ -276,4 +276,4 @@ def test_a_change_to_the_test_kubeconfig_during_a_recording_is_discarded_with_a_
     record, capsys
 ):
     record('echo >> "$KUBECONFIG"').close()
-    assert "changes to the test's kubeconfig are dropped" in capsys.readouterr().err
+    assert "changes to the test's kubeconfig are discarded" in capsys.readouterr().err
