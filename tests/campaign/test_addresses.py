@@ -52,20 +52,20 @@ def test_the_reserved_240_address_block_is_recognized_in_its_usual_spellings(tex
     assert bool(prefer_private("namespaces", [config_map(text)]).reserved_mention) == is_named
 
 
-def test_a_list_of_all_special_ip_ranges_is_not_a_mention_of_the_reserved_block():
+def test_a_policy_that_excludes_all_special_ip_ranges_does_not_count_as_using_the_240_block():
     block = {"cidr": "0.0.0.0/0", "except": ["10.0.0.0/8", "240.0.0.0/4"]}
     policy = {"kind": "NetworkPolicy", "spec": {"egress": [{"to": [{"ipBlock": block}]}]}}
     assert prefer_private("namespaces", [policy]).reserved_mention == ""
 
 
-def test_pod_addresses_avoid_named_hosts_and_subnets_but_not_whole_private_ranges():
+def test_pod_addresses_avoid_hosts_and_subnets_in_the_manifests_but_not_whole_private_ranges():
     text = "10.0.0.0/8 172.16.0.0/12 10.20.3.0/24 http://10.21.0.5/99 10.999.0.1 8.8.8.8"
     avoided = prefer_private("auto", [config_map(text)]).avoided
     assert avoided == {IPv4Network("10.20.3.0/24"), IPv4Network("10.21.0.5/32")}
 
 
 @pytest.mark.parametrize("network", ["loopback", "reserved"])
-def test_a_pod_network_without_private_addresses_is_left_unchanged(network):
+def test_prefer_private_does_not_change_a_pod_network_mode_that_has_no_private_addresses(network):
     assert prefer_private(network, []) == network
 
 
@@ -126,7 +126,7 @@ def test_every_input_of_an_operator_test_is_searched_for_ip_addresses(command, a
 
 
 @pytest.mark.linux("operators as commands")
-def test_real_pods_avoid_the_ip_range_that_a_stand_in_url_matches():
+def test_pod_addresses_avoid_the_ip_range_that_a_mock_servers_url_pattern_matches():
     stand_ins = {"http": [{"url": "10.*:8008/health"}]}
     test = OperatorTest(Command("operator"), steps=[config_map("")], stand_ins=stand_ins)
     network = real_pods.pod_network_of(test)

@@ -6,7 +6,7 @@ CLOCK, LAG = Exemption("clock", "It came from the clock."), Exemption("lag", "It
 USED = [Exempted(LAG, "db-1"), *(Exempted(CLOCK, name) for name in "edcbaa")]
 
 
-def test_exemption_summary_names_each_exemption_and_counts_omitted_subjects():
+def test_the_exemption_summary_lists_the_first_three_subjects_and_counts_the_rest():
     assert describe_exemptions(USED) == "exempted: clock (a, b, c and 2 more); lag (db-1)"
     assert describe_exemptions([]) == ""
 

@@ -33,7 +33,7 @@ def test_an_exception_in_a_worker_is_raised_and_no_worker_remains() -> None:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_minimize_keeps_exactly_the_required_faults(seed: int) -> None:
+def test_minimize_keeps_only_the_faults_needed_to_reproduce_the_failure(seed: int) -> None:
     needed = set(Random(seed).sample(range(1, 40), seed % 4))
     smallest = minimize(
         range(40),

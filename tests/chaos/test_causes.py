@@ -133,7 +133,7 @@ def test_a_warning_event_of_a_pod_counts_as_a_possible_cause_until_the_pod_is_re
         ("abc", "StatefulSet", []),
     ],
 )
-def test_a_lost_majority_and_an_exceeded_budget_are_reported(nodes, kind, harms):
+def test_losing_a_majority_of_pods_or_exceeding_a_disruption_budget_is_reported(nodes, kind, harms):
     status = {"disruptionsAllowed": 1, "desiredHealthy": 2}
     budget = {"kind": "Budget", "metadata": {"name": "b"}, "spec": {}, "status": status}
     changes = {0: nodes, 51: nodes.replace("a", "A"), 100: nodes}
@@ -184,7 +184,7 @@ def test_a_pre_stop_hook_and_shutdown_longer_than_the_grace_period_get_a_warning
 
 
 @pytest.mark.parametrize(("after", "targets"), [("bb", [("node/b",)]), ("cb", [])])
-def test_single_fault_runs_include_killing_the_node_onto_which_a_drain_moved_the_pods(
+def test_a_drain_is_followed_up_by_a_run_that_kills_the_node_to_which_the_pods_moved(
     after, targets
 ):
     schedule = faults.Schedule([faults.Entry(1, faults.Drain("node/a"), 120)])
@@ -238,7 +238,7 @@ def test_a_patch_that_changes_nothing_is_not_offered_as_a_remedy(unavailable):
 
 
 @pytest.mark.system
-def test_a_cluster_restart_exposes_deadlocks_of_a_webhook_and_of_an_ordered_stateful_set():
+def test_a_cluster_restart_exposes_a_webhook_that_blocks_the_creation_of_its_own_pods():
     rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"]}
     hook = {
         "name": "gate.example.com",
@@ -316,7 +316,7 @@ def test_a_fault_label_shows_the_sides_of_a_partition_separately(fault, text):
     assert label(result, (WEB,), result.hits) == text
 
 
-def test_a_cause_that_counts_some_of_the_failed_requests_gives_the_total_too():
+def test_an_outage_explanation_that_covers_only_some_failed_requests_also_gives_the_total():
     failed = dict.fromkeys(range(0, 8, 2), Failure("timed out", 2)) | {9: Failure("were reset", 2)}
     traffic = {"service/default/web": Traffic.of((WEB,), 20, 1, failed)}
     (found,) = weaknesses_of(result_of(application(), {0: "ab"}, traffic=traffic))

@@ -198,7 +198,7 @@ def test_a_chaos_mesh_schedule_starts_its_experiments_when_they_are_due(
     assert [entry.at_s for entry in read("Schedule", f"type: PodChaos, schedule: {spec}")] == times
 
 
-def test_a_recurring_fault_is_skipped_if_its_container_is_already_down(read: Read) -> None:
+def test_a_scheduled_container_kill_is_skipped_if_the_container_is_already_down(read: Read) -> None:
     chaos = f"podChaos: {{{ONE}, action: container-kill, containerNames: [c]}}"
     entries = read("Schedule", f"schedule: '@every 2s', type: PodChaos, {chaos}")[:3]
     pod = "metadata: {name: a, labels: {app: web}}, spec: {containers: [{name: c, image: c}]}"

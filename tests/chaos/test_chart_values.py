@@ -79,13 +79,13 @@ def advice(chart, name, remedy):
         ("web", remedies.probe_readiness, "add a readiness probe"),
     ],
 )
-def test_a_remedy_is_offered_as_helm_values_only_if_they_change_nothing_but_its_patch(
+def test_a_fix_is_suggested_as_helm_values_only_if_those_values_change_nothing_else(
     chart, name, remedy, expected
 ):
     assert advice(chart, name, remedy) == expected
 
 
-def test_helm_values_for_a_chart_archive_can_set_a_list_whose_keys_contain_dots(chart):
+def test_suggested_helm_values_escape_the_dots_in_label_keys(chart):
     archive = Path(shutil.make_archive(str(chart), "gztar", chart.parent, chart.name))
     found = advice(archive, "web", lambda workload: remedies.spread(workload, zones=False))
     assert r"[0].labelSelector.matchLabels.app\.kubernetes\.io/name=web" in found

@@ -80,7 +80,7 @@ def run_chart(directory, templates, *options):
 
 
 @pytest.mark.system("helm")
-def test_helm_hooks_run_in_order_and_work_with_lookups_volumes_and_simulated_images(tmp_path):
+def test_helm_hooks_run_in_weight_order_and_can_share_files_through_a_volume(tmp_path):
     (machine := tmp_path / "machine").mkdir()
     (tmp_path / "before.yaml").write_text(BEFORE)
     volumes = [
@@ -140,7 +140,7 @@ def test_two_charts_may_have_the_same_name_and_define_the_same_object(tmp_path, 
 
 
 @pytest.mark.anyio
-async def test_objects_that_helm_creates_get_the_same_changes_and_remedies_as_manifests():
+async def test_patches_and_pod_rewrites_also_apply_to_objects_that_a_helm_chart_creates():
     volume = {"name": "data", "hostPath": {"path": "/no/such/directory"}}
     objects = [*app("web"), hook("migrate", "true", image="example/unknown", volumes=[volume])]
     metadata = {"name": "web", "namespace": "default"}

@@ -107,7 +107,7 @@ async def test_a_broken_client_file_raises_an_error_instead_of_an_unknown_outcom
             await copy.call(function, ["a"] if function == "write" else [], 60)
 
 
-async def test_modules_beside_a_client_file_count_as_its_code_but_libraries_do_not(load, tmp_path):
+async def test_reloading_a_client_file_also_reloads_its_sibling_modules_but_not_libraries(load, tmp_path):
     base = f"def connect():\n    global rows\n    rows = loads\n    rows.append('a')\n{WRITE}"
     (tmp_path / "base.py").write_text(f"loads = []\n{base}def read(): return rows", "utf-8")
     async with copy_of(load("from base import *")) as copy:

@@ -68,7 +68,7 @@ def machine(monkeypatch):
         ("", CHECKED, NO_FUSE),
     ],
 )
-def test_fuse_volumes_are_chosen_only_if_the_plan_needs_them(features, plan, expected, machine):
+def test_fuse_volumes_are_used_only_if_the_planned_faults_need_them(features, plan, expected, machine):
     machine(features)
     assert choose_disks(plan, NODES) == expected
 
@@ -122,7 +122,7 @@ def test_an_application_is_reinstalled_after_disk_damage_even_if_it_recovered():
     assert not is_damaged(slowed, judge_run(CHECKED, slowed))
 
 
-def test_a_failed_pod_start_is_blamed_on_disk_damage_only_after_the_fault_and_on_that_claim():
+def test_a_crash_loop_is_blamed_on_disk_damage_only_if_the_pod_mounts_the_damaged_claim():
     def pods(restarts, name="db-a", claim="data"):
         status = {"name": "main", "restartCount": restarts, "state": {"waiting": {}}}
         pod = {
@@ -149,7 +149,7 @@ def printed(plan, found):
     return result, chaos.RunLog().lines(result, "")
 
 
-def test_data_that_could_not_be_read_does_not_count_as_checked():
+def test_data_loss_is_reported_as_not_measured_if_the_only_pod_refuses_its_damaged_disk():
     result, lines = printed(CHECKED, refused(1, ["!"] * 5))
     assert lines[0] == "fault: not measured"
     assert f"  {POD} refused to start on its damaged disk" in lines
@@ -177,7 +177,7 @@ def test_if_one_of_two_members_has_a_damaged_disk_the_data_of_the_other_is_still
         (FUSE_PROVISIONER, SparedVolume(WEB, "tmp", "no claim"), "recovered"),
     ],
 )
-def test_a_power_cut_that_cannot_lose_writes_is_reported_as_not_measured(
+def test_data_loss_is_reported_as_not_measured_if_the_volume_cannot_simulate_a_power_cut(
     provisioner, spared, outcome
 ):
     found = record(
@@ -191,7 +191,7 @@ def test_a_power_cut_that_cannot_lose_writes_is_reported_as_not_measured(
     assert printed(PLAN, found)[1][0] == "fault: recovered"
 
 
-def test_a_finding_lists_the_largest_file_losses_and_escapes_file_names(tmp_path):
+def test_a_finding_lists_the_files_that_lost_the_most_bytes_and_escapes_their_names(tmp_path):
     losses = [faults.FileLoss(POD, f"/data/{n}", "write", 0, n) for n in range(1, 9)]
     losses += [faults.FileLoss(POD, "/data/<b>\n{x}", "write", 4096, 2000)]
     cut = injected(faults.Kill("node/a"), losses=tuple(losses))

@@ -101,7 +101,7 @@ def group_of(size):
 
 
 @pytest.mark.parametrize("size", [2, 3, 4, 5, 7])
-def test_outage_limits_apply_only_to_faults_that_leave_a_majority(size):
+def test_outage_limits_apply_only_to_faults_that_leave_a_majority_of_members_available(size):
     app, packets, groups = group_of(size)
     experiments = [each for each in sweep(REAL, app, (), POSSIBLE, 0, groups) if each.title]
     assert len({each.title for each in experiments}) == len(experiments)
@@ -123,7 +123,7 @@ def test_outage_limits_apply_only_to_faults_that_leave_a_majority(size):
     assert stopped == {1, max((size - 1) // 2, 1), size // 2 + 1, size}
 
 
-def test_data_loss_faults_run_first_and_some_partitions_last_over_two_minutes():
+def test_faults_that_can_lose_data_are_tried_first_on_a_replication_group():
     app, _, groups = group_of(3)
     experiments = sweep(REAL, app, (), POSSIBLE, 0, groups)
     titles = [each.title for each in experiments]
@@ -144,7 +144,7 @@ def dials(sources, destinations):
 
 @pytest.mark.parametrize("size", [2, 3])
 @pytest.mark.parametrize("elector", ["the API", "etcd", "watch"])
-def test_a_failover_partition_cuts_the_primary_from_its_electors_but_not_its_clients(elector, size):
+def test_a_failover_partition_isolates_the_primary_from_peers_and_coordinators_not_clients(elector, size):
     app = application(db=(size, "db"), etcd=(3, "etcd"), watch=(3, "watch"), web=(2, "web"))
     members, clients = pods("db", size), pods("web", 2)
     packets = talk(product(clients, members)) | talk(product(["db-0"], members[1:]), 50)
@@ -170,7 +170,7 @@ def test_a_failover_partition_cuts_the_primary_from_its_electors_but_not_its_cli
     assert "partition of the primary of db and watch from its peers" not in found
 
 
-def test_a_workload_that_forwards_client_writes_is_not_a_dependency_of_the_group():
+def test_a_proxy_for_client_writes_is_not_a_dependency_of_the_replication_group():
     app = application(db=(2, "db"), web=(2, "web"))
     packets = talk(combinations([*pods("db", 2), *pods("web", 2)], 2))
     dialled = dials(pods("db", 2), pods("web", 2))
@@ -181,7 +181,7 @@ def test_a_workload_that_forwards_client_writes_is_not_a_dependency_of_the_group
     assert find_groups(app, packets, packets, dialled)[0].dependencies == ()
 
 
-def test_a_primary_that_crashes_with_unreplicated_writes_stays_partitioned_while_down():
+def test_the_unreplicated_writes_fault_partitions_the_primary_and_then_crashes_it():
     app, _, groups = group_of(2)
     (found,) = (each for each in sweep(REAL, app, (), POSSIBLE, 0, groups) if each.title == AHEAD)
     partition, crash = found.schedule.entries
@@ -197,7 +197,7 @@ def test_a_primary_that_crashes_with_unreplicated_writes_stays_partitioned_while
     ("leaders", "from_clients", "crashed"),
     [((), 0, ["db-0", "db-1"]), (("pod/default/db-1",), 0, ["db-1"]), ((), 90, ["db-1"])],
 )
-def test_both_members_of_a_pair_are_crashed_in_turn_unless_the_primary_is_known(
+def test_each_member_of_a_two_member_group_is_crashed_if_the_primary_is_unknown(
     leaders, from_clients, crashed
 ):
     app = evolve(application(db=(2, "db")), leaders=leaders)
@@ -252,7 +252,7 @@ def test_random_faults_stop_a_majority_of_members_only_if_no_availability_limit_
     assert max(entry.end_s for entry in aimed) <= plan.duration_s
 
 
-def test_member_rank_selectors_resolve_to_the_names_of_pods_or_nodes():
+def test_selectors_such_as_member_1_of_a_stateful_set_resolve_to_pod_or_node_names():
     app, packets, _ = group_of(3)
     sides = ["member 1 of statefulset/db", "members 2-3 of statefulset/default/db,pod/x"]
     assert resolved(faults.Partition(sides), app, packets).targets == (
@@ -277,7 +277,7 @@ def test_member_rank_selectors_resolve_to_the_names_of_pods_or_nodes():
         ("ReplicaSet", 131, 2, False),
     ],
 )
-def test_a_node_kill_does_not_end_early_while_a_pod_may_still_be_replaced(
+def test_a_killed_node_stays_down_while_its_pods_may_still_be_replaced(
     kind, lasted_s, ready, expected
 ):
     objects = objects_of(kind, db=(3, "db"))
@@ -410,5 +410,5 @@ def test_a_replication_group_depends_on_the_servers_that_its_pods_connect_to():
         ({("b", "a"): 30, ("b", "c"): 30, ("", "a"): 90}, "b"),
     ],
 )
-def test_client_packets_identify_the_primary_only_if_replication_packets_do_not(packets, first):
+def test_the_primary_is_inferred_from_client_traffic_only_if_replication_traffic_is_unclear(packets, first):
     assert ranked(list("abc"), packets)[0] == first

@@ -49,7 +49,7 @@ def warnings_of(result):
 
 
 @pytest.mark.parametrize("provisioner", [LOCAL_PROVISIONER, DISK_PROVISIONER])
-def test_a_default_class_claim_counts_as_a_network_disk_with_or_without_root(provisioner):
+def test_a_claim_of_the_default_storage_class_is_treated_as_a_network_disk(provisioner):
     spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": "standard"}
     spec["claimRef"] = {"namespace": "default", "name": "data"}
     volume = {"metadata": {"annotations": {PROVISIONED_BY: provisioner}}, "spec": spec}
@@ -57,7 +57,7 @@ def test_a_default_class_claim_counts_as_a_network_disk_with_or_without_root(pro
 
 
 @pytest.mark.system
-def test_a_rollout_warns_of_each_hazard_but_not_for_a_correct_workload():
+def test_a_rollout_warns_about_each_misconfigured_workload_and_about_no_correct_workload():
     live = {"livenessProbe": {"httpGet": {"port": 80, "path": "/"}, "periodSeconds": 1}}
     ready = {"readinessProbe": {"httpGet": {"port": 80, "path": "/ready"}, "periodSeconds": 1}}
     lingers = {"lifecycle": {"preStop": {"sleep": {"seconds": 15}}}}
@@ -135,13 +135,13 @@ def test_the_load_balancer_drops_a_dead_node_after_its_health_checks():
         ("rancher.io/local-path", {}, "local"),
     ],
 )
-def test_the_provisioner_of_a_storage_class_decides_which_kind_of_volume_replaces_it(
+def test_the_provisioner_of_a_storage_class_determines_the_kind_of_simulated_volume(
     provisioner, parameters, kind
 ):
     assert volume_kind({"provisioner": provisioner, "parameters": parameters}) == kind
 
 
-def test_a_service_target_port_that_no_simulated_container_declares_or_probes_is_warned_of():
+def test_a_service_whose_target_port_matches_no_container_port_gets_a_warning():
     other = [{"port": 80, "targetPort": 8000}]
     probe = {"livenessProbe": {"tcpSocket": {"port": 8000}}}
     manifests = [

@@ -122,7 +122,7 @@ def test_only_a_server_that_syncs_keeps_its_writes(mode, findings, volume, home)
         assert [loss["path"] for loss in result["file_losses"]["seed 0"]] == ["/data/log"]
 
 
-def test_without_fuse_a_power_cut_is_left_out_and_not_measured(home):
+def test_without_fuse_a_power_cut_is_only_a_restart_and_is_reported_as_not_measured(home):
     result, text = run_server(program(home, "600"), home, "buffered", POWER_CUT)
     assert "sudo chmod 666 /dev/fuse" in text.partition("seed 0: ")[0]
     assert "only a restart" in result["unmeasured_runs"]["seed 0"]
@@ -169,7 +169,7 @@ def corruption(target, path):
     return {"at_s": 2, "fault": "disk-corrupt", "targets": [target], "path": path, "truncate": True}
 
 
-def test_a_single_pod_may_refuse_to_start_but_not_serve_a_truncated_file(home):
+def test_a_pod_with_a_corrupted_file_may_refuse_to_start_but_may_not_lose_writes(home):
     result, text = run_server(program(home), home, "fsync", corruption("pod/web-0", "*/config"))
     assert failures(result) == []
     assert "web-0 refused to start on its damaged disk" in text

@@ -115,7 +115,7 @@ def test_three_alertmanagers_form_a_cluster_without_an_advertised_address(is_roo
 
 @pytest.mark.system("busybox", "nft")
 @pytest.mark.timeout(300)
-def test_a_network_policy_that_names_the_reserved_ip_block_still_admits_the_pods():
+def test_pods_get_addresses_in_the_240_block_if_a_network_policy_names_that_block():
     code, output = chaos_run(OLD_BLOCK)
     assert code == 0, output
     assert "because the input names 240.0.0.0/8" in output

@@ -63,7 +63,7 @@ def test_the_placement_dry_run_waits_for_the_last_pod_of_a_slow_stateful_set():
 @pytest.mark.parametrize(
     ("requests", "first"), [(None, "rollout-restart"), (REQUESTS, "kill")], ids=["no data", "data"]
 )
-def test_routine_faults_are_tried_first_unless_the_test_checks_for_lost_data(requests, first):
+def test_a_rollout_is_the_first_fault_tried_unless_the_test_checks_for_lost_writes(requests, first):
     experiments = sweep(evolve(REAL, requests=requests), baseline().application, (), {"pause"})
     assert experiments[0].schedule.entries[0].fault.name == first
 
@@ -130,7 +130,7 @@ def outage(hit, down):
         ([("db", "web")], []),
     ],
 )
-def test_a_dependency_is_reported_only_if_nothing_else_explains_the_shared_outage(runs, lines):
+def test_a_service_dependency_is_inferred_only_if_nothing_else_explains_a_shared_outage(runs, lines):
     assert list(map(str, find_dependencies([outage(*run) for run in runs]))) == lines
 
 
@@ -138,7 +138,7 @@ def test_a_dependency_is_reported_only_if_nothing_else_explains_the_shared_outag
     ("down", "talks", "is_warned"),
     [("db", True, True), ("db web", True, False), ("db", False, False)],
 )
-def test_a_site_whose_pages_do_not_need_its_database_gets_a_warning(down, talks, is_warned):
+def test_a_warning_is_given_if_the_probed_pages_of_a_site_work_while_its_database_is_down(down, talks, is_warned):
     result, web, db = outage("db", down), "service/default/web", "service/default/db"
     result.visits = {web: Visit((Page("/", usual_statuses=frozenset({200})),)), db: Visit()}
     services = result.application.services

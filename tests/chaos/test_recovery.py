@@ -42,7 +42,7 @@ def test_a_rollout_that_needs_another_node_passes_with_a_warning():
 @pytest.mark.parametrize(
     ("label", "failure"), [("kubernetes.io/hostname", "recovery"), ("pool", None)]
 )
-def test_a_rollout_without_room_is_excused_in_a_node_pool_but_not_if_pinned_to_one_node(
+def test_an_unschedulable_rollout_fails_if_pinned_to_one_node_but_not_to_a_node_pool(
     label, failure
 ):
     port = {"ports": [{"containerPort": 80, "hostPort": 80}]}
@@ -61,7 +61,7 @@ def test_a_slow_rollout_may_exceed_the_recovery_timeout_while_it_makes_progress(
 
 
 @pytest.mark.parametrize("crashes", [1, 1000])
-def test_a_pod_of_a_custom_resource_must_stop_crashing(crashes):
+def test_a_custom_resources_pod_that_keeps_crashing_after_a_fault_has_not_recovered(crashes):
     starts = []
 
     async def member(container):
@@ -117,7 +117,7 @@ def test_a_server_that_stops_crashing_has_recovered(lives_s, faults_s):
     assert (result.violation, "recovered-crash" in exemptions(result)) == (None, True)
 
 
-def test_extra_waiting_for_a_late_crash_does_not_dilute_the_share_of_failed_requests():
+def test_waiting_longer_for_a_late_crash_does_not_change_the_request_counts():
     def traffic(annotations):
         manifests = app("web", container=PROBE, annotations=SLOW | annotations)
         result = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=web]")), 0)

@@ -27,7 +27,7 @@ def report(tmp_path):
     return chaos.write_report(results, {0: "again"}, tmp_path)
 
 
-def test_the_report_shows_the_log_lines_near_the_fault_and_the_log_file_has_all(tmp_path):
+def test_the_report_shows_the_log_lines_near_the_fault_and_links_to_the_full_log(tmp_path):
     page = report(tmp_path).read_text("utf-8")
     assert "lost &lt;web-0&gt;:80, not 10.0.0.11 &lt;/div&gt;" in page
     assert re.search(r'class="fault anchor"><time> +1.00 s</time> <b>FAULT', page)
@@ -97,12 +97,12 @@ def history(count, kept, earlier=0, during=()):
         (evolve(history(130, range(100, 130), earlier=100), largest_earlier_read=30), True),
     ],
 )
-def test_lost_writes_that_look_like_pagination_get_a_hint_and_still_fail(found, is_page):
+def test_lost_writes_fail_the_run_with_a_pagination_hint_if_a_read_returned_a_full_page(found, is_page):
     violation = conclude(PLAN, record(writes=found)).violation
     assert (violation.invariant, "full page" in violation.text) == ("lost-writes", is_page)
 
 
-def test_a_write_of_an_earlier_run_is_checked_again_but_counted_once():
+def test_a_write_from_an_earlier_run_counts_in_a_later_run_only_if_it_is_lost_there():
     whole = history(30, range(30), earlier=20)
     assert conclude(PLAN, record(writes=whole)).writes == (10, 0, (), ())
     damaged = evolve(whole, rounds=history(30, range(1, 30)).rounds)
@@ -116,7 +116,7 @@ def test_a_write_of_an_earlier_run_is_checked_again_but_counted_once():
         ({"is_out_of_time": True}, 'failures="0" errors="0" skipped="1"'),
     ],
 )
-def test_junit_fails_for_an_interrupt_but_not_when_the_time_budget_ends(ending, counts, tmp_path):
+def test_the_junit_report_fails_if_the_search_is_interrupted_but_not_if_its_time_runs_out(ending, counts, tmp_path):
     chaos.write_report([conclude(PLAN, record())], {}, tmp_path, is_complete=False, **ending)
     assert counts in (tmp_path / "junit.xml").read_text("utf-8")
 
@@ -135,7 +135,7 @@ def test_an_availability_limit_is_an_error_if_all_services_are_excluded():
         chaos.require_checked(chaos.Limits(outage_s=1), [result])
 
 
-def test_the_row_for_lost_writes_without_an_outage_names_the_run_that_lost_them():
+def test_the_summary_row_for_lost_writes_names_the_run_in_which_they_were_lost():
     quiet, lossy = (reads(*[values] * 5) for values in ("ab", "a"))
     runs = [record(seed=n, writes=w, traffic=down(())) for n, w in enumerate((quiet, lossy))]
     (row,) = chaos.worst_rows([conclude(PLAN, run) for run in runs])

@@ -27,7 +27,7 @@ def results_with(anomaly, calls=CALLS):
     return [conclude(PLAN, record()), run]
 
 
-def test_an_anomaly_is_drawn_in_the_order_of_its_events_and_its_run_comes_first(tmp_path):
+def test_the_report_draws_the_operations_of_a_consistency_anomaly_in_time_order(tmp_path):
     results = results_with(Anomaly("linearizability", "first\n<second>", CALLS))
     page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")
     drawing = re.search(r'<svg class="swimlanes".*?</svg>', page, re.DOTALL)[0]
@@ -45,7 +45,7 @@ def test_an_anomaly_is_drawn_in_the_order_of_its_events_and_its_run_comes_first(
     assert page.index("seed 1: ") < page.index("seed 0: ")
 
 
-def test_a_history_file_overwrites_an_earlier_history_but_no_other_file(tmp_path):
+def test_a_saved_history_overwrites_an_earlier_history_but_never_a_file_of_the_user(tmp_path):
     results = results_with(None)
     for _ in range(2):
         page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")

@@ -75,7 +75,7 @@ def starts(tmp_path):
     return sum("setting up" in path.read_text() for path in (tmp_path / "out").glob("*.log"))
 
 
-def test_a_split_brain_is_printed_at_once_and_confirmed_on_a_fresh_application(tmp_path):
+def test_a_split_brain_is_reported_immediately_and_then_reproduced_on_a_fresh_install(tmp_path):
     code, output = chaos_run(tmp_path, "unsafe", "--fault partition --sweep-only --report out")
     assert code == 1, output
     assert "replica group: db-1 (the primary), db-0, db-2" in output

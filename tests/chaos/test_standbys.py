@@ -87,7 +87,7 @@ def test_recovery_requires_the_same_share_of_accepted_writes_as_before_the_fault
 @pytest.mark.parametrize(
     ("pods", "before", "after"), [(2, 1, 1), (2, 1, 0), (3, 1, 1), (3, 2, 2), (3, 2, 1), (5, 1, 1)]
 )
-async def test_a_client_that_reaches_random_pods_is_judged_by_its_share_of_accepted_writes(
+async def test_recovery_behind_a_random_load_balancer_is_judged_by_the_share_of_accepted_writes(
     pods, before, after
 ):
     async def write():
@@ -111,7 +111,7 @@ async def test_a_client_that_reaches_random_pods_is_judged_by_its_share_of_accep
 
 @pytest.mark.system
 @pytest.mark.timeout(900)
-def test_a_client_file_recovers_through_a_service_that_has_a_standby(tmp_path):
+def test_a_run_passes_although_the_service_sends_some_writes_to_a_read_only_standby(tmp_path):
     container = {"image": "python", "command": ["python3", "-Sc", STORE]}
     items = app("db", 2, "StatefulSet", container, {"terminationGracePeriodSeconds": 1})
     pause = {"at_s": 1, "for_s": 1, "fault": "pause", "targets": ["pod/db-0"]}

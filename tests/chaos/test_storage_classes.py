@@ -54,7 +54,7 @@ def test_simulated_pods_start_on_a_substitute_storage_class_with_a_warning(manif
 
 
 @pytest.mark.anyio
-async def test_a_cloud_storage_class_gets_disk_volumes_for_real_pods_and_stays_the_default():
+async def test_a_cloud_storage_class_is_given_disk_backed_volumes_and_remains_the_default_class():
     classes = [
         storage_class("zonal", annotations=DEFAULT),
         storage_class("annotated", "example.com/a", {SIMULATED_VOLUMES: "local"}),

@@ -50,7 +50,7 @@ def test_plot_axes_end_at_round_numbers():
     assert [round_up(value) for value in (1, 3, 10, 2017)] == [1, 5, 10, 5000]
 
 
-def test_an_image_that_may_be_outdated_is_in_the_verdict_and_in_every_report(tmp_path):
+def test_a_possibly_outdated_image_is_mentioned_in_the_verdict_and_in_every_report(tmp_path):
     policy = ImagePolicy(True, doubts=(("shop:dev", "docker does not answer"),))
     result = conclude(evolve(records.PLAN, cluster={"local_images": policy}), records.record())
     text, is_green = chaos.headline([result], [])

@@ -58,7 +58,7 @@ def screen(results, rows, columns=None):
     return chaos.verdict_screen(results, rows, headline, ["next:", "  " + "x" * 150], columns)
 
 
-def test_a_failure_is_printed_in_full_once_unless_its_log_differs():
+def test_a_repeated_failure_is_printed_in_one_line_unless_its_container_log_differs():
     log = chaos.RunLog()
     first = log.lines(stuck(), "again")
     assert first[:4] == [
@@ -79,7 +79,7 @@ def test_each_run_that_loses_data_prints_its_own_replay_command():
         assert log.lines(run(fault, violation=lost), "again")[-1] == "replay: again"
 
 
-def test_outages_of_single_replicas_are_merged_into_one_line_after_the_other_failures():
+def test_outages_of_single_replica_workloads_are_summarized_in_one_line_after_other_failures():
     exceeded = [Violation("max-outage", "too long", object=f"service/default/{n}") for n in "ab"]
     down = run(faults.Kill("node/a"), violation=exceeded[0], further_violations=exceeded[1:])
     results = [down, stuck()]
@@ -98,7 +98,7 @@ def test_outages_of_single_replicas_are_merged_into_one_line_after_the_other_fai
 
 
 @pytest.mark.parametrize("columns", [None, 60])
-def test_findings_that_do_not_fit_on_the_screen_come_before_the_verdict(columns):
+def test_findings_that_do_not_fit_on_the_screen_are_printed_above_the_verdict(columns):
     result = stuck()
     causes = [f"cause-{number} {'and so on ' * 12}" for number in range(12)]
     rows = [chaos.Row(Weakness(WEB, "drain", "drain", cause), result) for cause in causes]

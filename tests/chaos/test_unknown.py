@@ -13,7 +13,7 @@ PREFIX = "simulate.kube-actors.dev/"
 WEB = "service/default/web"
 
 
-def test_a_slow_start_is_measured_in_full_and_a_service_without_pods_fails_a_limit():
+def test_a_service_without_ready_pods_before_any_fault_is_reported_as_not_measured():
     outside = {"type": "ExternalName", "externalName": "db.example"}
     manifests = [
         *app("web", 2, container=SLEEP, annotations={f"{PREFIX}ready-s": "40s"}),
@@ -58,7 +58,7 @@ def workload(kind, label="web", namespace="default", status=None, **spec):
         ([workload("Deployment", replicas=0), workload("StatefulSet", replicas=1)], False),
     ],
 )
-def test_a_service_is_exempt_from_load_only_if_its_workloads_are_meant_to_have_no_pod(
+def test_a_service_gets_no_test_traffic_if_its_workloads_intentionally_have_no_pods(
     workloads, is_standby
 ):
     service = app("web")[1] | {"metadata": {"name": "web", "namespace": "default"}}
@@ -67,7 +67,7 @@ def test_a_service_is_exempt_from_load_only_if_its_workloads_are_meant_to_have_n
 
 
 @pytest.mark.system
-def test_a_probe_that_never_succeeds_fails_the_start():
+def test_a_probe_that_never_succeeds_fails_the_run_before_any_fault_is_injected():
     manifests = app("web", annotations={f"{PREFIX}ready-s": "inf"})
     plan = plan_of(manifests, faults.PodKill("pod/*"), probes=[chaos.Probe.parse("web:80")])
     result = chaos.run_once(plan, 0)
@@ -109,14 +109,14 @@ def test_an_annotation_for_simulating_a_pod_gets_a_warning_if_it_has_no_effect()
 
 @pytest.mark.system
 @pytest.mark.parametrize("seeds", [(10, 11), range(5)])
-def test_the_verdict_agrees_with_an_independent_record_of_pods_and_links(seeds):
+def test_outage_verdicts_agree_with_an_independent_record_of_pod_and_network_state(seeds):
     counts = judge(seeds)
     assert counts["cases over their limit"]
     assert counts["false passes"] == counts["understated outages"] == counts["false alarms"] == 0
 
 
 @pytest.mark.soak
-def test_the_verdicts_of_new_seeds_agree_with_an_independent_record(first_seed):
+def test_no_outage_is_missed_or_understated_with_fresh_random_seeds(first_seed):
     for seed in range(first_seed, first_seed + 50, 5):
         counts = judge(range(seed, seed + 5))
         assert counts["false passes"] == counts["understated outages"] == 0, f"from seed {seed}"

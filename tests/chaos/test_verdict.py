@@ -59,7 +59,7 @@ def chaos_run(text):
     return CliRunner().invoke(main, ["chaos", "run", "--masters=1", *shlex.split(text)])
 
 
-def test_an_outage_is_a_streak_of_failures_on_every_endpoint():
+def test_consecutive_failed_requests_count_as_an_outage_once_they_cover_every_endpoint():
     failed = dict.fromkeys([3, 5, 7, 20, 21, 22, 23], Failure("a", 2)) | {40: Failure("b", 0)}
     traffic = Traffic.of((), 50, 10, failed)
     assert (traffic.outages, traffic.outage_s) == (((2.0, 2.4), (4.0, 4.1)), 0.4)
@@ -282,7 +282,7 @@ def test_deleting_a_bare_pod_fails_the_run_only_if_the_fault_is_in_a_user_schedu
     ],
     ids=["simulated", "sqlite", "seen-by-python"],
 )
-def test_behaviour_that_the_simulation_lacks_gives_a_warning(code, expected, tmp_path):
+def test_a_pod_that_uses_a_feature_that_is_not_simulated_gets_a_warning(code, expected, tmp_path):
     code = f"import os, socket, sqlite3, time; os.chdir('/data'); {code}; time.sleep(1e6)"
     container = {
         "command": ["python", "-c", code],

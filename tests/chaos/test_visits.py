@@ -44,7 +44,7 @@ POD = {
 }
 
 
-def test_load_goes_to_the_root_page_and_the_probe_paths_with_the_probes_host_header():
+def test_the_load_generator_requests_the_root_page_and_the_paths_of_the_pods_probes():
     host = (("Host", "shop.example"),)
     ready = Page("/ready%20now?full=1", host, is_readiness=True)
     assert pages_of(POD, 8443) == [Page("/", host), ready]
@@ -93,7 +93,7 @@ def test_the_load_generator_uses_the_port_and_the_paths_of_an_ingress(routed, na
         ({}, False),
     ],
 )
-def test_a_working_probe_does_not_hide_a_site_that_was_broken_from_the_start(statuses, is_broken):
+def test_a_site_whose_pages_fail_before_any_fault_is_broken_even_if_its_probe_path_works(statuses, is_broken):
     pages = [Page(path, (), frozenset({status})) for path, status in statuses.items() if status]
     unanswered = tuple(path for path, status in statuses.items() if status is None)
     assert Visit(tuple(pages), unanswered=unanswered).is_broken == is_broken
@@ -271,7 +271,7 @@ def test_a_site_is_down_if_its_body_is_cut_off_or_it_redirects_to_an_error(tmp_p
 
 
 @pytest.mark.system("nft")
-def test_a_probe_uses_tls_and_the_public_host_name_and_falls_back_if_they_fail(tmp_path):
+def test_the_probe_option_finds_the_scheme_and_host_header_that_each_site_needs(tmp_path):
     probe = {"httpGet": {"port": 8080, "httpHeaders": [PUBLIC_NAME]}, "periodSeconds": 2}
     is_public = "self.headers['Host'] == 'shop.example'"
     needs_database = "(200 if database_answers() else 500)"

@@ -94,7 +94,7 @@ def test_a_store_that_loses_no_writes_passes_and_the_result_lists_what_was_check
 
 
 @pytest.mark.system
-def test_reading_values_one_at_a_time_finds_a_write_that_is_applied_again_later(plan):
+def test_reading_values_one_at_a_time_detects_a_write_that_is_duplicated_later(plan):
     store = Store(
         lambda number: (200, [0, 15] if number == 8 else [0]),
         lambda store, rows: (200, rows) if rows else (404, [store.key]),
@@ -133,7 +133,7 @@ def test_a_run_whose_writes_cannot_be_checked_does_not_pass(store, message, plan
 
 
 @pytest.mark.system
-def test_requests_that_could_never_detect_a_loss_are_an_error(plan):
+def test_write_and_read_requests_that_could_never_detect_data_loss_are_rejected(plan):
     with pytest.raises(ValueError, match="are scripted"):
         chaos.run_once(plan(None), 0)
     with pytest.raises(ValueError, match="never written"):
@@ -143,7 +143,7 @@ def test_requests_that_could_never_detect_a_loss_are_an_error(plan):
 
 
 @pytest.mark.system
-def test_a_failed_run_is_repeated_and_only_the_same_violation_counts_as_a_recurrence(plan):
+def test_a_repeat_of_a_failed_run_counts_as_a_recurrence_only_if_it_has_the_same_violation(plan):
     delays = iter([[], [], [0, 0]])
     store = Store(lambda number: (200, next(delays) if number == 2 else [0]))
 
@@ -226,7 +226,7 @@ def test_reads_of_single_values_detect_a_replica_that_stays_stale(plan):
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("count", [1, 30, 41, 500])
-async def test_reads_of_single_values_recheck_the_oldest_and_newest_writes_of_earlier_runs(count):
+async def test_the_oldest_and_newest_writes_of_earlier_runs_are_read_back_again(count):
     class Client:
         reads_all = False
 

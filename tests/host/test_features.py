@@ -74,7 +74,7 @@ CHAOS = "chaos run --skip-idle --masters 1 --nodes 1 --recover 20s -f"
         (f"{CHAOS} broken.yaml", 1, "no fault: FAILED"),
     ],
 )
-def test_denied_namespaces_are_a_setup_error_and_hide_no_real_failure(
+def test_a_host_that_denies_namespaces_gives_a_setup_error_but_a_broken_pod_still_fails(
     tmp_path, words, code, expected
 ):
     volume = "{name: v, emptyDir: {}}", "cd /volume && sleep 999", "{name: v, mountPath: /volume}"

@@ -80,7 +80,7 @@ def run(program: str, *arguments: object) -> tuple[list[str], str]:
     return done.stdout.splitlines(), done.stderr
 
 
-def test_a_forked_child_cannot_use_a_blocking_cluster_and_holds_no_resources(
+def test_a_forked_child_cannot_use_the_parents_blocking_cluster_or_keep_its_resources_open(
     tmp_path: Path,
 ) -> None:
     lines = ["True", "True", "Namespace", "7 Namespace", "b''", "True"]

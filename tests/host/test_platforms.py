@@ -114,7 +114,7 @@ for path in sorted(pathlib.Path("kube_actors").rglob("[!_]*.py")):
 
 
 @pytest.mark.system
-def test_run_falls_back_to_simulated_pods_and_returns_the_exit_code() -> None:
+def test_on_windows_the_run_command_simulates_pods_and_returns_the_commands_exit_code() -> None:
     command = on("windows", COMMAND, "run", "--", "sh", "-c", 'test -f "$KUBECONFIG" && exit 7')
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 7, done.stderr
@@ -140,7 +140,7 @@ def test_a_campaign_writes_its_report_on_each_imitated_platform(tmp_path: Path) 
 
 
 @pytest.mark.parametrize(("number", "falls_back"), [(errno.ENOTSUP, True), (errno.EIO, False)])
-def test_only_an_unsupported_full_sync_is_replaced_by_fsync(
+def test_sync_data_falls_back_to_fsync_only_if_f_fullfsync_is_unsupported(
     number: int, falls_back: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(*_: int) -> None:

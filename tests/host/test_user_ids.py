@@ -40,7 +40,7 @@ def outer_ranges(maps):
     return sorted(line.split()[1:] for line in maps.strip().splitlines())
 
 
-def test_several_id_ranges_are_mapped_as_by_the_advised_unshare_command(run):
+def test_several_subordinate_id_ranges_are_mapped_as_the_suggested_unshare_command_maps_them(run):
     advice = "from kube_actors.host.user_ids import mapping_command; print(mapping_command())"
     command = run(SEVERAL, sys.executable, "-c", advice).split()
     expected = outer_ranges(run(SEVERAL, "env", "-u", "CONTAINER_HOST", *command, *MAPS))
@@ -53,7 +53,7 @@ def test_overlapping_id_ranges_are_mapped_in_full(run):
     assert sum(map(int, numbers[2::3])) == 2 * (1 + 65536)
 
 
-def test_the_advised_remedy_lets_ids_be_mapped_after_newgrp(run):
+def test_the_suggested_newgrp_command_makes_subordinate_id_mapping_work(run):
     check = f"{sys.executable} -c '{REMEDY}'"
     advice = run(SEVERAL, "sg", "second", "-c", check)
     group = re.search(r"run `newgrp (\w+)`", advice)[1]

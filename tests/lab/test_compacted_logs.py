@@ -62,7 +62,7 @@ def simulated(protocol):
 
 
 @pytest.mark.parametrize("run", [stepped, searched, simulated])
-def test_agreement_compares_entries_by_index(run):
+def test_the_agreement_check_aligns_compacted_logs_by_entry_index(run):
     assert run(Compacting).violation is None
     assert " at index 3," in run(Diverging).violation.text
     with pytest.raises(LabError, match="node/1 has compacted=-1"):
@@ -76,7 +76,7 @@ def test_the_stepper_and_its_page_mark_compacted_entries():
     assert first_conflict([Diverging.first, Diverging.second], None) == 2
 
 
-def test_a_finding_shows_values_and_the_commit_index(tmp_path):
+def test_an_agreement_violation_shows_each_logs_entries_and_commit_index(tmp_path):
     options = ["--nodes=2", "--faults=none", "--seed=0", "--shrink-time=0", f"--report={tmp_path}"]
     output = CliRunner().invoke(main, ["lab", "run", f"{__file__}:Diverging", *options]).output
     assert "committed 3 of 4  (2 compacted)  3: (1, 'op', #7 write k0 42) | 4: d" in output

@@ -102,7 +102,7 @@ def run_two_nodes(node):
         (PlainBox, lambda message: message.values),
     ],
 )
-def test_nodes_that_share_a_delivered_message_are_an_error(wrap, unwrap):
+def test_a_sender_that_mutates_a_message_after_sending_it_is_an_error(wrap, unwrap):
     methods = {"wrap": staticmethod(wrap), "unwrap": staticmethod(unwrap)}
     with pytest.raises(LabError, match=r"on_start sent .* changed afterwards"):
         run_two_nodes(type("Sharing", (SendsItsState,), methods))
@@ -119,7 +119,7 @@ def test_a_receiver_may_mutate_a_message_that_its_sender_no_longer_uses():
     assert summary.completed
 
 
-def test_a_shared_message_is_detected_even_if_only_some_seeds_send_its_kind():
+def test_mutating_a_sent_message_is_detected_even_if_it_happens_in_only_some_seeds():
     class RarelyShares(Node):
         def on_start(self, out, records):
             self.ticks = []

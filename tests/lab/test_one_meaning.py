@@ -162,7 +162,7 @@ class MixesKeys(Server):
         (Server, None),
     ],
 )
-def test_warning_names_a_skipped_group_size_and_the_reason(node, words):
+def test_a_warning_names_each_group_size_that_was_not_tested_and_the_reason(node, words):
     sentences = seeded(node, seeds=1).unchecked
     assert [all(word in each for word in words) for each in sentences] == [True] * bool(words)
 
@@ -244,7 +244,7 @@ class RaisesWithoutAMajorityOfFive(Majority):
         (RaisesWithoutAMajorityOfFive, "exception", 5),
     ],
 )
-def test_violation_with_only_four_or_only_five_nodes_fails_the_run(node, invariant, nodes):
+def test_a_bug_that_appears_only_with_four_or_five_nodes_fails_the_run(node, invariant, nodes):
     summary = seeded(node, seeds=1)
     finding = summary.finding
     assert (finding.violation.invariant, finding.trace.subject.nodes) == (invariant, nodes)
@@ -255,11 +255,11 @@ def test_violation_with_only_four_or_only_five_nodes_fails_the_run(node, invaria
 @pytest.mark.parametrize(
     "node", [Majority, OnlyOddSizes, AlwaysTwo, AlwaysTwoAndSplitAtFive, SplitAtFive, RaisesAtFive]
 )
-def test_a_protocol_that_supports_only_three_nodes_or_only_its_declared_sizes_passes(node):
+def test_a_protocol_is_not_failed_for_group_sizes_that_it_does_not_support(node):
     assert seeded(node, seeds=1).finding is None
 
 
-def test_exception_during_calibration_is_a_finding_if_its_faults_are_enabled():
+def test_an_exception_in_calibration_is_a_finding_only_if_the_triggering_fault_is_enabled():
     class RaisesAtRestart(load_protocol("multi-paxos").node):
         def on_start(self, out, records):
             super().on_start(out, records)
@@ -398,7 +398,7 @@ def test_a_workload_without_keys_gets_no_warning_about_keys():
 
 
 @pytest.mark.parametrize(("invariant", "excuse"), [("progress", "residual-cut"), ("agreement", "")])
-def test_a_liveness_violation_is_not_excused_by_a_comparison_run_that_violates_safety(
+def test_a_liveness_violation_is_not_excused_if_the_control_run_violates_safety(
     invariant, excuse, monkeypatch
 ):
     def ending(name):
@@ -420,7 +420,7 @@ def test_run_and_explore_report_a_rejected_write_that_still_takes_effect():
     assert seeded(RejectsFirst, setup=Setup(nodes=1)).finding is not None
 
 
-def test_explore_sends_compare_and_set_in_walks_or_warns_that_it_sent_none():
+def test_explore_sends_cas_requests_in_random_walks_and_warns_if_it_sent_none():
     class Refuses(Server):
         functions = ("read", "write", "cas")
 
@@ -433,7 +433,7 @@ def test_explore_sends_compare_and_set_in_walks_or_warns_that_it_sent_none():
     assert explore(correct, 1, walks=2).caveats == ()
 
 
-def test_some_seeds_of_a_leaderless_protocol_only_reorder_messages_and_read_often():
+def test_some_runs_of_a_leaderless_protocol_use_only_delayed_messages_and_mostly_reads():
     protocol = load_protocol("abd")
     names = enabled_faults(protocol.node, ())
     swarm = Swarm(protocol.node, calibrate(protocol, Setup()), Setup(), names, ())
@@ -461,7 +461,7 @@ class Alarm(Enum):
 
 
 @pytest.mark.parametrize("name", [7, ("deadline", 2), Alarm.RING, frozenset({1})])
-def test_a_timer_may_have_any_hashable_name_in_every_driver(name):
+def test_a_timer_may_have_any_hashable_name_in_explore_run_and_the_stepper(name):
     class Rings(Node):
         def on_start(self, out, records):
             out.set_timer("other", 50)
@@ -524,7 +524,7 @@ def test_interrupt_while_the_steps_are_shrunk_keeps_the_finding(tmp_path, monkey
     assert [*tmp_path.glob("*.schedule.json")]
 
 
-def test_replay_into_the_same_report_keeps_the_shrunk_trace(tmp_path, monkeypatch):
+def test_replaying_a_finding_into_its_report_directory_does_not_overwrite_the_shrunk_trace(tmp_path, monkeypatch):
     def keep_first_step(trace, *_):  # The real shrinker's progress depends on the machine's speed.
         return evolve(trace, steps=trace.steps[:1])
 

@@ -305,7 +305,7 @@ def test_no_search_drops_duplicates_or_reorders_a_nodes_message_to_itself():
     assert (result.complete, explore(Numberer, 1, walks=60).violation) == (True, None)
 
 
-def test_search_tries_a_crash_after_a_write_reaches_the_disk_but_before_on_durable():
+def test_the_search_tries_a_crash_between_a_disk_write_and_its_on_durable_callback():
     class Announces(Node):
         def on_start(self, out, records):
             self.has_record = bool(records)
@@ -328,7 +328,7 @@ def with_two_local_messages():
     return group
 
 
-def test_the_stepper_offers_only_the_oldest_self_message_and_a_crash_loses_them_all():
+def test_the_stepper_delivers_a_nodes_messages_to_itself_in_order_and_loses_them_in_a_crash():
     group = with_two_local_messages()
     assert [step for step in group.enabled() if " 1 1" in step] == ["deliver 1 1"]
     group.restart(1)
@@ -349,7 +349,7 @@ def test_a_stepper_script_may_explicitly_drop_or_reorder_a_nodes_messages_to_its
     assert (group.replies, group.messages) == ({2: None, 3: None}, ())
 
 
-def test_a_trace_of_version_1_keeps_its_meaning(tmp_path):
+def test_a_version_1_trace_file_is_replayed_with_version_1_semantics(tmp_path):
     steps = ["write 1 1", "restart 1", "write 1 2", "deliver 1 1"]
     for version, served in ((1, 1), (2, 2)):
         file = {"version": version, "protocol": "p.py:P", "nodes": 1, "steps": steps}

@@ -88,7 +88,7 @@ class AnswersElsewhere(Node):
             out.reject(message.id)
 
 
-async def test_any_served_node_may_reply_to_a_client_and_its_clock_is_unix_time(tmp_path):
+async def test_a_served_node_can_reply_to_a_request_that_another_node_received(tmp_path):
     peers = [f"127.0.0.1:{port}" for port in free_ports(3)]
     async with AsyncExitStack() as stack:
         for node in (1, 2, 3):
@@ -109,7 +109,7 @@ async def test_any_served_node_may_reply_to_a_client_and_its_clock_is_unix_time(
                     error = raised.value if "try another" in str(raised.value) else None
 
 
-async def test_a_directory_that_has_lost_its_log_is_refused_every_time(tmp_path):
+async def test_a_data_directory_whose_log_is_missing_is_rejected_at_every_start(tmp_path):
     peers = [f"127.0.0.1:{free_ports(1)[0]}"]
     start = partial(serve, load_protocol("abd"), node=1, peers=peers, data_dir=tmp_path)
     async with start():
@@ -152,7 +152,7 @@ class Snapshots(Node):
         out.reply(token)
 
 
-async def test_a_log_record_keeps_its_registers_and_non_field_attributes_across_a_restart(tmp_path):
+async def test_a_log_record_keeps_attributes_that_are_not_declared_fields_across_a_restart(tmp_path):
     peers = [f"127.0.0.1:{free_ports(1)[0]}"]
     for request, result in ((("write", 7), None), (("read",), 107)):
         async with (
@@ -163,7 +163,7 @@ async def test_a_log_record_keeps_its_registers_and_non_field_attributes_across_
 
 
 @pytest.mark.system
-def test_lab_serve_answers_lab_request(tmp_path):
+def test_a_node_started_by_lab_serve_answers_the_lab_request_command(tmp_path):
     group = ["--node", "1", "--peers", f"127.0.0.1:{free_ports(1)[0]}"]
     command = [sys.executable, "-m", "kube_actors", "lab", "serve", "abd", *group]
 

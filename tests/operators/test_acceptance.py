@@ -52,7 +52,7 @@ def test_finding_id_depends_only_on_symptom_and_fault_category() -> None:
 
 
 @pytest.mark.parametrize(("wrote", "same"), [("secrets", True), ("pods", False), ("", False)])
-def test_faults_after_the_same_write_are_accepted_together(wrote: str, same: bool) -> None:
+def test_accepting_a_finding_also_accepts_other_faults_injected_after_the_same_write(wrote: str, same: bool) -> None:
     old, new = finding(CRASH), finding(ERROR, wrote=wrote)
     assert old.explains(new)
     grouped = evolve(old, also=(Trigger(new.faults, "", "", cause=new.cause),))
@@ -60,7 +60,7 @@ def test_faults_after_the_same_write_are_accepted_together(wrote: str, same: boo
 
 
 @pytest.mark.parametrize(("searched", "indexes"), [(True, [None, 0]), (False, [0, 1])])
-def test_accepted_findings_are_dropped_from_the_verdict_only_if_the_fault_search_ran(
+def test_accepted_findings_are_dropped_from_the_verdict_only_if_faults_were_searched(
     searched: bool, indexes: Any
 ) -> None:
     old, new = finding(CRASH), finding(ERROR)
@@ -71,14 +71,14 @@ def test_accepted_findings_are_dropped_from_the_verdict_only_if_the_fault_search
     assert [run.finding for run in verdict.results] == indexes
 
 
-def test_a_new_symptom_is_not_accepted_just_because_a_finding_with_its_cause_is_accepted() -> None:
+def test_accepting_a_finding_does_not_accept_a_new_symptom_of_the_same_cause() -> None:
     old, new = finding(CRASH), finding(CRASH, ".data.other")
     grouped = evolve(old, also=(Trigger(new.faults, "", "", cause=new.cause),))
     assert old.explains(new)
     assert [is_accepted(grouped, ids) for ids in ([old.id], grouped.ids)] == [False, True]
 
 
-def test_accepted_file_keeps_comments_on_append_and_reports_a_malformed_line(
+def test_the_accepted_findings_file_keeps_its_comments_when_ids_are_appended(
     tmp_path: Path,
 ) -> None:
     old = finding(CRASH)

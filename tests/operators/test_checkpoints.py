@@ -129,7 +129,7 @@ def drawn_with(seed: int) -> Callable[[Sequence[InjectionPoint]], list[Injection
 
 @pytest.mark.soak
 @pytest.mark.parametrize("name", sorted(set(NAMES) - {"hot_loop"}))
-def test_forked_runs_at_unseen_injection_points_equal_runs_from_boot(
+def test_forked_runs_equal_runs_from_boot_at_freshly_drawn_injection_points(
     name: str, from_boot: list[object], first_seed: int
 ) -> None:
     test = example_test(name, settle_s=10)
@@ -169,7 +169,7 @@ def test_forked_run_with_a_pod_threads_and_webhooks_equals_the_run_from_boot(
 
 @pytest.mark.soak
 @pytest.mark.parametrize("masters", [1, 3])
-def test_forked_runs_with_webhooks_at_unseen_injection_points_equal_runs_from_boot(
+def test_forked_runs_with_webhooks_equal_runs_from_boot_at_freshly_drawn_injection_points(
     masters: int, from_boot: list[object], first_seed: int
 ) -> None:
     records, expected, _ = run_forked_and_from_boot(with_webhooks(masters), drawn_with(first_seed))
@@ -211,7 +211,7 @@ def test_a_nondeterministic_operator_is_forked_from_a_checkpoint_taken_before_it
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_checkpoint_is_reused_for_other_steps_unless_the_seed_differs_or_it_has_died(
+def test_a_run_starts_from_boot_if_its_seed_differs_or_the_checkpoint_process_has_died(
     folder: Path, from_boot: list[object]
 ) -> None:
     test = write_operator(folder)

@@ -25,7 +25,7 @@ def test_an_operator_command_on_the_host_network_is_not_forked_from_a_checkpoint
 
 
 @pytest.mark.system
-def test_forks_share_one_boot_and_serve_the_api_and_webhooks(
+def test_runs_forked_from_one_booted_cluster_serve_the_api_and_call_webhooks(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     deployment = read_deployment(manifests(), namespace="ops")
@@ -49,7 +49,7 @@ def test_forks_share_one_boot_and_serve_the_api_and_webhooks(
 
 @pytest.mark.parametrize(("is_coarse", "counts"), [(False, (1, 0)), (True, (0, 1))])
 @pytest.mark.linux("operators as commands")
-def test_a_safety_violation_after_coarse_clock_jumps_is_a_finding_only_if_it_recurs(
+def test_a_violation_after_imprecise_clock_jumps_is_a_finding_only_if_a_rerun_reproduces_it(
     monkeypatch: pytest.MonkeyPatch, is_coarse: bool, counts: tuple[int, int]
 ) -> None:
     monkeypatch.setattr(confirmation, "run_once", lambda *_, **__: Record(0, lasted_s=9))
@@ -63,7 +63,7 @@ def test_a_safety_violation_after_coarse_clock_jumps_is_a_finding_only_if_it_rec
 
 @pytest.mark.parametrize(("is_forked", "jobs"), [(False, 2), (True, 4)])
 @pytest.mark.linux("operators as commands")
-def test_forked_commands_get_more_parallel_jobs_by_default(
+def test_the_default_job_count_doubles_if_runs_can_be_forked_from_a_checkpoint(
     monkeypatch: pytest.MonkeyPatch, is_forked: bool, jobs: int
 ) -> None:
     monkeypatch.delitem(sys.modules, "coverage", raising=False)
@@ -74,7 +74,7 @@ def test_forked_commands_get_more_parallel_jobs_by_default(
 
 
 @pytest.mark.linux("operators as commands")
-def test_a_violation_seen_only_in_the_longer_repeat_of_a_run_is_a_warning(
+def test_a_violation_seen_only_when_a_run_is_repeated_with_longer_waits_is_a_warning(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     changed, direct, crashed = (writing(data(size=size)) for size in "122")

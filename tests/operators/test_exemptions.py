@@ -685,6 +685,6 @@ def test_the_manual_lists_every_exemption_with_its_reason() -> None:
     assert [(name, reason.replace("`", "")) for name, reason in rows] == [*exemptions.EXEMPTIONS]
 
 
-def test_equal_runs_need_no_exemption() -> None:
+def test_two_identical_runs_produce_neither_a_finding_nor_an_exemption() -> None:
     is_finding, exempted = compared(writing(data(at=TIMES[0])), writing(data(at=TIMES[0])))
     assert (is_finding, list(exempted)) == (False, [])

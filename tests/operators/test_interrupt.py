@@ -12,7 +12,7 @@ from tests.operators.never_run import never_run
 from tests.operators.records import data, writing
 
 
-def test_a_run_is_not_counted_if_its_confirmation_is_interrupted():
+def test_a_failing_run_is_not_counted_if_the_user_interrupts_while_it_is_being_confirmed():
     test = OperatorTest(never_run(), steps="wait 1s")
     verdict = Verdict(writing(data(size="3")), Mask(), test=test)
     record, faults = writing(data(size="1")), (InjectionPoint("kill:operator", 1),)

@@ -11,7 +11,7 @@ from tests.operators.scripts import ORDER, QUICK, script
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_every_run_waits_for_an_operator_delay_that_lasts_across_two_test_steps(folder):
+def test_a_run_waits_for_a_delayed_operator_write_even_after_the_next_test_step(folder):
     main = """
     age = 0
     for names in polls():
@@ -28,7 +28,7 @@ def test_every_run_waits_for_an_operator_delay_that_lasts_across_two_test_steps(
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_run_waits_for_an_object_created_late_even_if_one_of_its_kind_came_earlier(folder):
+def test_a_run_waits_for_a_late_config_map_even_if_the_operator_already_created_another(folder):
     main = """
     age = 0
     for names in polls():

@@ -19,7 +19,7 @@ from kube_actors.simulation.processes.leading_imports import leading_imports
         ("import kopf; (", []),
     ],
 )
-def test_leading_imports_end_at_the_first_statement_that_may_run_other_code(
+def test_the_scan_of_leading_imports_stops_at_the_first_statement_that_may_run_other_code(
     command, source, expected, tmp_path, monkeypatch
 ):
     monkeypatch.chdir(tmp_path)

@@ -82,7 +82,7 @@ def image_test(*settings: str) -> OperatorTest:
     return OperatorTest(operator, deployment=deployment, steps=["../sample.yaml"])
 
 
-def test_the_operator_image_runs_with_its_whole_pod_also_after_a_restart() -> None:
+def test_the_operator_image_runs_with_its_init_container_sidecar_and_volumes() -> None:
     record = run_once(image_test(), 0)
     assert record.violations == {}, record.log
     (data,) = (obj["data"] for key, obj in record.end.items() if str(key) == "configmaps shop/a")
@@ -130,7 +130,7 @@ def test_a_charts_sample_resource_is_tested_even_if_the_image_of_its_pod_is_miss
     assert re.search("\nnext, search further: .*--runtime oci", output)
 
 
-def test_a_sidecar_without_its_image_fails_a_strict_test() -> None:
+def test_a_missing_sidecar_image_fails_the_test_in_strict_mode() -> None:
     options = ("--operator-image", "--step=../sample.yaml", "--runs=0", "--set=sidecar=none:1")
     code, output = search(*options, "--strict")
     assert code == 1, output
@@ -167,7 +167,7 @@ def test_a_missing_image_is_an_error_before_any_run() -> None:
         image_test("image=absent:1")
 
 
-def test_a_new_build_of_the_image_changes_the_fingerprint(manager: bytes) -> None:
+def test_rebuilding_the_operator_image_changes_the_cache_fingerprint(manager: bytes) -> None:
     before = fingerprint(image_test(), ())
     assert fingerprint(image_test(), ()) == before
     store("shop:1", manager, Entrypoint=["/manager"], User="7")

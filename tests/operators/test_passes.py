@@ -57,7 +57,7 @@ def test_a_search_passes_only_if_it_injected_a_fault_and_had_something_to_check(
 
 
 @pytest.mark.parametrize(("field", "is_hidden"), [("beats", True), ("other", False)])
-def test_updates_of_only_an_ignored_field_leave_no_work_to_compare(
+def test_an_operator_that_updates_only_an_ignored_field_counts_as_having_done_no_work(
     field: str, is_hidden: bool
 ) -> None:
     record = writing(status(beats=1), status(beats=2))

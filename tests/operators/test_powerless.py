@@ -36,7 +36,7 @@ def search(directory: Path, *options: str, as_user: bool, more: str = "") -> tup
 @pytest.mark.parametrize(
     ("operator", "as_user"), [(COMMAND, False), (("--python", str(OPERATOR)), True)]
 )
-def test_without_namespaces_the_operator_still_reaches_the_api_and_its_stand_ins(
+def test_without_linux_namespaces_the_operator_still_reaches_the_api_and_mock_servers(
     tmp_path: Path, operator: tuple[str, str], as_user: bool
 ) -> None:
     options = (*operator, "--sandbox", "--stand-ins", "stand-ins.yaml")
@@ -46,7 +46,7 @@ def test_without_namespaces_the_operator_still_reaches_the_api_and_its_stand_ins
     assert ("it shares this machine's network" in output) == (operator == COMMAND)
 
 
-def test_an_operator_that_fails_for_lack_of_its_volumes_is_a_setup_error_not_a_finding(
+def test_an_operator_failure_caused_by_unmountable_volumes_is_a_setup_error_not_a_finding(
     tmp_path: Path,
 ) -> None:
     code, output = search(tmp_path, *COMMAND, as_user=True, more=VOLUME)

@@ -124,7 +124,7 @@ def test_seed_gives_the_same_digest_in_another_process_and_after_other_seeds() -
     assert len(digests) == 1
 
 
-def test_seeds_start_at_different_times_of_the_same_hour() -> None:
+def test_each_seed_starts_the_virtual_clock_at_a_different_time_within_the_same_hour() -> None:
     starts_s = {epoch_of(seed) for seed in range(1000)}
     assert (len(starts_s), len({start_s // 3600 for start_s in starts_s})) == (1000, 1)
 

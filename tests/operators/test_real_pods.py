@@ -156,7 +156,7 @@ def test_ignoring_restart_counts_does_not_hide_a_slow_crash_loop(
 
 @pytest.mark.system("runc", "busybox", "nft", "kubectl")
 @pytest.mark.usefixtures("server_image")
-def test_a_stand_in_rule_answers_first_and_unmatched_calls_reach_the_real_pod() -> None:
+def test_a_call_that_matches_a_mock_rule_is_mocked_and_other_calls_reach_the_real_pod() -> None:
     rules = {
         "http": [{"url": "idp.example", "body": "idp"}],
         "exec": [{"command": "whoami", "stdout": "scripted"}],
@@ -233,13 +233,13 @@ RUNNING: Any = {"running": {}}
         (pod(RUNNING, ready=True) | {"metadata": {"deletionTimestamp": "now"}}, "stopping"),
     ],
 )
-def test_a_run_waits_only_for_pod_transitions_that_finish_by_themselves(
+def test_a_run_waits_for_starting_or_stopping_pods_but_not_for_stuck_pods(
     given: Any, expected: str
 ) -> None:
     assert transition(given) == expected
 
 
-def test_a_crash_loop_is_blamed_on_the_machine_only_if_containers_cannot_change_user() -> None:
+def test_a_crash_loop_is_blamed_on_the_host_only_if_the_host_lacks_subordinate_user_ids() -> None:
     crashing = pod({"terminated": {"exitCode": 1, "reason": "Error"}}, restarts=2)
     assert image_problem(crashing) == ""
     assert image_problem(crashing, "no range").endswith("subordinate IDs: no range")

@@ -90,7 +90,7 @@ def test_recorded_writes_drop_the_uids_and_revisions_of_the_recorded_cluster():
         ({"failed": False, "archived": True}, None, "jsonpath={.status.archived}=true"),
     ],
 )
-def test_a_recorded_read_becomes_a_wait_step_if_it_shows_a_lasting_change(seen, later, condition):
+def test_a_recorded_read_becomes_a_wait_step_if_the_status_that_it_saw_is_final(seen, later, condition):
     session = Session()
     session.call("create", "a", config("a"))
     session.store("a", config("a", status=seen))
@@ -111,7 +111,7 @@ def test_a_recorded_read_becomes_a_wait_step_if_it_shows_a_lasting_change(seen, 
     ],
 )
 @pytest.mark.parametrize("is_last", [False, True])
-def test_a_long_pause_becomes_a_timed_wait_unless_a_condition_explains_it(
+def test_a_long_pause_in_a_recording_becomes_a_timed_wait_unless_it_waited_for_a_condition(
     read_s, status, write_s, waits, is_last
 ):
     session = Session()
@@ -152,7 +152,7 @@ def test_a_wait_for_a_new_label_escapes_the_labels_key():
     assert (holds(before), holds(seen)) == (False, True)
 
 
-def test_generated_names_get_a_wildcard_and_only_the_final_clean_up_is_left_out():
+def test_a_recorded_scenario_uses_wildcards_for_generated_names_and_omits_the_final_clean_up():
     session = Session()
     session.store("settings", config("settings"))
     session.call("delete", "settings")
@@ -209,7 +209,7 @@ def test_a_mistake_in_a_scenario_file_is_named_with_its_line(text, problem, tmp_
         parse_steps([tmp_path / "s.yaml"])
 
 
-def test_creating_the_final_spec_directly_includes_the_scenarios_patch_steps(tmp_path):
+def test_the_direct_path_to_the_final_spec_merges_the_scenarios_patch_steps(tmp_path):
     steps = [{"apply": config("a", data={"x": "1"})}, {"patch": config("a", data={"y": "2"})}]
     (tmp_path / "s.yaml").write_text(render(list(map(Entry, steps))))
     (step,) = direct_steps(parse_steps([tmp_path / "s.yaml"]))
@@ -218,7 +218,7 @@ def test_creating_the_final_spec_directly_includes_the_scenarios_patch_steps(tmp
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_replay_resolves_wildcards_and_owners_and_drops_a_wait_that_times_out(folder, tmp_path):
+def test_replaying_a_recorded_scenario_drops_a_wait_step_that_times_out(folder, tmp_path):
     main = """
     for names in polls():
         if names == {"order"}:
@@ -287,7 +287,7 @@ def test_a_failed_client_fails_the_recording_and_keeps_the_scenario_file(tmp_pat
 
 
 @pytest.mark.system
-def test_a_program_in_real_time_reaches_the_api_by_name_and_has_its_files(folder):
+def test_an_operator_run_in_real_time_resolves_the_api_servers_name_and_sees_its_files(folder):
     main = """
     SERVER = "https://kubernetes.default.svc"
     api(MAPS, {"metadata": {"name": open("/settings/name").read()}})
@@ -299,7 +299,7 @@ def test_a_program_in_real_time_reaches_the_api_by_name_and_has_its_files(folder
 
 
 @pytest.mark.system
-def test_a_note_says_that_a_command_operator_cannot_run_at_the_scenarios_date(folder, tmp_path):
+def test_a_note_says_that_an_operator_run_as_a_command_ignores_the_scenarios_start_date(folder, tmp_path):
     (tmp_path / "s.yaml").write_text("date: 2020-01-01\nsteps: [wait 1s]")
     script(folder, "any(polls())")
     command = Command([sys.executable, folder / "main.py"])
@@ -331,7 +331,7 @@ api(MAPS), time.sleep(999)
 
 
 @pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.system)])
-def test_clients_that_ignore_the_proxy_reach_stand_ins_in_real_and_virtual_time(folder, real_time):
+def test_clients_that_ignore_the_http_proxy_still_reach_the_mock_servers(folder, real_time):
     rules = [{"url": "idp.test", "body": "idp"}, {"url": "localhost:8200", "body": "vault"}]
     operator = script(folder, RAW_CLIENTS)
     if real_time:
@@ -379,7 +379,7 @@ def test_a_client_that_installs_the_operator_adds_no_step_to_the_scenario(
 
 
 @pytest.mark.system("kubectl")
-def test_every_outgoing_call_gets_a_response_while_a_recording_drafts_stand_in_rules(
+def test_recording_with_save_stand_ins_answers_unknown_http_calls_and_saves_rules_for_them(
     folder, tmp_path
 ):
     main = """

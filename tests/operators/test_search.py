@@ -27,7 +27,7 @@ from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test, short_te
 
 
 @pytest.mark.system
-def test_the_first_injection_points_cover_every_fault_and_a_correct_operator_survives_them() -> (
+def test_the_first_injection_points_explored_cover_every_fault_type() -> (
     None
 ):
     verdict = search(
@@ -50,7 +50,7 @@ def test_operator_survives_a_restart_of_the_leader_among_three_masters() -> None
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_crash_before_drops_the_write_and_crash_after_keeps_it() -> None:
+def test_a_crash_before_a_write_drops_the_write_and_a_crash_after_it_keeps_the_write() -> None:
     for kind, codes in (("crash-before", [503, 201, 201]), ("crash-after", [201, 409, 201])):
         point = InjectionPoint(kind, 1, "create", "configmaps", nth=1)
         record = run_once(short_test("client_half_done", fixed=True), 0, [point])
@@ -136,7 +136,7 @@ def test_report_redacts_secret_values(tmp_path: Path) -> None:
     ],
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_expect_always_and_finalizer_violations_are_reported(
+def test_violations_of_the_expect_always_and_finalizers_invariants_are_reported(
     options: dict[str, Any], invariant: str, message: str
 ) -> None:
     record = run_once(example_test("hot_loop", fixed=True, settle_s=5, **options), 0)

@@ -42,12 +42,12 @@ def sentences(tree):
     return [text for text in texts if isinstance(text, str) and len(text.split()) >= 5]
 
 
-def test_only_the_judge_finds_violations_and_grants_exemptions():
+def test_only_the_judge_package_detects_violations_and_grants_exemptions():
     outside = ((name, tree) for name, tree in modules() if not name.startswith("judge/"))
     assert {name: found for name, tree in outside if (found := calls(tree, DECISIONS))} == {}
 
 
-def test_only_the_report_puts_a_violation_into_a_record():
+def test_only_the_diagnosis_and_record_modules_construct_violations():
     makers = {"JudgedViolation", "OperatorViolation", "Violation"}
     assert {name for name, tree in modules() if calls(tree, makers)} == {
         "record/record.py",  # ``Record.violate``, which programs may call

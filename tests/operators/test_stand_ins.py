@@ -128,7 +128,7 @@ def test_exec_gets_the_scripted_streams_and_exit_code(folder: Path) -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_fault_at_a_stand_in_call_finds_a_missing_retry(folder: Path) -> None:
+def test_a_500_injected_into_a_mock_server_call_exposes_a_missing_retry(folder: Path) -> None:
     text = "any(polls()), call('https://idp.test/users', b'{}'), time.sleep(999)"
     test = OperatorTest(script(folder, CALL + text), steps=[ORDER], stand_ins=USERS, **QUICK)
     point = ",step=1,verb=POST,resource=stand-in,nth=1"
@@ -144,7 +144,7 @@ def test_fault_at_a_stand_in_call_finds_a_missing_retry(folder: Path) -> None:
         assert (record.happened, record.violations) == ({0}, {})
 
 
-def test_drafted_stand_ins_include_the_unmatched_calls_without_secrets(folder: Path) -> None:
+def test_generated_mock_rules_cover_the_unmatched_calls_and_contain_no_secrets(folder: Path) -> None:
     text = """
 call("https://chat.test/hooks/hunter2-hunter2?key=1", b"{}"), call("http://localhost:8200/health")
 call("https://idp.test/users/1"), time.sleep(3), execute("login", "hunter2-hunter2")

@@ -31,7 +31,7 @@ time.sleep(999)
 
 @pytest.mark.system
 @pytest.mark.parametrize("real_time", [False, True])
-def test_the_users_kubeconfig_is_hidden_behind_the_operators_kubeconfig(
+def test_the_operator_sees_the_test_kubeconfig_in_place_of_the_users_kubeconfig(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, real_time: bool
 ) -> None:
     user_config = tmp_path / ".kube" / "config"
@@ -82,7 +82,7 @@ def test_a_crash_loop_that_a_step_causes_is_a_finding(folder: Path) -> None:
     assert [finding.invariant for finding in verdict.findings] == ["alive"]
 
 
-def test_custom_objects_of_the_setup_wait_for_a_crd_that_the_operator_installs(
+def test_custom_resources_in_the_setup_are_created_once_the_operator_installs_their_crd(
     folder: Path,
 ) -> None:
     text = f"""

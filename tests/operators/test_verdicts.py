@@ -103,7 +103,7 @@ def test_bug_after_leader_election_is_found_by_waiting_for_the_lease() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_long_back_off_is_no_finding_and_a_leak_does_not_stop_the_search() -> None:
+def test_an_operator_that_recovers_only_after_a_long_back_off_passes() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         orphan = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kept"}}
         try:
@@ -175,7 +175,7 @@ def test_path_dependence_that_a_fault_reveals_is_reported_as_a_bug_that_needs_no
 @pytest.mark.system
 @pytest.mark.parametrize("leaks", [False, True])
 @pytest.mark.usefixtures("no_workloads")
-def test_object_created_independently_of_any_step_is_not_a_leak(leaks: bool) -> None:
+def test_an_object_that_the_operator_creates_regardless_of_the_test_steps_is_not_a_leak(leaks: bool) -> None:
     def orphan(name: str) -> Object:
         return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
 
@@ -196,7 +196,7 @@ def test_object_created_independently_of_any_step_is_not_a_leak(leaks: bool) -> 
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_timed_change_during_the_restart_does_not_violate_idempotence() -> None:
+def test_a_timer_driven_write_that_coincides_with_a_restart_does_not_violate_idempotence() -> None:
     due_s = inf
 
     async def main() -> None:
@@ -243,7 +243,7 @@ def test_an_unschedulable_pod_from_the_setup_manifests_causes_no_warning() -> No
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_pass_without_steps_or_writes_suggests_giving_an_example() -> None:
+def test_a_passing_test_without_steps_or_operator_writes_suggests_the_example_option() -> None:
     idle = polling(lambda client, database: asyncio.sleep(0))
     crd = next(yaml.safe_load_all(Path(SETUP).read_text()))
     verdict = verdict_on(idle, setup=[crd], settle_s=3)
@@ -274,7 +274,7 @@ def test_search_injects_faults_even_after_fault_free_findings() -> None:
 
 
 @pytest.mark.system
-def test_failed_connections_are_recorded(folder: Path) -> None:
+def test_failed_connections_of_an_operator_script_are_recorded_with_their_targets(folder: Path) -> None:
     (folder / "o.py").write_text(
         "import contextlib, socket\n"
         "for address in ('10.0.0.1', 443), ('127.0.0.1', 9), ('192.0.2.1', 9), ('database', 9):\n"
@@ -301,7 +301,7 @@ def test_failed_connections_of_an_async_function_are_recorded() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_logged_secret_is_recorded_with_others_in_its_line_and_user_names_are_exempt() -> None:
+def test_logged_passwords_are_a_violation_but_a_logged_user_name_is_not() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         for name in "abc":
             values = {"db": f"password-{name}", "username": "administrator"}
@@ -352,7 +352,7 @@ def two_findings() -> Verdict:
 
 
 @pytest.mark.system
-def test_one_symptom_with_two_causes_is_two_findings_with_all_their_faults(
+def test_one_symptom_with_two_causes_gives_two_findings_that_each_list_their_own_faults(
     two_findings: Verdict,
 ) -> None:
     restart, error = two_findings.findings

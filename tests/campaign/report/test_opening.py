@@ -13,7 +13,7 @@ def busy_run() -> Recording:
     return recording
 
 
-def test_timeline_opens_at_the_last_faults_or_else_at_the_last_messages() -> None:
+def test_the_timeline_initially_shows_the_last_faults_before_the_violation() -> None:
     assert choose_opening(Recording()) is None
     recording = busy_run()
     assert choose_opening(recording) == (960, 1000, "the time before the violation")
@@ -24,7 +24,7 @@ def test_timeline_opens_at_the_last_faults_or_else_at_the_last_messages() -> Non
     assert choose_opening(recording) == (900, 1000, "from the last faults to the violation")
 
 
-def test_timeline_opens_where_a_node_lost_a_disk_record_after_it_had_sent_messages() -> None:
+def test_the_timeline_initially_shows_a_disk_record_lost_after_the_node_sent_messages() -> None:
     recording = busy_run()
     recording.window("a", 990, None, "pause")
     recording.event(0, 980, "b", "lost", since_s=979, outputs=0)

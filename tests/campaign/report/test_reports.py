@@ -141,7 +141,7 @@ def test_page_loads_no_external_resources() -> None:
     assert "default-src 'none'" in text
 
 
-def test_spans_cover_roles_downtime_and_pauses() -> None:
+def test_timeline_spans_show_each_members_roles_downtime_and_pauses() -> None:
     first = [span for span in spans(recorded()) if span.lane == "member 1"]
     assert first == [
         Span("member 1", "role", 0.0, 0.1, "follower", 1),
@@ -186,7 +186,7 @@ def test_perfetto_trace_is_well_formed() -> None:
     assert [event["s"] for event in events if event["name"] == "VIOLATED election safety"] == ["g"]
 
 
-def test_arrows_of_simultaneous_messages_attach_to_their_own_slices() -> None:
+def test_perfetto_arrows_of_simultaneous_messages_attach_to_the_right_slices() -> None:
     recording = Recording()
     for number, (source, target) in enumerate(["ab", "ab", "ac", "ba", "ca", "aa"]):
         recording.message(number, 0.5, source, target, 0.5, f"kind{number}", "", "delivered")

@@ -50,7 +50,7 @@ def findings(words, *faults, folder=SYSTEMS, **env):
 
 
 @pytest.mark.system("postgres")
-def test_postgresql_has_snapshot_isolation_only_from_repeatable_read_on(tmp_path):
+def test_postgresql_gives_snapshot_isolation_only_at_repeatable_read_or_above(tmp_path):
     model, folder = "--model list-append/snapshot-isolation", EXAMPLES / "postgres-isolation"
     words = f"-f postgres.yaml {model} --nodes 1 --client"
     (found,) = findings(f"{words} client.py --report {tmp_path}", folder=folder)

@@ -303,7 +303,7 @@ async def test_queue_elements_that_clients_prefetched_are_not_reported_as_lost()
     assert (audit.anomaly, audit.doubt) == (None, "")
 
 
-async def test_a_lock_lost_in_a_failover_is_found_by_acquiring_it_again_on_the_new_primary():
+async def test_a_lock_lost_in_a_failover_is_reported_as_a_mutual_exclusion_violation():
     clients = clients_of(store := Store(), "lock")
     await clients.begin(60)
     await clients.overlap(keeps_lock=True)
@@ -334,7 +334,7 @@ async def test_clients_pinned_to_members_reach_every_member_and_survive_a_change
     assert [await clients.write() for _ in range(12)] == [""] * 12
 
 
-async def test_a_standby_gets_final_reads_but_few_updates_while_the_primary_is_being_found():
+async def test_clients_send_few_updates_to_standbys_but_do_final_reads_on_every_member():
     clients = clients_of(store := WithStandbys(), "register", connect=("address",))
     await clients.begin(60)
     before = len(clients.history(0).operations)
@@ -406,7 +406,7 @@ class Ticks(Ascending):
     ("name", "functions"), [("Ascending", {"generate": ()}), ("Ticks", {"tick": ("value",)})]
 )
 @pytest.mark.parametrize(("kind", "is_valid"), [(Store, True), (Forgetful, False)])
-async def test_a_custom_workload_class_checks_operations_that_it_or_the_client_file_generates(
+async def test_a_user_defined_workload_class_decides_whether_the_history_is_valid(
     name, functions, kind, is_valid, tmp_path
 ):
     (tmp_path / "own.py").write_text(OWN_MODEL, encoding="utf-8")

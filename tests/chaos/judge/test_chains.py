@@ -50,14 +50,14 @@ def of_site(record):
         (kill("b", 10, 90), {0: "a"}, range(10, 90), None),
     ],
 )
-def test_single_replica_is_the_cause_only_if_a_fault_took_that_replica_down(
+def test_an_outage_is_blamed_on_having_one_replica_only_if_a_fault_took_that_replica_down(
     hit, changes, seconds, cause
 ):
     record = record_of(application("a"), changes, [hit], traffic={SITE: failing(seconds)})
     assert of_site(record).cause == cause
 
 
-def test_an_outage_gets_no_cause_if_the_fault_took_down_only_one_of_two_pods():
+def test_an_outage_is_left_unexplained_if_the_fault_took_down_only_one_of_two_pods():
     record = record_of(application("ab"), {0: "ab"}, [kill("a", 10, 90)])
     found = of_site(evolve(record, traffic={SITE: failing(range(10, 90), endpoints=2)}))
     assert (found.cause, found.faults) == (None, tuple(record.hits))
@@ -73,7 +73,7 @@ def test_an_outage_lists_exactly_the_faults_that_contributed_to_it(changes, need
 
 
 @pytest.mark.parametrize(("seconds", "cause"), [([10], kinds.EarlyStop()), ([150], None)])
-def test_a_stopped_pod_is_the_cause_only_of_failures_near_its_deletion(seconds, cause):
+def test_failed_requests_are_blamed_on_a_stopping_pod_only_near_the_time_of_its_deletion(seconds, cause):
     found = application("ab")
     rollout = Hit(5, 5, faults.RolloutRestart(WEB), (WEB,))
     traffic = {SITE: failing(seconds, STOPPED, endpoints=2)}
@@ -131,7 +131,7 @@ def site_and_stores(seconds, reason=ERROR, changes=None, stores=("db",), **field
         ),
     ],
 )
-def test_a_service_depends_on_a_database_if_its_failures_begin_during_the_database_outage(
+def test_service_failures_that_begin_during_a_database_outage_are_blamed_on_the_database(
     record, cause
 ):
     assert of_site(record).cause == cause
@@ -159,7 +159,7 @@ def test_an_outage_without_a_cause_shows_its_failed_requests_and_new_log_errors(
         ("LicenseExpiresSoon", False),
     ],
 )
-def test_only_events_that_keep_a_pod_from_starting_count_as_obstacles(reason, is_obstacle):
+def test_only_events_that_keep_a_pod_from_starting_are_reported_as_obstacles_to_recovery(reason, is_obstacle):
     signal = Signal(WEB, "pod/default/web-0", reason, "", 0, math.inf)
     assert bool(find_obstacles(Record(0), [signal])) == is_obstacle
 
@@ -181,7 +181,7 @@ def test_a_longer_probe_timeout_is_advised_only_for_a_container_that_is_starting
     assert [quote(each, found).advice for each in of_site(record).obstacles] == advice
 
 
-def test_a_remedy_is_marked_untried_until_it_has_been_tried():
+def test_a_suggested_fix_is_labelled_untried_until_a_run_has_tested_it():
     record = record_of(application("a"), {0: "a"}, [kill("a", 10, 90)])
     result = conclude(PLAN, evolve(record, traffic={SITE: failing(range(10, 90))}))
     (row,) = chaos.worst_rows([result])
@@ -190,7 +190,7 @@ def test_a_remedy_is_marked_untried_until_it_has_been_tried():
 
 
 @pytest.mark.parametrize(("events", "advice"), [([], ""), ([event("Killing", KILLING, 40)], "own")])
-def test_a_liveness_probe_that_fails_while_the_database_is_down_gets_a_remedy(events, advice):
+def test_a_fix_is_suggested_for_a_liveness_probe_that_fails_while_the_database_is_down(events, advice):
     result = conclude(PLAN, site_and_stores(range(11, 90), objects={"events": events}))
     (row,) = (row for row in chaos.worst_rows([result]) if row.weakness.subject == SITE)
     assert (bool(row.advice), advice in row.advice) == (bool(advice), True)

@@ -298,14 +298,14 @@ CASES = [
 
 
 @pytest.mark.parametrize(("name", "harmless", "bug", "failure"), CASES, ids=[c[0] for c in CASES])
-def test_each_exemption_is_printed_and_a_similar_real_bug_still_fails(name, harmless, bug, failure):
+def test_an_exempted_false_alarm_passes_but_a_similar_real_bug_still_fails(name, harmless, bug, failure):
     result = conclude(*harmless)
     assert result.violation is None
     assert {each.exemption.name for each in exemptions_of([result])} == {name}
     assert outcome(*bug) == [failure]
 
 
-def test_each_exemption_is_listed_tested_and_documented():
+def test_every_exemption_has_a_test_case_and_is_documented_in_the_manual():
     defined = [each for each in vars(exemptions).values() if isinstance(each, exemptions.Exemption)]
     assert defined == list(exemptions.EXEMPTIONS)
     assert {each.name for each in defined} == {case[0] for case in CASES}
@@ -328,7 +328,7 @@ def test_a_fault_that_cannot_be_injected_into_real_pods_is_an_error_unless_exemp
     assert outcome(REAL, record(withheld=withheld(fault, is_unsupported))) == failures
 
 
-def test_reading_after_recovery_continues_while_every_third_read_has_a_duplicate():
+def test_writes_keep_being_read_back_while_every_third_read_returns_a_duplicate():
     history = reads("aab", "ab", "ab", "aab", "ab")
     assert reads_left_s(PLAN.requests, history) > 0
 

@@ -54,7 +54,7 @@ def limited(outage_s):
         "one fails",
     ],
 )
-def test_reading_after_recovery_continues_until_a_loss_persists_or_reads_stay_correct(
+def test_writes_are_read_back_until_the_reads_stay_correct_or_a_loss_persists(
     rounds, left_s
 ):
     assert reads_left_s(REQUESTS, reads(*rounds)) == left_s
@@ -71,7 +71,7 @@ def test_reading_after_recovery_continues_until_a_loss_persists_or_reads_stay_co
         (["ab !"] * 5, "a a", "unchecked-writes", "no final read from web-1"),
     ],
 )
-def test_each_ready_replica_must_have_each_write_once(rounds, before, invariant, text):
+def test_a_write_that_is_missing_or_duplicated_on_a_ready_replica_is_a_violation(rounds, before, invariant, text):
     found = conclude(PLAN, record(writes=reads(*rounds, before=before))).violation
     assert found.invariant == invariant
     assert text in found.text
@@ -109,7 +109,7 @@ EXIT, KILL = injected(faults.ContainerExit(POD), 5), injected(faults.Kill(NODE),
         ([EXIT], [ended(90, reason=LOST)], [90]),
     ],
 )
-def test_only_one_exit_of_each_container_that_a_fault_kills_is_excused_from_being_a_crash(
+def test_a_container_exit_counts_as_a_crash_unless_an_injected_fault_accounts_for_it(
     injections, exits, crashes_s
 ):
     crashes = find_crashes(record(injections=tuple(injections), exits=tuple(exits)))
@@ -210,7 +210,7 @@ def test_a_file_missing_from_a_real_image_is_not_blamed_on_the_host_machine(
     assert judge_run(PLAN, found).trouble
 
 
-def test_a_stall_of_the_host_machine_neither_passes_nor_fails_an_outage_limit():
+def test_a_host_stall_longer_than_the_outage_limit_is_a_setup_error():
     stalled = record(stalls=((20, 29),))
     assert "load generator for 9 s" in conclude(limited(1), stalled).set_up_error
     assert not conclude(limited(30), stalled).violation
@@ -241,7 +241,7 @@ def test_an_outage_while_pods_were_starved_of_host_cpu_is_not_blamed_on_the_appl
     assert outcome(limited(limit_s), lossy)[0] == "lost-writes"
 
 
-def test_the_verdict_row_of_a_service_mentions_its_lost_writes():
+def test_the_summary_row_of_a_service_without_failed_requests_points_to_its_lost_writes():
     result = conclude(PLAN, record(writes=reads(*["a"] * 5), traffic=down(())))
     (row,) = chaos.worst_rows([result])
     assert row.weakness.cause == "no request failed, but see lost-writes"

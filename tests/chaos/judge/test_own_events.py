@@ -36,7 +36,7 @@ def event(reason, message, first_s, last_s=None, pod="web-0"):
         (event("FailedMount", "no such secret", 3), False),
     ],
 )
-def test_only_simulator_events_and_probe_failures_of_paused_pods_are_left_out_of_the_causes(
+def test_events_caused_by_the_simulator_or_a_pause_fault_are_not_blamed_on_the_application(
     found, is_ours
 ):
     kept = without_own_events(record(objects={"events": [found]}))["events"]
@@ -53,7 +53,7 @@ def test_only_simulator_events_and_probe_failures_of_paused_pods_are_left_out_of
         ([], [10], [10]),
     ],
 )
-def test_a_pause_excuses_a_restart_only_if_it_made_the_probe_fail(events, exits_s, crashes_s):
+def test_a_restart_is_not_counted_as_a_crash_if_a_pause_fault_made_the_liveness_probe_fail(events, exits_s, crashes_s):
     found = record(objects={"events": events}, exits=tuple(map(ended, exits_s)))
     assert [crash.seen_s for crash in judge_run(PLAN, found).crashes] == crashes_s
 

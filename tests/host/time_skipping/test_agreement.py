@@ -37,7 +37,7 @@ def table(lines):
     "language",
     [pytest.param(name, marks=pytest.mark.system(*row[0].split())) for name, row in ROWS.items()],
 )
-def test_each_kind_of_wait_ends_at_the_same_time_as_in_real_time(language, tmp_path, monkeypatch):
+def test_each_kind_of_wait_lasts_as_long_with_time_skipping_as_in_real_time(language, tmp_path, monkeypatch):
     needs, build, line, count = ROWS[language]
     directory = Path(find_program(needs.split()[0])).parent
     monkeypatch.chdir(tmp_path)

@@ -72,7 +72,7 @@ def skipped_s(text):
 
 
 @pytest.mark.system
-def test_run_skips_the_waits_of_its_command_and_keeps_its_exit_code(tmp_path):
+def test_run_with_skip_idle_skips_the_commands_sleep_and_returns_its_exit_code(tmp_path):
     script = "SECONDS=0; sleep 120; echo $SECONDS; exit 7"
     done = python("kube_actors", "run", "--skip-idle", "--", "bash", "-c", script, cwd=tmp_path)
     assert done.returncode == 7, done.stderr
@@ -82,7 +82,7 @@ def test_run_skips_the_waits_of_its_command_and_keeps_its_exit_code(tmp_path):
 
 
 @pytest.mark.system
-def test_under_pytest_the_clock_of_a_real_pod_drifts_until_it_is_healed(tmp_path):
+def test_clock_drift_of_a_real_pod_works_under_pytest_with_time_skipping(tmp_path):
     (tmp_path / "test_drift.py").write_text(DRIFT)
     done = python("pytest", "--kube-actors-skip-idle", "-p", "no:schemathesis", cwd=tmp_path)
     assert done.returncode == 0, done.stdout
@@ -101,7 +101,7 @@ def test_an_xdist_worker_skips_time_while_another_worker_computes(tmp_path, monk
 
 
 @pytest.mark.system("runc", "crun")
-def test_a_container_is_probed_and_ended_on_skipped_time(tmp_path, monkeypatch):
+def test_container_probes_and_termination_work_with_time_skipping(tmp_path, monkeypatch):
     monkeypatch.setenv("KUBE_ACTORS_TEST_MODE", "runc namespaces,crun namespaces")
     options = ["--kube-actors-skip-idle", "-p", "no:cacheprovider", f"--basetemp={tmp_path}/t"]
     test = "tests/node/real/test_contract.py::test_it_is_probed_talked_to_and_asked_to_end"

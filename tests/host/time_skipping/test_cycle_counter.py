@@ -69,7 +69,7 @@ def test_the_cycle_counter_measures_a_sleep_as_in_real_time(options):
     assert status.notes == []
 
 
-def test_frequent_counter_reads_are_monotonic_and_reported_when_slow():
+def test_frequent_cycle_counter_reads_stay_monotonic_and_are_reported_as_a_slowdown():
     build("-O2")
     lines, status = skipped("subprocess.run(['./cycles', '1000'])")
     assert lines == ["0"]
@@ -77,7 +77,7 @@ def test_frequent_counter_reads_are_monotonic_and_reported_when_slow():
     assert list(status.held_s) == ["cycles reads the cycle counter often, which slows it down"]
 
 
-def test_a_program_that_cannot_be_inspected_still_reads_the_counter():
+def test_an_execute_only_program_can_still_read_the_cycle_counter():
     Path("hidden.c").write_text("int main(void) { return !__builtin_ia32_rdtsc(); }")
     subprocess.run([find_program("gcc"), "hidden.c", "-o", "hidden"], check=True)
     Path("hidden").chmod(0o111)
@@ -86,7 +86,7 @@ def test_a_program_that_cannot_be_inspected_still_reads_the_counter():
 
 
 @pytest.mark.system("go")
-def test_assembly_in_a_go_program_measures_a_sleep(tmp_path, monkeypatch):
+def test_a_go_program_that_reads_the_cycle_counter_in_assembly_sees_the_skipped_time(tmp_path, monkeypatch):
     Path("go.mod").write_text("module cycles\n")
     Path("cycles_amd64.s").write_text(GO_ASSEMBLY)
     Path("main.go").write_text(GO)
@@ -100,7 +100,7 @@ def test_assembly_in_a_go_program_measures_a_sleep(tmp_path, monkeypatch):
 
 
 @pytest.mark.system("valkey-server")
-def test_valkey_runs_its_periodic_work_at_its_rate():
+def test_valkey_closes_an_idle_client_on_schedule_with_time_skipping():
     """Valkey closes an idle client by the wall clock, but only when its cycle-based timer fires."""
     lines, status = skipped(f"""
         options = "--port 0 --unixsocket socket --hz 1 --timeout 20".split()

@@ -86,7 +86,7 @@ def test_a_timeout_does_not_fire_early_during_a_slow_kernel_request():
     assert status.skipped_s < 1
 
 
-def test_a_wait_that_was_interrupted_before_tracing_began_is_understood():
+def test_time_is_skipped_even_if_a_thread_was_stopped_and_continued_before_tracing_began():
     before = """
         import select
         threading.Thread(target=select.poll().poll, daemon=True).start()
@@ -106,7 +106,7 @@ def test_no_time_is_skipped_inside_a_real_time_only_block():
     assert (lines, status.jumps) == (["0"], 1)
 
 
-def test_waits_may_end_late_only_inside_a_block_that_allows_coarse_clock_jumps():
+def test_the_clock_jumps_past_a_deadline_only_inside_a_coarse_jumps_block():
     _, status = skipped("""
         with time_skipping.coarse_jumps(100_000):
             time.sleep(1000)
@@ -115,7 +115,7 @@ def test_waits_may_end_late_only_inside_a_block_that_allows_coarse_clock_jumps()
     assert 100_000 < status.skipped_s < 102_000
 
 
-def test_leaving_skipped_time_kills_only_its_own_processes_and_restores_the_clock():
+def test_ending_time_skipping_kills_only_processes_started_under_it_and_restores_the_clock():
     before = """
         import atexit
         earlier, began = subprocess.Popen(["sleep", "infinity"]), time.time()
@@ -199,7 +199,7 @@ def test_a_process_with_clock_drift_sleeps_and_reads_time_by_its_own_clock_even_
     assert own_end_s == pytest.approx(began_s - 50 + 300, abs=10)
 
 
-def test_waits_that_depend_on_no_kernel_timer_are_skipped():
+def test_time_is_skipped_while_threads_block_on_sockets_and_terminals_without_a_timeout():
     _, status = skipped("""
         import pty, termios, tty
         server = socket.create_server(("127.0.0.1", 0))

@@ -101,7 +101,7 @@ def test_a_counterexample_is_shortest_and_replays(symmetry: bool) -> None:
     assert Stepper.replay(result.counterexample).violation == result.violation
 
 
-def test_sometimes_property_is_reported_unreachable_only_by_a_complete_search() -> None:
+def test_only_a_complete_search_reports_a_sometimes_property_as_unreachable() -> None:
     def leaves_the_grid(state: Any) -> bool:
         return bool(state[0] > 0)
 

@@ -53,7 +53,7 @@ class Watched(Letters):
         ({"ordered": True, "timeouts": 2, "crashes": 1}, ["ab", "abab"]),
     ],
 )
-def test_bounds_decide_which_delivery_orders_are_reachable(
+def test_search_bounds_determine_which_message_delivery_orders_are_explored(
     bounds: dict[str, Any], words: list[str]
 ) -> None:
     result = explore(Watched, 2, bounds=Bounds(requests=0, **bounds))
@@ -69,7 +69,7 @@ def test_crash_loses_writes_only_with_slow_disks() -> None:
 
 
 @pytest.mark.parametrize(("name", "options"), [("raft", PLAIN_RAFT), ("multi-paxos", {})])
-def test_the_search_reaches_the_same_nodes_as_brute_force(name: str, options: Any) -> None:
+def test_the_search_reaches_the_same_node_states_as_a_brute_force_enumeration(name: str, options: Any) -> None:
     def key(nodes: Sequence[Any]) -> Any:
         return tuple(freeze(vars(node)) for node in nodes)
 
@@ -155,7 +155,7 @@ def test_exhaustive_search_finds_a_mutant_of_raft_without_a_seed(
 
 
 @pytest.mark.system
-def test_raft_itself_passes_within_the_bounds_that_find_its_mutants() -> None:
+def test_correct_raft_passes_an_exhaustive_search_with_the_bounds_that_expose_its_mutants() -> None:
     bounds = Bounds(timeouts=2, requests=0, ordered=True)
     assert explore("raft", 3, PLAIN_RAFT, bounds=bounds, symmetry=True).complete
 
@@ -179,7 +179,7 @@ def test_symmetry_is_rejected_if_only_one_node_has_a_timer() -> None:
         explore(Letters, 2, bounds=Bounds(timeouts=0), symmetry=True)
 
 
-def test_an_exception_is_a_finding_with_its_line() -> None:
+def test_an_exception_in_a_handler_is_a_violation_that_names_the_source_line() -> None:
     class Raises(Letters):
         def on_message(self, out: Effects, source: int, message: Any) -> None:
             self.received = {"a": ""}[message]

@@ -44,7 +44,7 @@ def test_default_bounds_find_a_stale_read(deepen: bool) -> None:
     assert explore(Unreplicated, bounds=Bounds()).passed
 
 
-def test_iterative_deepening_adds_crashes_unless_the_protocol_excludes_them() -> None:
+def test_iterative_deepening_adds_crashes_unless_the_protocol_excludes_process_faults() -> None:
     result = explore(Unreplicated, 1, deepen=True, limits=SMALL, walks=0)
     assert result.counterexample_notes == ("write 1 1", "restart 1", "read 1")
     volatile = type("Volatile", (Unreplicated,), {"excluded_faults": ("process",)})
@@ -54,7 +54,7 @@ def test_iterative_deepening_adds_crashes_unless_the_protocol_excludes_them() ->
     assert {(bounds.requests, states) for bounds, states in result.completed.items()} == {(4, 31)}
 
 
-def test_logs_that_differ_between_explored_paths_do_not_violate_agreement() -> None:
+def test_agreement_is_checked_within_one_execution_and_not_across_explored_executions() -> None:
     class Logged(Node):
         log: tuple[int, ...] = ()
 
@@ -93,7 +93,7 @@ def test_iterative_deepening_postpones_bounds_whose_state_space_explodes() -> No
     assert any(covers(bounds, evolve(STALE_READ, requests=3, crashes=1)) for bounds in completed)
 
 
-def test_iterative_deepening_reaches_a_second_election_although_other_bounds_are_cheaper() -> None:
+def test_iterative_deepening_raises_the_timeout_bound_even_if_other_bounds_cost_fewer_states() -> None:
     deepening = Deepening(evolve(STALE_READ, timeouts=1), [])
     other_states = 0
     while True:
@@ -198,7 +198,7 @@ class Announcer(Node):
         self.knows = True
 
 
-def test_liveness_check_ignores_the_timeout_bound_and_finds_a_missing_retransmission() -> None:
+def test_the_liveness_check_finds_a_missing_retransmission_after_a_dropped_message() -> None:
     assert explore(Announcer, 2, bounds=Bounds(timeouts=0)).passed
     lossy = Bounds(losses=1)
     assert explore(Announcer, 2, bounds=lossy).counterexample_notes[-1] == "drop 1 → 2 'news'"

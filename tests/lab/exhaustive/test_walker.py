@@ -84,7 +84,7 @@ def test_iterative_deepening_takes_random_walks_between_its_exhaustive_searches(
 
 
 @pytest.mark.parametrize("cpu_share", [0.3, 1])
-def test_explore_says_when_a_busy_machine_has_shortened_its_search(monkeypatch, cpu_share):
+def test_explore_warns_if_cpu_contention_shortened_its_search(monkeypatch, cpu_share):
     clock = count()
     monkeypatch.setattr(time, "monotonic", lambda: next(clock))
     monkeypatch.setattr(time, "process_time", lambda: cpu_share * next(clock))

@@ -136,7 +136,7 @@ QUEUE = {"nodes": 1, "latency_ms": 0, "cpu_ms": 10}
 
 
 @pytest.mark.parametrize("load", [0.3, 0.7])
-def test_open_loop_has_the_mean_latency_of_an_md1_queue(load: float) -> None:
+def test_open_loop_latency_matches_the_formula_for_a_queue_with_constant_service_time(load: float) -> None:
     (row,) = run(Server, **QUEUE, rate_per_s=100 * load, duration_s=150).rows
     pollaczek_khinchine_ms = 10 * (1 + load / (2 * (1 - load)))
     assert value(row, "latency_ms") == pytest.approx(pollaczek_khinchine_ms, rel=0.05)

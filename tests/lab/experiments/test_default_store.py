@@ -38,13 +38,13 @@ def test_setting_that_the_default_store_does_not_support_is_rejected_by_name(cha
         Experiment.from_data(SMALL | change)
 
 
-def test_options_are_checked_together_and_start_from_a_clusters_defaults():
+def test_raft_options_that_are_valid_only_in_combination_are_accepted():
     options = {"heartbeat_ticks": 12, "election_ticks": 40}
     (point,) = Experiment.from_data(SMALL | {"options": options}).points
     assert point.protocol == RaftOptions(**options)
 
 
-def test_election_of_the_default_store_takes_as_long_as_its_options_say():
+def test_election_time_of_the_default_store_follows_its_election_tick_options():
     experiment = SMALL | {
         "options": {"election_ticks": 30, "election_ticks_max": 40},
         "duration_s": 4,
@@ -81,7 +81,7 @@ def test_clients_find_the_leader_of_the_default_store_and_wait_for_its_disk():
 
 
 @pytest.mark.system
-def test_table_distinguishes_a_lab_protocol_from_the_default_store():
+def test_result_rows_say_whether_they_measured_a_lab_protocol_or_the_default_store():
     results = compare(SMALL | {"nodes": 1, "sweep": {"protocol": ["default", "raft"]}})
     assert [row.store for row in results.rows] == ["default store", "lab protocol raft"]
 

@@ -163,12 +163,12 @@ def assert_published_wan_means(seeds: range) -> None:
 
 
 @pytest.mark.system
-def test_wan_elections_are_within_a_tenth_of_the_published_means() -> None:
+def test_wan_election_times_are_within_ten_percent_of_the_published_means() -> None:
     assert_published_wan_means(range(500))
 
 
 @pytest.mark.soak
-def test_wan_elections_match_the_published_means_in_new_seeds(first_seed: int) -> None:
+def test_wan_election_times_match_the_published_means_with_fresh_random_seeds(first_seed: int) -> None:
     assert_published_wan_means(range(first_seed, first_seed + 10_000))
 
 

@@ -19,7 +19,7 @@ from tests.lab.maelstrom import maelstrom_node, maelstrom_workload_node
 NODE = [sys.executable, "-I", "-S", maelstrom_node.__file__]
 
 
-def test_a_single_node_store_is_linearizable_and_faults_reach_its_process(tmp_path):
+def test_a_maelstrom_store_kept_on_one_node_stays_linearizable_under_a_partition_and_a_kill(tmp_path):
     faults = [
         Entry(at_s=0, fault=Partition([["node/3"]])),
         Entry(at_s=0.3, fault=Kill("node/2"), for_s=0.2),
@@ -104,7 +104,7 @@ def run_workload(workload, behaviour, logs):
     "workload",
     ["echo", "broadcast", "g-set", "pn-counter", "unique-ids", "kafka", "txn-list-append"],
 )
-def test_a_workload_runs_with_one_id_for_each_client(workload, tmp_path):
+def test_each_maelstrom_workload_passes_and_gives_every_client_its_own_id(workload, tmp_path):
     outcome = run_workload(workload, workload, tmp_path)
     assert outcome.violation is None
     assert outcome.completed
@@ -113,7 +113,7 @@ def test_a_workload_runs_with_one_id_for_each_client(workload, tmp_path):
     assert ("topology" in logged) == (workload == "broadcast")
 
 
-def test_a_reply_without_its_result_is_an_error(tmp_path):
+def test_a_maelstrom_reply_that_lacks_a_required_field_is_an_error(tmp_path):
     with pytest.raises(LabError, match=r"n0 replied .* lacks the field messages"):
         run_workload("broadcast", "g-set", tmp_path)
 

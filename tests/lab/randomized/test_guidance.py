@@ -23,7 +23,7 @@ from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults
 from kube_actors.lab.randomized.variants import Branch, draw_opening, draw_variant
 
 
-def test_corpus_prefers_rare_states_and_the_cheapest_inputs_that_reach_them() -> None:
+def test_the_fuzzing_corpus_prefers_the_cheapest_input_that_reaches_a_rare_state() -> None:
     corpus = Corpus[str]({"step": 1}, Random(0))
     for _ in range(100):
         corpus.record(("step", "common"), "common", 10)
@@ -115,7 +115,7 @@ class RepairsSmallGaps(MultiPaxos):
 
 
 @pytest.mark.system
-def test_lagging_replicas_must_catch_up_only_if_the_protocol_repairs_gaps_or_promises_to() -> None:
+def test_a_lagging_replica_is_a_violation_only_if_the_protocol_is_expected_to_catch_up() -> None:
     absence = Entry(0, faults.Kill("node/3"), 1.5)
     assert verdict(MultiPaxos, absence) == (None, "")
     violation, excuse = verdict(RepairsSmallGaps, absence)

@@ -85,14 +85,14 @@ def test_a_fault_that_stalls_a_disk_also_delays_a_sync_that_has_already_begun(ot
     assert text in outcome.violation.text if text else outcome.violation is None
 
 
-def test_a_protocol_that_excludes_slow_disks_gets_no_held_or_slow_sync():
+def test_a_protocol_that_excludes_slow_disks_gets_no_disk_hold_or_disk_slow_faults():
     node = type("Fast", (HastyPaxos,), {"excluded_faults": ["disk-slow"]})
     injected = run_seeds(load_protocol(node), range(4), shrink_s=0).evidence.injected
     assert "kill" in injected
     assert not {"disk-hold", "disk-slow"} & {*injected}
 
 
-def test_some_rotating_partitions_come_with_a_disk_slower_than_a_round_trip():
+def test_some_runs_with_rotating_partitions_also_make_a_disk_slower_than_a_round_trip():
     mixes = [mix for mix in map(swarm_of(MultiPaxos).draw_mix, range(100)) if mix.rotation]
     slow = [
         fault.delay_s / mix.overrides.link_s

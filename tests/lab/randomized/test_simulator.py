@@ -212,7 +212,7 @@ class Misuser(Node):
         ("returns", "returned list"),
     ],
 )
-def test_misuse_is_reported_with_the_handlers_line(mistake: str, message: str) -> None:
+def test_api_misuse_in_a_handler_is_reported_with_the_handlers_source_line(mistake: str, message: str) -> None:
     line = Misuser.on_request.__code__.co_firstlineno
     with pytest.raises(LabError, match=f"test_simulator.py:{line}: Misuser.on_request.*{message}"):
         run_seeds(load_protocol(Misuser, {"mistake": mistake}), [0], Setup(duration_s=1))
@@ -226,7 +226,7 @@ def test_exception_is_a_finding_with_the_line_that_raised_it() -> None:
     assert faults_of(finding.schedule) == []
 
 
-def test_invariant_is_checked_after_each_handler_and_its_faults_are_shrunk() -> None:
+def test_a_user_invariant_violation_is_reported_with_a_shrunk_fault_schedule() -> None:
     def never_restarts(nodes: Sequence[Probe]) -> str | None:
         return next((f"{node.id} restarted" for node in nodes if node.seen[0][1] > 0), None)
 

@@ -65,13 +65,13 @@ def mix_of(seed: int, setup: Setup, vary: Sequence[str] = ()) -> Mix:
 
 
 @pytest.mark.parametrize("tick_s", [0.001, 0.5])
-def test_the_calibrated_time_scale_is_the_failover_time_and_not_the_tick(tick_s: float) -> None:
+def test_calibration_measures_a_protocols_timeout_as_its_failover_time_and_not_its_tick(tick_s: float) -> None:
     profile = calibrate(load_protocol("raft", {"tick_s": tick_s}), Setup())
     assert 9 <= profile.timeout_s / tick_s <= 30
     assert "VoteReply" in profile.acknowledgements
 
 
-def test_calibration_detects_support_for_five_nodes_and_several_keys() -> None:
+def test_calibration_detects_whether_a_protocol_supports_larger_groups_and_several_keys() -> None:
     class Narrow(Abd):
         def on_start(self, out: Effects, records: Sequence[Any]) -> None:
             super().on_start(out, records)
@@ -91,7 +91,7 @@ def test_swarm_testing_randomizes_only_settings_left_at_their_defaults() -> None
     assert (drawn.nodes, drawn.clients, drawn.reads, drawn.think_s) == (0, 0, 0, 0)
 
 
-def test_excluded_faults_are_generated_only_if_named() -> None:
+def test_faults_that_a_protocol_excludes_are_generated_only_if_the_user_asks_for_them() -> None:
     leases = type("Leases", (Node,), {"excluded_faults": ["clock"]})
     excluded = {*enabled_faults(Node, ())} - {*enabled_faults(leases, ())}
     assert excluded == {*enabled_faults(leases, ["clock"])} == {"clock-skew", "clock-drift"}
@@ -105,7 +105,7 @@ def test_every_fault_can_be_generated_by_name() -> None:
         assert [*run_mix(load_protocol(Node), 0, mix, setup).outcome.evidence.injected] == [name]
 
 
-def test_nemesis_injects_a_fault_right_after_a_rare_kind_of_step() -> None:
+def test_the_nemesis_kills_a_node_right_after_it_takes_a_rarely_seen_step() -> None:
     rule = Rule("kill", "step", "subject", 0.01, 0.01)
     setup = Setup(duration_s=4)
     trial = run_mix(PAXOS, 0, Mix(faults.RunSetup(), (), (rule,), None, 0.3, 4), setup)
@@ -147,11 +147,11 @@ def test_quorum_rotation_without_partitions_restarts_one_node_at_a_time() -> Non
 
 
 @pytest.mark.parametrize(("name", "kinds"), [("epaxos", ("commit",)), ("abd", ())])
-def test_calibration_finds_the_messages_that_announce_a_decision(name, kinds) -> None:
+def test_calibration_identifies_the_message_types_that_announce_a_decided_value(name, kinds) -> None:
     assert calibrate(load_protocol(name), Setup()).announcements == kinds
 
 
-def test_share_of_compare_and_set_is_randomized_only_if_supported_and_not_fixed() -> None:
+def test_the_share_of_cas_requests_is_randomized_unless_it_is_set_or_cas_is_unsupported() -> None:
     def shares(node, setup):
         swarm = Swarm(node, PROFILE, setup, (), ())
         return {swarm.draw_mix(seed).overrides.cas for seed in range(20)}
@@ -172,7 +172,7 @@ def test_schedule_file_repeats_a_generated_run(seed: int) -> None:
     assert simulate(PAXOS, seed, Schedule.parse(trial.schedule.to_text()), setup) == trial.outcome
 
 
-def test_stepper_repeats_replayed_messages_power_loss_and_membership_changes() -> None:
+def test_the_stepper_replays_a_run_with_duplicates_power_loss_and_membership_changes() -> None:
     entries = [
         Entry(0.4, faults.Duplicate("node/*", 0.5), 0.2),
         Entry(0.5, faults.DemoteMember("1 of follower")),
@@ -213,7 +213,7 @@ def test_a_request_type_that_is_never_served_is_reported_even_if_recovery_is_not
     assert run_seeds(load_protocol(ReadOnly), range(3), SINGLE_NODE).unanswered == ("write",)
 
 
-def test_on_violation_callback_gets_the_original_run_before_the_workload_is_shrunk() -> None:
+def test_on_violation_callback_receives_the_violation_before_it_is_shrunk() -> None:
     announced = []
     protocol = load_protocol(Single)
     setup = Setup(clients=5, duration_s=0.3)

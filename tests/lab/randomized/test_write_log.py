@@ -63,7 +63,7 @@ def test_recording_shows_whether_each_record_became_durable_or_was_lost(
     assert Recording.from_json_lines(recording.to_json_lines()) == recording
 
 
-def test_write_log_names_an_early_reply_and_tolerates_a_broken_repr() -> None:
+def test_the_write_log_reports_a_lost_record_even_if_the_records_repr_raises() -> None:
     class Broken(str):
         __slots__ = ()
 
@@ -76,7 +76,7 @@ def test_write_log_names_an_early_reply_and_tolerates_a_broken_repr() -> None:
     assert texts(recording, "lost") == ["1 unsynced record after it replied to #7: Broken"]
 
 
-def test_lab_run_names_the_lost_records_as_text(tmp_path: Path) -> None:
+def test_lab_run_prints_the_unsynced_records_that_a_node_lost_in_a_crash(tmp_path: Path) -> None:
     (path := tmp_path / "faults.json").write_text(schedule("crash").to_text())
     words = f"lab run {forgetful.__file__}:Hasty --seed 0 --nodes 2 --clients 0 --duration 6"
     words += f" --shrink-time 0 --schedule {path} --report {tmp_path}"

@@ -13,13 +13,13 @@ NAMES = ("raft", "viewstamped", "multi-paxos", "abd")
 @pytest.mark.system
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("name", NAMES)
-def test_stepper_replay_of_a_seeded_run_reaches_the_same_statuses(name: str, seed: int) -> None:
+def test_replaying_a_seeded_run_in_the_stepper_gives_the_same_node_statuses(name: str, seed: int) -> None:
     check_replay(name, seed)
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("name", NAMES)
-def test_stepper_replays_new_seeds(name: str, first_seed: int) -> None:
+def test_the_stepper_replays_runs_with_fresh_random_seeds(name: str, first_seed: int) -> None:
     for seed in range(first_seed, first_seed + 8):
         print(f"seed {seed}")
         check_replay(name, seed)

@@ -36,7 +36,7 @@ def relayed() -> Stepper:
     return group
 
 
-def test_shrinking_keeps_only_the_causes_of_the_same_exception() -> None:
+def test_shrinking_keeps_only_the_steps_needed_to_raise_the_same_exception() -> None:
     trace = relayed().shrink().trace
     assert trace.steps == ("write 1 4", "write 1 9", "deliver 1 2", "deliver 1 2")
     assert (trace.subject.slow_disks, trace.subject.recorded) == (False, False)

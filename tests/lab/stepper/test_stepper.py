@@ -149,7 +149,7 @@ def test_a_step_is_parsed_from_its_text(seed: int) -> None:
         assert repr(parse_step(str(step))) == repr(step)
 
 
-def test_a_saved_test_fails_until_the_protocol_is_corrected(
+def test_a_test_generated_from_a_failing_trace_fails_until_the_protocol_is_fixed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -165,7 +165,7 @@ def test_a_saved_test_fails_until_the_protocol_is_corrected(
     test()
 
 
-def test_a_trace_file_runs_protocol_code_only_if_the_caller_names_the_protocol(
+def test_replaying_a_trace_file_does_not_import_the_protocol_unless_the_caller_names_it(
     tmp_path: Path,
 ) -> None:
     code = tmp_path / "mine.py"

@@ -5,7 +5,7 @@ from kube_actors.lab import Status
 from kube_actors.lab.untimed import first_conflict
 
 
-def test_the_log_conflict_shown_is_the_violating_entry_or_else_the_first_committed_conflict() -> (
+def test_first_conflict_prefers_the_violating_index_and_then_conflicts_in_committed_entries() -> (
     None
 ):
     stale = Status(log="x")

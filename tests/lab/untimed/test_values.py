@@ -93,7 +93,7 @@ def test_generators_and_closures_in_node_state_are_rejected(value: Any, word: st
         freeze(Plain(value))
 
 
-def test_values_are_shown_without_defaults_and_addresses() -> None:
+def test_show_omits_default_field_values_and_memory_addresses() -> None:
     assert show({"b": {2, 1}, 3: Request(7, "read")}) == ("{'b': {1, 2}, 3: #7 read k0}")
     assert show(Status(term=2)) == "Status(term=2)"
     assert dict(attributes(Plain(Plain([Named(1)])))) == {"inner.inner": "[Named(inner=1)]"}

@@ -72,7 +72,7 @@ def test_a_local_chart_dependency_renders_without_a_version_and_if_helmignore_ha
     assert "db-1.0.0" in by_name(render(app))
 
 
-def test_a_chart_archive_whose_name_only_starts_with_a_dependencys_name_is_not_taken_for_it(
+def test_a_chart_archive_is_not_mistaken_for_a_dependency_whose_name_is_a_prefix_of_its_own(
     tmp_path,
 ):
     write_chart(tmp_path / "db")
@@ -103,7 +103,7 @@ def test_helm_rejects_a_local_dependency_of_another_version(tmp_path):
 
 
 @pytest.mark.parametrize("file", ["Chart.yaml", "requirements.yaml"])
-def test_a_remote_dependency_is_needed_only_if_enabled_whatever_its_version(file, tmp_path):
+def test_a_missing_remote_chart_dependency_is_an_error_only_if_it_is_enabled(file, tmp_path):
     constraints = ["<3.0.0", ">1.2.3", "1.x || 3.x", "!=0.0.0", "1.0.0 - 2.0.0", "^2", "*"]
     remote = {"repository": "https://charts.invalid", "condition": "on"}
     needs = [{"name": f"db{n}", "version": text, **remote} for n, text in enumerate(constraints)]

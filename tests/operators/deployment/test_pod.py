@@ -60,7 +60,7 @@ def as_process() -> Command:
     [lambda: Program(OPERATOR), pytest.param(as_process, marks=pytest.mark.system)],
     ids=["virtual", "real"],
 )
-def test_operator_gets_its_pod_and_serves_admission_and_conversion_webhooks(runner: Any) -> None:
+def test_an_operator_runs_with_its_pods_settings_and_serves_its_webhooks(runner: Any) -> None:
     record = run(runner(), with_conversion(), steps=[widget("v2", count=3)], expect=EXPECTED)
     assert record.violations == {}
     assert {line.user for line in record.lines} == {"system:serviceaccount:ops:widgets"}
@@ -68,7 +68,7 @@ def test_operator_gets_its_pod_and_serves_admission_and_conversion_webhooks(runn
 
 
 @pytest.mark.system("kubectl")
-def test_process_sees_updates_to_a_mounted_secret_and_has_a_private_network() -> None:
+def test_an_operator_process_sees_updates_to_a_mounted_secret_and_has_a_private_network() -> None:
     as_process()
     objects = rendered()
     del objects["MutatingWebhookConfiguration"]

@@ -57,7 +57,7 @@ def test_helm_renders_the_same_objects_as_the_fixture_that_other_tests_use() -> 
 
 
 @pytest.mark.system("kubectl")
-def test_a_kustomization_is_rendered_for_the_setup_too(
+def test_a_kustomization_directory_given_as_setup_manifests_is_rendered(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", str(Path(KUBECTL).parent), prepend=os.pathsep)
@@ -79,7 +79,7 @@ def test_missing_helm_binary_is_named_in_the_error(
         read_deployment(CHART)
 
 
-def test_the_operator_is_the_workload_with_a_role_binding_and_its_rbac_proxy_is_left_out() -> None:
+def test_the_workload_with_a_role_binding_is_identified_as_the_operator() -> None:
     binding = {
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "RoleBinding",
@@ -96,7 +96,7 @@ def test_the_operator_is_the_workload_with_a_role_binding_and_its_rbac_proxy_is_
     ]
 
 
-def test_the_webhooks_of_another_workload_are_left_out() -> None:
+def test_webhooks_served_by_a_workload_other_than_the_operator_are_not_installed() -> None:
     objects = []
     hooks = []
     for name in ("operator", "guard"):

@@ -75,7 +75,7 @@ def warning(*objects: Any) -> str:
         ),
     ],
 )
-def test_a_pod_that_cannot_start_is_a_warning_with_the_reason(objects: Any, reason: str) -> None:
+def test_an_operator_pod_that_could_not_start_gets_a_warning_with_the_reason(objects: Any, reason: str) -> None:
     assert reason in warning(*objects)
 
 
@@ -98,5 +98,5 @@ def test_a_pod_that_cannot_start_is_a_warning_with_the_reason(objects: Any, reas
         [workload(container=OWN_NAME), core("ResourceQuota", "one", hard={"pods": "1"})],
     ],
 )
-def test_an_ordinary_pod_gets_no_warning(objects: Any) -> None:
+def test_an_operator_pod_that_could_start_gets_no_warning(objects: Any) -> None:
     assert warning(*objects) == ""

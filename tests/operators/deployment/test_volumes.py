@@ -27,7 +27,7 @@ for names in polls():
     ],
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_a_file_that_a_fault_leaves_unwritten_is_a_finding(
+def test_a_file_missing_from_the_operators_volume_after_a_fault_is_a_finding(
     folder: Path, ignore: str, missing: list[str]
 ) -> None:
     container = {"volumeMounts": [{"name": "data", "mountPath": "/shop-data"}]}

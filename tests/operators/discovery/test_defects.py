@@ -158,7 +158,7 @@ def test_generated_examples_try_past_dates_before_future_dates():
 
 
 @pytest.mark.parametrize(("name", "expected"), [("op.py", ["A=1"]), ("other.py", [])])
-def test_discovery_adds_the_matching_options_to_a_program_that_the_user_names(name, expected):
+def test_discovery_finds_the_remaining_options_for_a_program_that_the_user_names(name, expected):
     repository({"op.py": HANDLERS, ".venv/pyvenv.cfg": "", "Dockerfile": DOCKERFILE})
     program = next(Candidates({"python": name}).ranked(print)).program
     assert [choice.value for choice in program] == [".venv", *expected]

@@ -166,7 +166,7 @@ def test_example_resource_is_placed_in_the_watched_namespace() -> None:
     )
 
 
-def test_a_discovered_operator_run_as_a_process_gets_paths_relative_to_its_workdir() -> None:
+def test_a_discovered_operator_command_uses_paths_relative_to_the_dockerfiles_workdir() -> None:
     image = "FROM a\nCOPY . /app\nWORKDIR /app/src\nENV PYTHONPATH=/app\nCMD python op.py"
     repository({"src/op.py": "", ".venv/pyvenv.cfg": "", "Dockerfile": image})
     assert [choice[:2] for choice in discover({}, as_process=True)][2:-3] == [
@@ -176,7 +176,7 @@ def test_a_discovered_operator_run_as_a_process_gets_paths_relative_to_its_workd
 
 
 @pytest.mark.system
-def test_command_without_options_gives_the_operator_the_files_of_its_dockerfile() -> None:
+def test_a_discovered_operator_sees_the_files_and_environment_that_its_dockerfile_sets_up() -> None:
     text = """
 assert open("local.txt").read() + open("/opt/shop-test/a.txt").read() + os.environ["C"] == "abc"
 while not api("/apis/example.com/v1/widgets")["items"]:
@@ -227,7 +227,7 @@ def test_a_sample_is_found_in_restructuredtext_docs() -> None:
     }
 
 
-def test_samples_of_other_kinds_are_named_as_not_tested() -> None:
+def test_discovery_lists_the_sample_resources_of_other_kinds_as_needing_a_separate_test() -> None:
     crd = CRD.read_text().replace("Widget", "WidgetJob").replace("widget", "widgetjob")
     job = json.dumps(widget(size=1) | {"kind": "WidgetJob"})
     repository({"h.py": HANDLERS, "crds/job.yaml": crd, "examples/job.yaml": job})
@@ -241,7 +241,7 @@ def test_dockerfile_without_adjacent_source_uses_the_repository_root_as_context(
     assert discovered_options()[2:-2] == ["python -m shop"]
 
 
-def test_a_file_that_is_copied_to_an_existing_directory_does_not_replace_it() -> None:
+def test_a_dockerfile_copy_of_a_file_into_an_existing_directory_keeps_that_directory() -> None:
     image = "FROM a\nWORKDIR /op\nCOPY needs.txt /op\nADD src /op/src\nCMD python src/op.py"
     repository({"src/op.py": "", "needs.txt": "", "Dockerfile": image})
     assert not [option for option in discovered_options() if option.startswith("workdir")]
@@ -330,7 +330,7 @@ def tried(text: str, files: dict[str, str], *words: str, **container: Any) -> tu
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_discovery_supplies_the_objects_that_the_operator_lacks_and_builds_it_only_once() -> None:
+def test_discovery_supplies_the_secrets_and_variables_that_the_operator_needs_to_do_work() -> None:
     text = """
     os.environ["TOKEN"], os.environ["SHOP_REGION"] or exit("SHOP_REGION must be set")
     while not time.sleep(20):
@@ -354,7 +354,7 @@ def test_discovery_supplies_the_objects_that_the_operator_lacks_and_builds_it_on
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_discovery_tries_a_second_program_with_an_object_annotated_as_the_readme_shows() -> None:
+def test_discovery_tries_a_second_program_if_the_first_program_exits() -> None:
     text = """# import kubernetes
 while "shop.io/copy" not in str(api(MAPS)):
     time.sleep(20)
@@ -388,7 +388,7 @@ def test_fields_that_the_api_rejects_are_replaced_with_values_from_the_schema() 
     assert mended.main["spec"] == {"size": 2}
 
 
-def test_an_operator_that_watches_pods_is_given_a_rollout_and_aged_objects() -> None:
+def test_discovery_generates_a_rollout_as_input_for_an_operator_that_watches_pods() -> None:
     repository({"examples/app.yaml": json.dumps(manifests({})[0])})
     seen = Observation(served_kinds([]), [Watch("", "pods", "shop")], "default", polls=True)
     first, *_, last = Candidates({}).inputs.built_in(seen)
@@ -403,7 +403,7 @@ def test_an_operator_that_watches_nodes_is_also_given_a_new_node() -> None:
     assert [each.main["metadata"]["name"] for each in (first, last)] == ["node-1", "sample"]
 
 
-def test_discovery_reads_the_operators_label_from_a_settings_default_value() -> None:
+def test_discovery_labels_its_input_with_a_label_found_in_the_operators_source_code() -> None:
     repository({"main.py": "name = os.getenv('COPY_LABEL',\n    'shop.example/copy')"})
     seen = Observation(served_kinds([]), [Watch("", "secrets")], "default")
     first = Candidates({}).inputs.built_in(seen)[0]

@@ -80,7 +80,7 @@ def test_placeholders_in_the_operators_manifests_are_filled_in():
     assert "placeholder" in str(objects["Deployment"])
 
 
-def test_a_volume_at_tmp_is_compared_only_if_another_container_shares_it():
+def test_files_in_a_volume_at_tmp_are_compared_between_runs_only_if_containers_share_it():
     mounts = [{"name": "a", "mountPath": "/tmp/"}]
     main = {"volumeMounts": mounts, "args": ["--to=/tmp/a"]}
     reader = {"name": "shell", "volumeMounts": [dict(mounts[0])]}
@@ -145,7 +145,7 @@ def test_an_operator_that_only_writes_a_failed_status_is_still_tested():
     assert (code, "no input lets the operator finish" in output) == (0, True), output
 
 
-def test_an_example_deployment_of_the_projects_own_image_is_used_and_given_a_role_binding():
+def test_discovery_uses_an_example_deployment_that_runs_the_projects_own_image():
     workload, _ = manifests({"image": f"a/{Path.cwd().name}:1"}, serviceAccountName="shop")
     files = {"deploy/workload.yaml": "", "deploy/rbac.yaml": "", "op.py": HANDLERS}
     repository(files | {"examples/a.yaml": json.dumps(workload)})
@@ -189,7 +189,7 @@ def test_discovery_tries_no_further_program_after_the_time_limit(monkeypatch):
     assert (code, output.count("trying "), "used up --time" in output) == (2, 1, True), output
 
 
-def test_a_v1beta1_crd_beside_the_workload_is_converted_to_v1():
+def test_discovery_converts_a_v1beta1_crd_to_v1():
     old = open_definition("example.com/v1", "Widget")
     old["apiVersion"] += "beta1"
     repository({"op.py": HANDLERS, "crds/widget.yaml": "", "deploy/crd.yaml": json.dumps(old)})

@@ -156,7 +156,7 @@ def test_a_sandboxed_build_can_change_only_its_output_files(home):
 
 
 @pytest.mark.parametrize("has_namespaces", [False, pytest.param(True, marks=pytest.mark.system)])
-def test_the_command_being_recorded_can_find_only_the_test_cluster(
+def test_a_recorded_command_sees_the_test_kubeconfig_in_place_of_the_users_kubeconfigs(
     has_namespaces, home, stack, monkeypatch, capsys
 ):
     real = [home / name for name in (".kube/config", ".kube/prod.yaml", "listed", "terraform")]
@@ -256,7 +256,7 @@ def test_kube_directory_changes_from_another_terminal_survive_a_recording(record
     assert not (home / ".kube/keys").exists()
 
 
-def test_a_client_file_that_cannot_be_moved_is_kept_and_named_in_a_warning(
+def test_a_recorded_clients_file_that_cannot_be_moved_to_the_kube_directory_is_not_deleted(
     record, home, monkeypatch, capsys
 ):
     def rename(*_):

@@ -81,7 +81,7 @@ def test_runs_that_abandon_a_write_at_the_same_source_line_share_a_cause(line, c
 
 
 @pytest.mark.parametrize(("secret", "same"), [("a", True), ("b", True), ("c", False)])
-def test_logged_secrets_share_a_cause_if_they_have_the_same_secret_or_log_line(secret, same):
+def test_secret_leaks_are_grouped_into_one_finding_if_they_share_a_secret_or_a_log_line(secret, same):
     def leak(key, *secrets):
         logged = tuple(SecretValue(key, Key("", "secrets", "n", name)) for name in secrets)
         record = Record(0)
@@ -145,7 +145,7 @@ def test_a_traceback_is_found_in_any_field_of_a_json_log_line(entry, padding):
     assert error.signature == last_error(output(traceback(7))).signature
 
 
-def test_a_finding_says_that_the_test_restarted_the_operator():
+def test_a_finding_mentions_the_operator_restart_that_the_test_itself_performed():
     record = Record(0, [Moment(0, 2, RestartRequested()), Moment(0, 2, CleanUpStarted())])
     record.violate("finalizers", "it does not go")
     text = str(Diagnosis("finalizers", (), record))
@@ -164,7 +164,7 @@ def test_a_stuck_deletion_and_the_failed_recreation_of_that_object_are_one_findi
 
 
 @pytest.mark.parametrize(("path", "index"), [(".data.size", 0), (".data.colour", 1)])
-def test_an_ignored_change_and_an_ignored_removal_of_a_field_are_one_finding(path, index):
+def test_failing_to_apply_a_fields_change_and_failing_to_apply_its_removal_are_one_finding(path, index):
     def stale(path, expected):
         record = Record(0)
         record.violate("path-independence", "differs")

@@ -58,7 +58,7 @@ def test_objects_owned_by_an_object_with_a_generated_name_are_compared_in_full(s
     ]
 
 
-def test_objects_with_one_generate_name_are_matched_by_owner_then_similarity() -> None:
+def test_objects_with_the_same_generate_name_are_paired_across_runs_by_owner_and_similarity() -> None:
     def jobs(*owners_and_data: tuple[str, str]) -> Record:
         job_objects = (
             obj("jobs", f"job-{number}", owner, {"generateName": "job-"}, data=data)
@@ -78,7 +78,7 @@ def test_objects_with_one_generate_name_are_matched_by_owner_then_similarity() -
     ("item", "compared"),
     [("[2026-01-01 00:00:07,123| INFO] Deploying", False), ("backup-2026-01-01T00:00:07Z", True)],
 )
-def test_the_length_of_a_list_is_compared_unless_it_is_a_log(item: str, compared: bool) -> None:
+def test_list_lengths_are_compared_between_runs_unless_the_list_holds_log_lines(item: str, compared: bool) -> None:
     short, long = (run(obj("widgets", "a", status={"past": [item] * number})) for number in (1, 2))
     assert bool(differences(Mask(), long, short)) == compared
 
@@ -94,7 +94,7 @@ def test_kopf_retry_count_is_ignored_but_the_handlers_outcome_is_compared() -> N
     assert len(differences(Mask(), handled(1, False), handled(1, True))) == 2
 
 
-def test_a_map_with_generated_keys_is_masked_and_its_siblings_are_not() -> None:
+def test_a_map_with_generated_keys_is_ignored_but_its_sibling_fields_are_still_compared() -> None:
     def run_with(key: str, size: int = 1) -> Record:
         return run(obj("widgets", "a", status={"sessions": {key: 1}, "size": size}))
 
@@ -104,7 +104,7 @@ def test_a_map_with_generated_keys_is_masked_and_its_siblings_are_not() -> None:
     ]
 
 
-def test_differences_list_annotations_last_and_omit_kopfs_last_handled_copy() -> None:
+def test_annotation_differences_are_listed_last_and_omit_kopfs_last_handled_configuration() -> None:
     def run_with(value: str) -> Record:
         metadata = {
             "annotations": {"a": value, "kopf.zalando.org/last-handled-configuration": value}
@@ -140,7 +140,7 @@ def test_times_in_a_secret_are_masked_before_hashing(one: str, other: str, equal
     ("times_s", "masked"),
     [((10, 20, 30, 40, 50), True), ((8, 16, 32), True), ((1, 2, 3), False), ((1, 1.1, 50), False)],
 )
-def test_a_field_is_periodic_if_it_still_changes_at_the_end(times_s: Any, masked: bool) -> None:
+def test_a_field_that_keeps_changing_until_the_end_of_a_run_is_excluded_from_comparison(times_s: Any, masked: bool) -> None:
     record = run(obj("widgets", "a"))
     ((key, plain),) = record.end.items()
     for count, at_s in enumerate(times_s):

@@ -50,7 +50,7 @@ def test_revisions_and_short_values_do_not_count_as_copies_of_a_generated_value(
     assert len(differences(IN_STATUS, values)) == count
 
 
-def test_a_field_that_copies_a_generated_value_may_differ_from_it_if_the_field_is_ignored() -> None:
+def test_an_ignored_field_need_not_match_the_generated_value_that_it_copies() -> None:
     assert not differences(IN_STATUS, TOKENS, "widgets.status.id")
 
 
@@ -65,10 +65,10 @@ def test_a_field_that_copies_a_generated_value_may_differ_from_it_if_the_field_i
     ],
     ids=["annotation", "list in a status", "uid", "one object", "one of two fields"],
 )
-def test_fields_that_only_happen_to_share_a_value_need_not_agree(scenario: Scenario) -> None:
+def test_fields_that_share_a_value_by_coincidence_are_not_required_to_stay_equal(scenario: Scenario) -> None:
     assert not differences(scenario, UUIDS)
 
 
-def test_fields_that_differ_in_any_fault_free_run_do_not_count_as_copies() -> None:
+def test_two_fields_need_not_be_equal_if_they_differed_in_any_fault_free_run() -> None:
     runs = [IN_STATUS(UUIDS[one], UUIDS[other]) for one, other in ((0, 0), (1, 1), (2, 3))]
     assert not Mask().learn(*runs).compare(IN_STATUS(UUIDS[3], UUIDS[2]), runs[0])

@@ -54,7 +54,7 @@ def paths(record: Record, expected: Record) -> list[str]:
         ("200", "100", True),  # Each is from the other run.
     ],
 )
-def test_revisions_of_one_object_are_equivalent(one: Any, other: Any, differs: bool) -> None:
+def test_stored_resource_versions_of_the_same_object_compare_equal_across_runs(one: Any, other: Any, differs: bool) -> None:
     runs = [
         run((SECRET, {}), widget(synced=value), first=number)
         for value, number in ((one, 100), (other, 200))
@@ -64,7 +64,7 @@ def test_revisions_of_one_object_are_equivalent(one: Any, other: Any, differs: b
 
 @pytest.mark.parametrize("name", ["seen", "observedGeneration"])
 @pytest.mark.parametrize(("values", "differs"), [((1, 3), False), ((1, 2), True), ((3, 3), True)])
-def test_a_field_that_stores_the_objects_current_generation_is_not_a_difference(
+def test_a_field_that_stores_the_current_generation_compares_equal_across_runs(
     name: str, values: Any, differs: bool
 ) -> None:
     def version(generation: int, size: int, value: int) -> tuple[Key, Any]:
@@ -75,7 +75,7 @@ def test_a_field_that_stores_the_objects_current_generation_is_not_a_difference(
 
 
 @pytest.mark.parametrize(("ip", "differs"), [("10.0.0.7", False), ("10.0.0.6", True)])
-def test_different_pod_addresses_are_equivalent_unless_the_pod_is_gone(
+def test_a_stored_pod_ip_may_differ_between_runs_unless_it_belongs_to_a_deleted_pod(
     ip: str, differs: bool
 ) -> None:
     old, new, other = ((POD, {"status": {"podIP": f"10.0.0.{number}"}}) for number in (6, 7, 8))
@@ -84,7 +84,7 @@ def test_different_pod_addresses_are_equivalent_unless_the_pod_is_gone(
 
 
 @pytest.mark.parametrize("name", ["nodeName", "generation", "volumeName", "podIP"])
-def test_custom_field_named_like_a_server_assigned_one_is_compared(name: str) -> None:
+def test_a_custom_field_is_compared_between_runs_even_if_named_like_a_server_assigned_field(name: str) -> None:
     one, other = (run((WIDGET, {"status": {name: value}})) for value in "ab")
     assert paths(one, other) == [f".status.{name}"]
 
@@ -147,7 +147,7 @@ def test_only_the_newest_entry_of_a_history_list_in_an_object_is_compared(status
 @pytest.mark.parametrize(
     "status", [lambda names: {"members": names}, lambda types: {"conditions": conditions(types)}]
 )
-def test_member_lists_and_ordinary_conditions_are_compared_in_full(status: Any) -> None:
+def test_member_lists_and_status_conditions_are_not_mistaken_for_history_lists(status: Any) -> None:
     assert paths(
         run_through_states(status, "Degraded", "Ready"), run_through_states(status, "Ready")
     )
@@ -170,7 +170,7 @@ def test_numeric_annotation_is_ignored_only_if_it_was_incremented(values: str, e
 
 
 @pytest.mark.parametrize(("metadata", "is_lost"), [({}, True), ({"generateName": "s"}, False)])
-def test_equal_generated_names_do_not_identify_the_same_object_in_real_time(
+def test_real_time_runs_do_not_match_objects_by_their_generated_names(
     metadata: Any, is_lost: bool
 ) -> None:
     kept, deleted = run((POD, {"metadata": metadata})), run((POD, {}), (POD, None))
@@ -207,7 +207,7 @@ def test_missing_subtree_is_collapsed_into_one_difference() -> None:
     ]
 
 
-def test_a_run_diverges_at_the_first_change_to_a_field_whose_final_value_is_wrong() -> None:
+def test_the_divergence_point_of_a_run_is_the_first_change_to_a_field_that_ends_up_wrong() -> None:
     record, expected = run(widget(error="500"), widget(size=5)), run(widget(size=3))
     differences = Mask().compare(record, expected)
     assert Mask().divergence(record, expected, differences) == record.changes[1]
@@ -241,7 +241,7 @@ def test_endless_retries_are_reported_as_unfinished_work(
 
 
 @pytest.mark.parametrize(("times_s", "is_stuck"), [((1, 30), True), ((1,), False), ((30,), False)])
-def test_a_failure_that_returns_after_a_restart_is_reported_as_unfinished_work(
+def test_connection_failures_that_resume_after_an_operator_restart_count_as_unfinished_work(
     times_s: Any, is_stuck: bool
 ) -> None:
     record = run(widget())
@@ -263,7 +263,7 @@ def test_a_secret_that_json_has_escaped_is_redacted() -> None:
 
 
 @pytest.mark.parametrize(("later_code", "optional"), [(201, 1), (403, 0)])
-def test_a_write_forbidden_at_startup_is_optional_only_if_it_is_not_denied_again_later(
+def test_a_write_forbidden_only_during_operator_startup_is_treated_as_optional(
     later_code, optional
 ):
     lines = (
@@ -274,7 +274,7 @@ def test_a_write_forbidden_at_startup_is_optional_only_if_it_is_not_denied_again
 
 
 @pytest.mark.parametrize(("skips_idle", "expected_s"), [(True, 29), (False, 0)])
-def test_failed_connections_extend_a_steps_wait_when_idle_time_is_skipped(skips_idle, expected_s):
+def test_the_learned_duration_of_a_step_includes_failed_connections_if_idle_time_is_skipped(skips_idle, expected_s):
     operator = SimpleNamespace(pace=1, linger_s=35, skips_idle=skips_idle)
     test = SimpleNamespace(operator=operator, steps=[None], settle_s=30, quiet_s=1)
     moments = [Moment(at_s, step, Remark("user", "")) for step, at_s in enumerate((0, 1, 40))]

@@ -22,7 +22,7 @@ SECRET = Key("", "secrets", "n", "login")
 POD = Key("", "pods", "n", "web-0")
 
 
-def test_a_field_that_varies_without_faults_is_listed_as_a_pattern_that_the_user_can_negate():
+def test_a_field_that_varies_between_fault_free_runs_is_ignored_unless_the_user_overrides_it():
     runs = [writing((CONFIG, {"items": [{"token": token}]})) for token in ("a", "b", "c", "d")]
     mask, racy = schedules.learn_variations(Mask(), runs)
     (pattern,) = notes.learned_fields(mask)
@@ -91,7 +91,7 @@ def test_a_password_that_a_crash_replaces_is_a_finding_although_its_value_varies
     ("writes", "expect", "is_idle"),
     [([status(phase="Done")], (), True), ([data()], (), False), ([status()], "widget/a", False)],
 )
-def test_a_passing_verdict_says_if_the_operator_only_updated_the_users_objects(
+def test_a_passing_verdict_warns_if_the_operator_wrote_only_to_objects_that_the_user_created(
     writes, expect, is_idle
 ):
     record = evolve(writing((WIDGET, {}), *writes), supplied={WIDGET})
@@ -100,7 +100,7 @@ def test_a_passing_verdict_says_if_the_operator_only_updated_the_users_objects(
     assert ("never did its main job" in first_line) == is_idle
 
 
-def test_a_difference_of_ready_replicas_names_the_pod_and_the_reason():
+def test_a_finding_about_missing_ready_replicas_names_the_unready_pod_and_the_reason():
     workload = Key("apps", "statefulsets", "n", "web")
     waiting = {"name": "db", "state": {"waiting": {"reason": "CreateContainerConfigError"}}}
     record = writing((workload, {"status": {"readyReplicas": 1}}))
@@ -133,7 +133,7 @@ def test_a_generated_password_may_be_neither_replaced_nor_empty(values, invarian
 
 
 @pytest.mark.parametrize(("long_run", "is_exempted"), [("x", False), ("xy", True)])
-def test_a_password_that_a_timer_also_replaces_is_exempted(long_run, is_exempted):
+def test_a_replaced_password_is_not_a_finding_if_the_operator_also_rotates_it_periodically(long_run, is_exempted):
     (replacement,) = replaced_passwords(passwords_by_step("a", "b"), Names())
     symptom = Symptom("idempotent", Flaw.REPLACED_PASSWORD, differences=(replacement.difference,))
     exempted = schedules.exempted_as_rotation(symptom, passwords_by_step(*long_run), Mask())
@@ -181,7 +181,7 @@ def test_a_varying_line_of_a_file_does_not_mask_the_files_other_lines(key):
         ("2026-01-01T0{}:00:00Z", False),
     ],
 )
-def test_a_constant_time_or_uuid_is_compared_unless_it_is_near_the_clock(value, is_compared):
+def test_a_fixed_uuid_or_timestamp_is_compared_unless_the_timestamp_is_near_the_current_time(value, is_compared):
     def holding(digit, seed=0):
         metadata = {"creationTimestamp": "2026-01-01T00:00:00Z"}
         record = writing((CONFIG, {"metadata": metadata, "data": {"a": value.format(digit)}}))

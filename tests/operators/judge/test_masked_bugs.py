@@ -92,7 +92,7 @@ def holding(texts):
 
 @pytest.mark.parametrize("key", [CONFIG, SECRET])
 @pytest.mark.parametrize("text", TEXTS)
-def test_a_generated_word_does_not_mask_the_rest_of_its_line(key, text):
+def test_only_the_random_token_in_a_line_is_ignored_and_the_rest_is_still_compared(key, text):
     expected, other, same, stale = (
         holding({key: text.format(token, pool)})
         for token, pool in [("aXq7mPz2", 3), ("bYr8nQa3", 3), ("c=,Z{s9", 3), ("dWt1oRb4", 1)]
@@ -144,7 +144,7 @@ def test_a_generated_password_embedded_in_a_string_must_match_its_copy_in_anothe
         ("2026-01-08T00:00:00Z", "2026-01-01T00:00:02Z", 7 * 86400, False),
     ],
 )
-def test_a_future_date_is_compared_with_a_tolerance(actual, expected, lasted_s, differs):
+def test_future_dates_that_differ_only_slightly_between_runs_compare_equal(actual, expected, lasted_s, differs):
     runs = [writing(CLOCK, data(expires=text)) for text in (actual, expected)]
     for run in runs:
         run.moments[-1] = run.moments[-1]._replace(at_s=lasted_s)
@@ -168,12 +168,12 @@ def test_a_forbidden_read_is_a_progress_violation_only_if_the_operator_then_does
     assert bool(lack_of_progress(denied(*steps), ["widgets"])) == is_needed
 
 
-def test_an_operator_that_is_denied_a_request_does_not_count_as_ignoring_the_update():
+def test_an_operator_whose_request_is_forbidden_still_counts_as_reacting_to_an_update():
     reactions = [updates.has_reacted(denied(*steps), STEPS, 1, Mask()) for steps in ([], [2])]
     assert reactions == [False, True]
 
 
-def test_a_request_that_is_reported_as_failing_is_not_also_exempted_as_optional():
+def test_a_repeatedly_forbidden_request_is_reported_as_failing_and_not_exempted_as_optional():
     record = denied(2)
     read = record.moments[-1]
     record.moments += [read._replace(at_s=at_s) for at_s in (20, 40, 60)]

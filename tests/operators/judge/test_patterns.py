@@ -29,7 +29,7 @@ def warnings(verdict: Verdict) -> list[str]:
         ("volume-files/data/cache", "volume-files/data/cache/*"),
     ],
 )
-def test_an_unmatched_ignore_pattern_gets_a_similar_suggestion_that_matches(
+def test_an_ignore_pattern_that_matches_nothing_gets_a_did_you_mean_suggestion(
     pattern: str, meant: str
 ) -> None:
     (warning,) = warnings(verdict_with(pattern))

@@ -228,7 +228,7 @@ def lost_object(record: Record, random: Random) -> Iterator[tuple[str, Record]]:
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("damage", [changed_field, changed_file, flipped_condition, lost_object])
-def test_any_damage_to_a_passing_run_gives_a_finding_or_a_printed_exemption(
+def test_corrupting_the_record_of_a_passing_run_gives_a_finding_or_a_printed_exemption(
     real: dict[str, Runs], damage: Damage, seed: int
 ) -> None:
     count = 0

@@ -87,7 +87,7 @@ def test_a_line_wrapped_secret_is_found_and_redacted_and_a_different_key_is_not(
         *((word, f"is {word} now", False) for word in ("v1.2.3", "sha256", "1000Mi", "utf8mb4")),
     ],
 )
-async def test_a_short_secret_is_found_only_in_base64_or_as_a_password_like_word(
+async def test_a_short_secret_is_detected_in_logs_only_if_base64_encoded_or_shaped_like_a_password(
     value: str, log: str, is_found: bool
 ) -> None:
     observer = Observer(OperatorTest(never_run(), steps="wait 1s"), Record(0))

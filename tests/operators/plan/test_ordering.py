@@ -19,7 +19,7 @@ def creating(*names: str) -> Record:
     return Record(0, [Moment(0, 1, line) for line in lines])
 
 
-def test_crash_after_create_is_tried_first_and_prefers_untried_objects() -> None:
+def test_crashes_after_a_create_are_tried_first_starting_with_objects_not_yet_covered() -> None:
     plans = [
         plan("api-status:500", "get"),
         *(plan("crash-after", "create", number) for number in (1, 2, 3)),
@@ -47,7 +47,7 @@ def test_findings_and_novel_behaviour_raise_the_priority_of_similar_runs(
     assert queue.pop().faults[0].verb == verb
 
 
-def test_a_restart_against_a_stale_api_server_is_tried_first_if_an_object_was_recreated() -> None:
+def test_a_restart_with_a_stale_cache_is_tried_first_at_the_step_that_recreates_an_object() -> None:
     key = Key("", "pods", "n", "a")
     changes = [Moment(0, 2, Change(1, key, {}, None)), Moment(0, 3, Change(2, key, None, {}))]
     plans = [

@@ -78,7 +78,7 @@ def test_an_operator_that_repairs_its_objects_passes(repairs: str, exempted: set
     assert "scenarios: 2 of 2 (drift-delete 1, drift-edit 1)" in verdict.coverage
 
 
-def test_an_operator_that_never_repairs_gets_one_warning() -> None:
+def test_an_operator_that_never_repairs_drift_passes_with_one_warning() -> None:
     verdict = search_drift("never", with_faults=False)
     (warning,) = verdict.warnings
     assert (verdict.passed, warning.invariant, len(warning.also)) == (True, "drift", 1)
@@ -114,7 +114,7 @@ POD = Key("", "pods", "n", "web-x7b2k")
         ([data(), (CONFIG, None)], []),
     ],
 )
-def test_drift_scenarios_damage_one_surviving_object_of_each_resource(
+def test_drift_scenarios_modify_or_delete_one_object_of_each_resource_type(
     writes: Any, drifts: list[Drift]
 ) -> None:
     assert [scenario.drift for scenario in scenarios_of(*writes)] == drifts

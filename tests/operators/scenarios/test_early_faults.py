@@ -48,7 +48,7 @@ def early_faults(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("early_faults")
-def test_a_race_that_fault_free_runs_also_show_is_not_blamed_on_a_fault_injected_earlier() -> None:
+def test_a_race_that_also_occurs_without_faults_is_not_blamed_on_an_injected_fault() -> None:
     verdict = search_scenarios(databases(claim_twice, faults="api-delay"), budget=1)
     assert [(finding.invariant, finding.scenario) for finding in verdict.findings] == [
         ("race", "steps")
@@ -57,7 +57,7 @@ def test_a_race_that_fault_free_runs_also_show_is_not_blamed_on_a_fault_injected
 
 
 @pytest.mark.usefixtures("early_faults")
-def test_pending_fault_free_runs_finish_after_the_time_limit_so_that_a_failure_is_judged() -> None:
+def test_fault_free_runs_needed_to_judge_a_failure_still_run_after_the_time_limit() -> None:
     heard: list[tuple[int, int, int]] = []
 
     def progress(verdict: Verdict, planned: int) -> None:
@@ -80,7 +80,7 @@ def test_progress_callback_gets_a_finding_before_the_remaining_fault_free_runs(
         run_search(test, progress=progress)
 
 
-def test_race_in_real_time_is_confirmed_by_the_first_schedule_that_shows_it_again(
+def test_a_race_in_real_time_is_confirmed_as_soon_as_one_more_run_reproduces_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     test, runs = databases(claim_twice), Mock(wraps=baseline.run_once)

@@ -54,13 +54,13 @@ def drops_a_field_at_first(spec, is_new):
 
 
 @pytest.mark.parametrize("follows_updates", [True, False])
-def test_updates_are_checked_although_the_operator_drops_a_field(follows_updates):
+def test_path_independence_is_still_checked_if_the_operator_drops_a_field_from_the_spec(follows_updates):
     verdict = search_update(drops_a_field_at_first, follows_updates=follows_updates)
     assert (verdict.passed, verdict.not_measured) == (follows_updates, [])
     assert "path-independence" in verdict.evidence.checked
 
 
-def test_path_independence_is_not_measured_if_the_final_specs_never_agree():
+def test_path_independence_is_not_measured_if_updating_and_creating_give_different_specs():
     colours = []
 
     def notes_the_first_size(spec, is_new):

@@ -88,7 +88,7 @@ def described(schema: dict[str, Any], **spec: Any) -> list[str]:
         ),
     ],
 )
-def test_each_field_is_changed_added_and_removed(schema: Any, spec: Any, expected: Any) -> None:
+def test_mutations_change_add_and_remove_each_field_as_its_schema_allows(schema: Any, spec: Any, expected: Any) -> None:
     assert described(schema, **spec) == expected
 
 

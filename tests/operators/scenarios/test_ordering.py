@@ -25,7 +25,7 @@ def change_scenario(field: str, number: int = 0) -> Scenario:
     return Scenario(f"{field}{number}", [Step("set")], mutation=mutation)
 
 
-def test_injection_queue_prefers_scenarios_with_untried_writes() -> None:
+def test_faults_are_injected_first_into_scenarios_whose_writes_are_not_yet_covered() -> None:
     queue = InjectionQueue()
     point = InjectionPoint("kill:operator", 1)
     for name, resource in (("a", "pods"), ("b", "pods"), ("c", "secrets")):
@@ -34,7 +34,7 @@ def test_injection_queue_prefers_scenarios_with_untried_writes() -> None:
     assert [queue.pop().scenario for _ in range(3)] == ["a0", "c0", "b0"]
 
 
-def test_each_field_is_changed_once_first_and_siblings_of_fields_without_effect_come_later() -> (
+def test_scenarios_change_every_field_once_before_they_change_any_field_twice() -> (
     None
 ):
     fields = [
@@ -82,7 +82,7 @@ def ready(status: str) -> dict[str, Any]:
         ("widgets", {"status": {"updates": 1, "last": "x"}}, {"status": {"updates": 0}}, (0, 1)),
     ],
 )
-def test_path_independence_check_tolerates_history_and_bookkeeping(
+def test_path_independence_ignores_leftovers_such_as_controller_revisions_and_claims(
     resource: str, changed: Any, direct: Any, expected: Any
 ) -> None:
     key = Key("example.com" if resource == "widgets" else "", resource, "default", "a")
@@ -93,7 +93,7 @@ def test_path_independence_check_tolerates_history_and_bookkeeping(
     assert tuple(map(len, compare_paths(changed_run, direct_run, Mask()))) == expected
 
 
-def test_at_most_four_scenarios_that_toggle_a_boolean_field_are_moved_to_the_front():
+def test_at_most_four_boolean_toggle_scenarios_are_moved_to_the_front_of_the_queue():
     toggles = (Mutation("toggle", (name,), True, {}, {}) for name in "abcde")
     queue = ScenarioQueue(
         [change_scenario("text"), *(Scenario(toggle.field, [], (), toggle) for toggle in toggles)]
@@ -118,7 +118,7 @@ def test_crash_between_two_related_creates_is_tried_first():
     assert first_point([request(1, "create", *pair) for pair in created], points) == points[1]
 
 
-def test_a_stale_restart_at_the_operators_own_delete_is_tried_before_a_crash():
+def test_a_stale_cache_restart_is_tried_before_a_crash_if_the_operator_deleted_the_object():
     key = Key("", "pods", "", "a")
     changes = [Moment(0, 2, Change(1, key, {}, None)), Moment(0, 3, Change(2, key, None, {}))]
     crash = InjectionPoint("crash-after", 3, "create", "pods", 1)
@@ -127,7 +127,7 @@ def test_a_stale_restart_at_the_operators_own_delete_is_tried_before_a_crash():
     assert first_point([request(2, "delete", "pods", "a"), *changes], [crash, travel]) == travel
 
 
-def test_injection_point_at_a_create_uses_the_objects_name_if_it_is_stable():
+def test_an_injection_point_identifies_a_create_by_object_name_if_the_name_is_stable():
     record = Record(0, [request(1, "create", "secrets", name) for name in ("x7", "tls")])
     points = [InjectionPoint("crash-after", 1, "create", "secrets", nth) for nth in (1, 2)]
     queue = InjectionQueue()

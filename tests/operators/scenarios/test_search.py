@@ -46,7 +46,7 @@ def test_generated_scenarios_cover_partial_step_lists_deletions_and_every_field(
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_the_recreate_scenario_applies_the_examples_other_objects_again() -> None:
+def test_the_recreate_scenario_reapplies_the_secret_that_accompanies_the_example_resource() -> None:
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}}
     scenarios = list_scenarios(widgets(example=[secret, widget(size=3)]))
     reapplied = [
@@ -74,7 +74,7 @@ def test_a_field_removal_that_the_operator_ignores_violates_path_independence() 
     [("creates-only", (0, 1)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_an_ignored_update_is_a_finding_unless_all_updates_are_ignored_or_need_a_server(
+def test_an_ignored_update_is_a_finding_if_the_operator_applies_other_updates(
     bug: str, counts: Any
 ) -> None:
     test = widgets(bug, example=widget(size=3, colour="red"))
@@ -83,7 +83,7 @@ def test_an_ignored_update_is_a_finding_unless_all_updates_are_ignored_or_need_a
 
 
 @pytest.mark.system
-def test_a_fault_that_hides_an_ignored_update_does_not_turn_its_warning_into_a_finding() -> None:
+def test_injecting_faults_does_not_turn_an_ignored_update_warning_into_a_finding() -> None:
     async def create_pods() -> None:
         async with connect() as client:
             while True:
