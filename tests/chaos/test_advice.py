@@ -23,7 +23,9 @@ def manifests(tmp_path, items):
 
 
 @pytest.mark.system
-def test_rerunning_in_real_time_as_advised_injects_the_same_fault_and_finds_the_same_outage(tmp_path):
+def test_rerunning_in_real_time_as_advised_injects_the_same_fault_and_finds_the_same_outage(
+    tmp_path,
+):
     fault = {"at_s": 1, "for_s": 5, "fault": "partition", "targets": ["pod[app=web]"]}
     schedule = write(tmp_path / "faults.json", {"format": 1, "faults": [fault]})
     words = f"chaos run -f {manifests(tmp_path, app('web'))} --schedule {schedule} --skip-idle"

@@ -97,7 +97,9 @@ def kill(node, begin_s, end_s):
         ("FailedMount", "no such secret", "pod/web-0 (no such secret)", ""),
     ],
 )
-def test_an_event_is_quoted_with_the_manifest_field_that_causes_it(reason, message, field, advice):
+def test_a_warning_event_is_reported_with_the_manifest_field_that_caused_it(
+    reason, message, field, advice
+):
     container = {
         "ports": [{"containerPort": 80, "hostPort": 80}],
         "resources": {"requests": {"cpu": "3"}},
@@ -230,7 +232,7 @@ def test_advice_for_an_existing_spread_constraint_names_only_the_missing_setting
 
 
 @pytest.mark.parametrize("unavailable", [0, 1])
-def test_a_patch_that_changes_nothing_is_not_offered_as_a_remedy(unavailable):
+def test_a_patch_that_the_manifest_already_satisfies_is_not_suggested_as_a_fix(unavailable):
     pace = {"maxUnavailable": 1, "maxSurge": 1}
     found = application(strategy={"type": "RollingUpdate", "rollingUpdate": pace})
     remedy = remedies.roll(found.workloads[WEB], unavailable=unavailable)
@@ -291,7 +293,7 @@ def test_an_outage_is_blamed_on_the_rollout_of_another_workload_that_preempted_i
     assert "deployment/default/urgent has priorityClassName: high" in found.cause
 
 
-def test_more_time_is_not_advised_for_a_probe_that_fails_with_404():
+def test_a_longer_timeout_is_not_advised_for_a_liveness_probe_that_gets_status_404():
     killing = Signal(WEB, "pod/default/web-0", "Killing", "it failed liveness probe", 0, 9)
     unhealthy = killing._replace(
         reason="Unhealthy", message="Liveness probe failed: statuscode: 404"

@@ -54,7 +54,7 @@ def test_a_failing_run_is_shrunk_and_the_printed_command_replays_it(
     assert (misspelt.exit_code, "could not be injected" in misspelt.output) == (2, True)
 
 
-def test_a_check_of_a_misspelt_resource_is_an_error_and_not_a_pass() -> None:
+def test_an_expectation_that_looks_up_a_misspelt_resource_raises_an_error() -> None:
     def no_pod_failed(objects: Any) -> bool:
         return all(pod["status"]["phase"] != "Failed" for pod in objects["pod"])
 

@@ -50,7 +50,9 @@ def test_an_error_in_a_client_file_is_reported_with_its_line_number(source, mess
         load(source)
 
 
-async def test_a_client_process_keeps_its_state_until_a_call_fails(load, tmp_path):
+async def test_a_client_process_keeps_its_global_variables_until_one_of_its_calls_raises(
+    load, tmp_path
+):
     (tmp_path / "neighbour.py").write_text("PREFIX = b'got '", encoding="utf-8")
     file = load("""
 import asyncio, neighbour
@@ -77,7 +79,7 @@ async def read():
     assert "writing a" in [text for _, _, text in logs.lines(0)]
 
 
-async def test_a_call_that_hangs_or_exits_does_not_count_as_acknowledged(load):
+async def test_a_client_call_that_hangs_or_exits_its_process_does_not_count_as_acknowledged(load):
     file = load(f"import os, time\n{READ}def write(v): os._exit(3) if v else time.sleep(600)")
     async with copy_of(file) as copy:
         assert (await copy.call("write", ["a"], 60)).reason == "ended the client with code 3"
@@ -107,7 +109,9 @@ async def test_a_broken_client_file_raises_an_error_instead_of_an_unknown_outcom
             await copy.call(function, ["a"] if function == "write" else [], 60)
 
 
-async def test_reloading_a_client_file_also_reloads_its_sibling_modules_but_not_libraries(load, tmp_path):
+async def test_reloading_a_client_file_also_reloads_its_sibling_modules_but_not_libraries(
+    load, tmp_path
+):
     base = f"def connect():\n    global rows\n    rows = loads\n    rows.append('a')\n{WRITE}"
     (tmp_path / "base.py").write_text(f"loads = []\n{base}def read(): return rows", "utf-8")
     async with copy_of(load("from base import *")) as copy:

@@ -68,7 +68,9 @@ def machine(monkeypatch):
         ("", CHECKED, NO_FUSE),
     ],
 )
-def test_fuse_volumes_are_used_only_if_the_planned_faults_need_them(features, plan, expected, machine):
+def test_fuse_volumes_are_used_only_if_the_planned_faults_need_them(
+    features, plan, expected, machine
+):
     machine(features)
     assert choose_disks(plan, NODES) == expected
 

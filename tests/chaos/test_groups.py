@@ -82,7 +82,7 @@ def test_the_primary_is_inferred_as_the_member_that_exchanges_packets_with_all_o
     assert group.members[0] == f"pod/default/{primary}"
 
 
-def test_replicas_and_their_monitors_form_a_replication_group_but_its_clients_do_not():
+def test_a_replication_group_includes_replicas_and_their_monitors_but_not_their_clients():
     app = application(main=(1, "db"), copy=(2, "db"), watch=(3, "watch"), proxy=(2, "proxy"))
     store = [*pods("main", 1), *pods("copy", 2)]
     packets = talk(product(pods("proxy", 2), store))
@@ -144,7 +144,9 @@ def dials(sources, destinations):
 
 @pytest.mark.parametrize("size", [2, 3])
 @pytest.mark.parametrize("elector", ["the API", "etcd", "watch"])
-def test_a_failover_partition_isolates_the_primary_from_peers_and_coordinators_not_clients(elector, size):
+def test_a_failover_partition_isolates_the_primary_from_peers_and_coordinators_not_clients(
+    elector, size
+):
     app = application(db=(size, "db"), etcd=(3, "etcd"), watch=(3, "watch"), web=(2, "web"))
     members, clients = pods("db", size), pods("web", 2)
     packets = talk(product(clients, members)) | talk(product(["db-0"], members[1:]), 50)
@@ -217,7 +219,7 @@ def test_each_member_of_a_two_member_group_is_crashed_if_the_primary_is_unknown(
         ("", ("clock-skew",), {"clock-skew"}, 4),
     ],
 )
-def test_clock_jumps_are_injected_only_on_request_or_if_an_operation_history_is_checked(
+def test_clock_skew_is_injected_only_if_requested_or_if_an_operation_history_is_checked(
     workload, wanted, possible, count
 ):
     app, _, groups = group_of(3)
@@ -302,7 +304,9 @@ def store_plan(tmp_path, serve, *, size, primary):
 
 
 @pytest.mark.parametrize(("is_safe", "invariants"), [(True, set()), (False, {"lost-writes"})])
-def test_a_split_brain_is_found_on_virtual_time(is_safe, invariants, tmp_path):
+def test_partitioning_the_primary_exposes_a_split_brain_in_a_simulated_store(
+    is_safe, invariants, tmp_path
+):
     rows = {}
 
     async def serve(container):
@@ -410,5 +414,7 @@ def test_a_replication_group_depends_on_the_servers_that_its_pods_connect_to():
         ({("b", "a"): 30, ("b", "c"): 30, ("", "a"): 90}, "b"),
     ],
 )
-def test_the_primary_is_inferred_from_client_traffic_only_if_replication_traffic_is_unclear(packets, first):
+def test_the_primary_is_inferred_from_client_traffic_only_if_replication_traffic_is_unclear(
+    packets, first
+):
     assert ranked(list("abc"), packets)[0] == first

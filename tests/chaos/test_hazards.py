@@ -100,7 +100,7 @@ def test_a_rollout_warns_about_each_misconfigured_workload_and_about_no_correct_
     assert traffic["unready"].reasons[NOT_LISTENING] > 30
 
 
-def test_a_connection_refused_by_a_container_whose_image_is_not_run_gets_a_warning():
+def test_a_connection_refused_by_a_simulated_container_gets_a_warning():
     async def web(container):
         while True:
             for url in ("http://cache", "http://localhost:9000", "http://localhost:1"):
@@ -119,7 +119,7 @@ def test_a_connection_refused_by_a_container_whose_image_is_not_run_gets_a_warni
     ]
 
 
-def test_the_load_balancer_drops_a_dead_node_after_its_health_checks():
+def test_the_load_balancer_drops_a_dead_node_once_its_health_checks_have_failed():
     pods = [Backend(name, name, f"node/{name}", "", 80, "", "", "") for name in "ab"]
     balancer = NodeBalancer(pods, lambda node: node == "node/a")
     assert [len(balancer.backends(now_s)) for now_s in (100, 109, 110)] == [2, 2, 1]

@@ -24,7 +24,9 @@ def client_pod(name, script):
 
 @pytest.mark.system("runc", "busybox", "nft")
 @pytest.mark.parametrize(("result", "exit_code"), [("1", 0), ("null", 1)])
-def test_operations_logged_by_two_pods_are_checked_for_linearizability_across_a_node_kill(result, exit_code, tmp_path, monkeypatch):
+def test_operations_logged_by_two_pods_are_checked_for_linearizability_across_a_node_kill(
+    result, exit_code, tmp_path, monkeypatch
+):
     monkeypatch.setenv("KUBE_ACTORS_IMAGES", str(tmp_path / "store"))
     monkeypatch.chdir(tmp_path)
     load(ImageStore(), saved(tmp_path / "a.tar", layout("docker.io/library/client:1", busybox())))

@@ -109,7 +109,9 @@ def failures(result):
 
 @pytest.mark.parametrize("volume", ["ext4", "FUSE"])
 @pytest.mark.parametrize(("mode", "findings"), [("fsync", []), ("buffered", ["lost-writes"])])
-def test_only_a_server_that_syncs_keeps_its_writes(mode, findings, volume, home):
+def test_a_server_keeps_its_writes_through_a_power_cut_only_if_it_syncs_them(
+    mode, findings, volume, home
+):
     if volume == "ext4" and (lacking := disks_unavailable()):
         pytest.skip(f"it needs {lacking}")
     command = offline_module("kube_actors") if volume == "ext4" else program(home, "666")

@@ -64,6 +64,6 @@ async def test_a_response_body_shorter_than_its_headers_announce_is_a_failure(re
         ("mailto:shop.example", None),
     ],
 )
-def test_only_a_redirect_to_the_same_host_and_port_is_followed(location, path):
+def test_an_http_probe_follows_a_redirect_only_to_the_same_host_and_port(location, path):
     page = Page("/old/page", (("host", "shop.example"),))
     assert redirected_path(page, location, "service/shop/web", 8080) == path

@@ -89,7 +89,7 @@ def test_random_schedules_target_real_pods_only_with_faults_that_can_reach_them(
 
 
 @pytest.mark.parametrize("provisioner", ["kube-actors.io/disk", "kube-actors.io/local"])
-def test_a_volume_that_keeps_unsynced_writes_in_a_node_kill_gets_a_warning(provisioner):
+def test_a_warning_says_when_a_volume_cannot_simulate_the_loss_of_unsynced_writes(provisioner):
     claim = {
         "kind": "PersistentVolumeClaim",
         "metadata": {"name": "data-db-0", "namespace": "default"},
@@ -130,7 +130,9 @@ def outage(hit, down):
         ([("db", "web")], []),
     ],
 )
-def test_a_service_dependency_is_inferred_only_if_nothing_else_explains_a_shared_outage(runs, lines):
+def test_a_service_dependency_is_inferred_only_if_nothing_else_explains_a_shared_outage(
+    runs, lines
+):
     assert list(map(str, find_dependencies([outage(*run) for run in runs]))) == lines
 
 
@@ -138,7 +140,9 @@ def test_a_service_dependency_is_inferred_only_if_nothing_else_explains_a_shared
     ("down", "talks", "is_warned"),
     [("db", True, True), ("db web", True, False), ("db", False, False)],
 )
-def test_a_warning_is_given_if_the_probed_pages_of_a_site_work_while_its_database_is_down(down, talks, is_warned):
+def test_a_warning_is_given_if_the_probed_pages_of_a_site_work_while_its_database_is_down(
+    down, talks, is_warned
+):
     result, web, db = outage("db", down), "service/default/web", "service/default/db"
     result.visits = {web: Visit((Page("/", usual_statuses=frozenset({200})),)), db: Visit()}
     services = result.application.services

@@ -97,7 +97,9 @@ def history(count, kept, earlier=0, during=()):
         (evolve(history(130, range(100, 130), earlier=100), largest_earlier_read=30), True),
     ],
 )
-def test_lost_writes_fail_the_run_with_a_pagination_hint_if_a_read_returned_a_full_page(found, is_page):
+def test_lost_writes_fail_the_run_with_a_pagination_hint_if_a_read_returned_a_full_page(
+    found, is_page
+):
     violation = conclude(PLAN, record(writes=found)).violation
     assert (violation.invariant, "full page" in violation.text) == ("lost-writes", is_page)
 
@@ -116,7 +118,9 @@ def test_a_write_from_an_earlier_run_counts_in_a_later_run_only_if_it_is_lost_th
         ({"is_out_of_time": True}, 'failures="0" errors="0" skipped="1"'),
     ],
 )
-def test_the_junit_report_fails_if_the_search_is_interrupted_but_not_if_its_time_runs_out(ending, counts, tmp_path):
+def test_the_junit_report_fails_if_the_search_is_interrupted_but_not_if_its_time_runs_out(
+    ending, counts, tmp_path
+):
     chaos.write_report([conclude(PLAN, record())], {}, tmp_path, is_complete=False, **ending)
     assert counts in (tmp_path / "junit.xml").read_text("utf-8")
 
@@ -129,7 +133,7 @@ def test_an_error_overwrites_the_passing_report_of_an_earlier_command(tmp_path):
     assert "ended by an error" in (tmp_path / "report.html").read_text("utf-8")
 
 
-def test_an_availability_limit_is_an_error_if_all_services_are_excluded():
+def test_an_outage_limit_is_rejected_if_every_service_is_excluded_from_measurement():
     result = conclude(PLAN, record(excluded=(WEB,)))
     with pytest.raises(ValueError, match="--exclude"):
         chaos.require_checked(chaos.Limits(outage_s=1), [result])

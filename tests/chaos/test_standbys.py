@@ -49,7 +49,7 @@ def read(): return write("")
         ((200, 200, 200), (200, 200, 503), "requests got status 503"),
     ],
 )
-def test_recovery_requires_the_same_share_of_accepted_writes_as_before_the_fault(
+def test_recovery_requires_the_share_of_accepted_writes_to_return_to_its_pre_fault_level(
     before, after, problem, tmp_path
 ):
     rows, started = [], []

@@ -23,7 +23,7 @@ def database(**spec):
     return app("db", 1, "StatefulSet", MOUNT, volumeClaimTemplates=[claim])
 
 
-def test_a_storage_class_is_created_only_if_no_class_or_volume_defines_its_name():
+def test_a_storage_class_that_the_manifests_use_but_do_not_define_is_created():
     objects = [
         *(
             obj

@@ -126,7 +126,7 @@ def test_the_html_report_starts_with_the_findings_and_no_report_shows_label_sele
 
 
 @pytest.mark.parametrize(("statuses", "is_green"), [({502}, False), ({404}, False), ({200}, True)])
-def test_a_service_that_gave_only_errors_gets_no_green_headline(statuses, is_green):
+def test_the_headline_is_not_green_if_a_service_returned_only_error_statuses(statuses, is_green):
     result = run(visits={WEB: Visit((Page("/", usual_statuses=frozenset(statuses)),))})
     rows = chaos.worst_rows([result])
     assert chaos.headline([result], rows)[1] == is_green

@@ -74,7 +74,7 @@ def test_a_probe_that_never_succeeds_fails_the_run_before_any_fault_is_injected(
     assert (result.violation.invariant, result.injected) == ("start", [])
 
 
-def test_a_request_that_waits_through_an_outage_counts_as_outage_time_but_not_as_failed():
+def test_a_request_that_stalls_during_an_outage_adds_to_the_outage_but_is_not_a_failure():
     traffic = Traffic.of((), 9, 1, {3: Failure("timed out", 1), 4: Failure(WAITED, 1)})
     assert (traffic.outage_s, traffic.failed) == (2, 1)
 

@@ -67,7 +67,7 @@ def test_consecutive_failed_requests_count_as_an_outage_once_they_cover_every_en
 
 
 @pytest.mark.system
-def test_failed_requests_during_a_rollout_get_the_right_causes():
+def test_failed_requests_during_a_rollout_are_traced_to_each_workloads_misconfiguration():
     apart = {
         "topologyKey": "kubernetes.io/hostname",
         "labelSelector": {"matchLabels": {"app": "full"}},
@@ -100,7 +100,7 @@ def test_failed_requests_during_a_rollout_get_the_right_causes():
 
 
 @pytest.mark.system
-def test_outages_during_a_node_kill_get_the_right_causes():
+def test_outages_during_a_node_kill_are_traced_to_each_workloads_placement_or_storage():
     first = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["node-1"]}]}
     preferred = {
         "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": first}]
@@ -233,7 +233,7 @@ def test_a_failing_single_fault_run_can_be_replayed_and_its_suggested_patch_fixe
         ),
     ],
 )
-def test_options_that_could_have_no_effect_are_errors(flags, message, tmp_path, monkeypatch):
+def test_chaos_run_rejects_options_that_would_have_no_effect(flags, message, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("app.yaml").write_text(json.dumps(app("web")[0]))
     Path("real.yaml").write_text("runtime: process")
@@ -252,7 +252,7 @@ def test_more_replicas_are_not_advised_for_a_service_that_selects_only_one_pod()
 
 
 @pytest.mark.system
-def test_deleting_a_bare_pod_fails_the_run_only_if_the_fault_is_in_a_user_schedule():
+def test_killing_a_bare_pod_fails_the_run_only_if_the_users_own_schedule_asked_for_it():
     pod = {"apiVersion": "v1", "kind": "Pod", **app("web")[0]["spec"]["template"]}
     plan = plan_of(
         [pod | {"metadata": {"name": "web"}}], faults.PodKill("pod/web"), faults=["pod-kill"]

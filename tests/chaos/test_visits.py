@@ -93,7 +93,9 @@ def test_the_load_generator_uses_the_port_and_the_paths_of_an_ingress(routed, na
         ({}, False),
     ],
 )
-def test_a_site_whose_pages_fail_before_any_fault_is_broken_even_if_its_probe_path_works(statuses, is_broken):
+def test_a_site_whose_pages_fail_before_any_fault_is_broken_even_if_its_probe_path_works(
+    statuses, is_broken
+):
     pages = [Page(path, (), frozenset({status})) for path, status in statuses.items() if status]
     unanswered = tuple(path for path, status in statuses.items() if status is None)
     assert Visit(tuple(pages), unanswered=unanswered).is_broken == is_broken
@@ -199,7 +201,7 @@ def test_a_site_counts_as_down_while_its_database_is_down_over_http_and_https(tm
 
 @pytest.mark.system("nft")
 @pytest.mark.parametrize(("failing_path", "counts"), [("/ready", False), ("/", True)])
-def test_a_stopping_pod_may_fail_its_probe_path_but_not_its_other_pages(
+def test_errors_from_a_stopping_pod_count_as_failures_except_on_its_readiness_path(
     failing_path, counts, tmp_path
 ):
     probe = {"httpGet": {"port": 8080, "path": "/ready"}, "periodSeconds": 2}

@@ -88,7 +88,7 @@ def test_a_forked_child_cannot_use_the_parents_blocking_cluster_or_keep_its_reso
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
-def test_a_forked_child_never_runs_or_stops_the_inherited_cluster(
+def test_a_forked_child_process_neither_runs_nor_stops_the_parents_cluster(
     backend: str, tmp_path: Path
 ) -> None:
     lines, errors = run(IN_THE_LOOP, tmp_path, backend)

@@ -74,7 +74,9 @@ def test_a_cluster_stores_its_data_on_disk_on_each_imitated_platform(
 
 
 @pytest.mark.system
-def test_up_serves_and_stops_on_a_platform_without_asyncio_signal_handlers(tmp_path: Path) -> None:
+def test_the_up_command_starts_and_stops_on_windows_without_asyncio_signal_handlers(
+    tmp_path: Path,
+) -> None:
     options = ("--runtime=simulated", "--masters=1", "--nodes=1", "--listen=127.0.0.1:0")
     command = on("windows", COMMAND, "up", *options, f"--kubeconfig={tmp_path / 'config'}")
     with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as up:
@@ -87,7 +89,9 @@ def test_up_serves_and_stops_on_a_platform_without_asyncio_signal_handlers(tmp_p
 
 
 @pytest.mark.system
-def test_commands_name_the_platform_that_they_need_and_all_other_modules_can_be_imported() -> None:
+def test_on_windows_linux_only_commands_say_that_they_need_linux_and_portable_modules_import() -> (
+    None
+):
     code = """
 import importlib, pathlib, sys
 from click.testing import CliRunner
@@ -122,7 +126,7 @@ def test_on_windows_the_run_command_simulates_pods_and_returns_the_commands_exit
 
 
 @pytest.mark.system
-def test_the_demo_passes_with_coroutine_pods(
+def test_the_demo_passes_with_simulated_pods_if_real_pods_are_unavailable(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(scenario, "runs_processes", lambda: False)

@@ -48,7 +48,7 @@ def test_several_subordinate_id_ranges_are_mapped_as_the_suggested_unshare_comma
     assert outer_ranges(run(SEVERAL, sys.executable, "-c", ENTER)) == expected
 
 
-def test_overlapping_id_ranges_are_mapped_in_full(run):
+def test_overlapping_subordinate_id_ranges_are_mapped_without_losing_any_id(run):
     numbers = run("700000:1000 700000:65536", sys.executable, "-c", ENTER).split()
     assert sum(map(int, numbers[2::3])) == 2 * (1 + 65536)
 

@@ -72,5 +72,7 @@ def test_a_python_operator_starts_from_a_bytecode_only_install(site: Path) -> No
     assert "the operator ran" in cli(site, line, code=2)
 
 
-def test_copying_an_example_from_a_bytecode_only_install_fails_with_an_explanation(site: Path) -> None:
+def test_copying_an_example_from_a_bytecode_only_install_fails_with_an_explanation(
+    site: Path,
+) -> None:
     assert "lacks the sources" in cli(site, "examples operators", code=1)

@@ -305,7 +305,7 @@ class SetsOddTimer(Server):
         raise RuntimeError("it has expired")
 
 
-def test_run_and_explore_give_timers_the_same_meaning():
+def test_run_and_explore_handle_past_infinite_and_invalid_timer_delays_the_same_way():
     def outcomes(after):
         options = {"after": after}
         yield run_seeds(load_protocol(SetsOddTimer, options), [0], shrink_s=0).finding
@@ -373,7 +373,7 @@ def test_sys_exit_in_an_invariant_or_in_the_file_is_an_error(tmp_path):
                 search(source)
 
 
-def test_a_search_that_would_check_nothing_is_refused():
+def test_a_search_with_no_seeds_or_with_invariants_given_as_a_generator_is_rejected():
     node = type("Lazy", (Server,), {"invariants": (rule for rule in [lambda nodes: "violated"])})
     for search in (explore, seeded):
         with pytest.raises(LabError, match="invariants can be read only once"):
@@ -479,7 +479,7 @@ def test_a_timer_may_have_any_hashable_name_in_explore_run_and_the_stepper(name)
 
 @pytest.mark.parametrize("kind", ["sometimes", "eventually"])
 @pytest.mark.parametrize("collect", [list, tuple, iter])
-def test_a_property_that_returns_a_collection_of_flags_is_an_error(kind, collect):
+def test_a_property_that_returns_a_collection_of_booleans_is_an_error(kind, collect):
     def search(holds):
         return explore(type("Idle", (Node,), {kind: [holds]}), bounds=Bounds(requests=0))
 
@@ -514,7 +514,7 @@ def test_log_entries_that_cannot_be_compared_raise_an_error_instead_of_a_violati
 BROKEN = ["lab", "run", "raft/no-sync", "--runs=20", "--shrink-time=0.01"]
 
 
-def test_interrupt_while_the_steps_are_shrunk_keeps_the_finding(tmp_path, monkeypatch):
+def test_an_interrupt_during_trace_shrinking_still_reports_the_finding(tmp_path, monkeypatch):
     def interrupt(*_):
         raise KeyboardInterrupt
 
@@ -524,7 +524,9 @@ def test_interrupt_while_the_steps_are_shrunk_keeps_the_finding(tmp_path, monkey
     assert [*tmp_path.glob("*.schedule.json")]
 
 
-def test_replaying_a_finding_into_its_report_directory_does_not_overwrite_the_shrunk_trace(tmp_path, monkeypatch):
+def test_replaying_a_finding_into_its_report_directory_does_not_overwrite_the_shrunk_trace(
+    tmp_path, monkeypatch
+):
     def keep_first_step(trace, *_):  # The real shrinker's progress depends on the machine's speed.
         return evolve(trace, steps=trace.steps[:1])
 

@@ -359,7 +359,7 @@ def test_a_version_1_trace_file_is_replayed_with_version_1_semantics(tmp_path):
         assert json.loads(group.trace.to_text())["version"] == version
 
 
-def test_steps_name_the_records_that_were_written_made_durable_and_lost():
+def test_stepper_notes_list_the_records_that_each_step_wrote_synced_or_lost():
     group = Stepper(Numberer, 1, slow_disks=True)
     for value in (7, 8, 9):
         group.write(1, value)

@@ -63,7 +63,7 @@ class Timers(Node):
             out.reply(self.request, len(name))
 
 
-async def test_driver_applies_timer_changes_and_reports_rejected_requests(tmp_path):
+async def test_a_served_node_runs_its_timers_and_reports_rejected_requests_to_the_client(tmp_path):
     peers = [f"127.0.0.1:{port}" for port in free_ports(2)]
     async with (
         serve(load_protocol(Timers), node=1, peers=peers, data_dir=tmp_path),
@@ -152,7 +152,9 @@ class Snapshots(Node):
         out.reply(token)
 
 
-async def test_a_log_record_keeps_attributes_that_are_not_declared_fields_across_a_restart(tmp_path):
+async def test_a_log_record_keeps_attributes_that_are_not_declared_fields_across_a_restart(
+    tmp_path,
+):
     peers = [f"127.0.0.1:{free_ports(1)[0]}"]
     for request, result in ((("write", 7), None), (("read",), 107)):
         async with (

@@ -52,7 +52,9 @@ def test_finding_id_depends_only_on_symptom_and_fault_category() -> None:
 
 
 @pytest.mark.parametrize(("wrote", "same"), [("secrets", True), ("pods", False), ("", False)])
-def test_accepting_a_finding_also_accepts_other_faults_injected_after_the_same_write(wrote: str, same: bool) -> None:
+def test_accepting_a_finding_also_accepts_other_faults_injected_after_the_same_write(
+    wrote: str, same: bool
+) -> None:
     old, new = finding(CRASH), finding(ERROR, wrote=wrote)
     assert old.explains(new)
     grouped = evolve(old, also=(Trigger(new.faults, "", "", cause=new.cause),))

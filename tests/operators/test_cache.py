@@ -73,7 +73,9 @@ def test_a_damaged_or_unrecognized_cache_entry_is_ignored(tmp_path: Path, conten
     assert (Cache(tmp_path).load("run"), Cache(tmp_path).turn("a")) == (None, 0)
 
 
-def test_cache_orders_failed_runs_first_and_other_runs_by_how_often_they_have_run(tmp_path: Path) -> None:
+def test_cache_orders_failed_runs_first_and_other_runs_by_how_often_they_have_run(
+    tmp_path: Path,
+) -> None:
     for run in "abb":
         Cache(tmp_path).add(run, revealed=run == "a")
     assert list(map(Cache(tmp_path).turn, "abc")) == [-1, 2, 0]

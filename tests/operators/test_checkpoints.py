@@ -178,7 +178,9 @@ def test_forked_runs_with_webhooks_equal_runs_from_boot_at_freshly_drawn_injecti
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_forks_do_not_share_temporary_files(folder: Path, from_boot: list[object]) -> None:
+def test_runs_forked_from_one_checkpoint_do_not_share_temporary_files(
+    folder: Path, from_boot: list[object]
+) -> None:
     reconcile = (
         "path = tempfile.gettempdir() + '/seen'; open(path, 'ab', 0).write(b'x'); "
         "print(os.path.getsize(path))"
@@ -256,7 +258,9 @@ def test_unsupported_call_in_a_forked_run_is_reported_with_its_line(
     assert not from_boot
 
 
-def test_runs_with_caller_supplied_functions_are_not_forked(from_boot: list[object]) -> None:
+def test_runs_that_use_python_callbacks_are_not_forked_from_a_checkpoint(
+    from_boot: list[object],
+) -> None:
     async def function(*_: object) -> None:
         pass
 

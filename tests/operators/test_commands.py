@@ -116,7 +116,7 @@ def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_pat
     ],
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_command_prints_usage_errors_and_the_fault_list(
+def test_the_test_command_prints_usage_errors_and_the_list_of_faults(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     arguments: tuple[str, ...],

@@ -20,7 +20,9 @@ TABLE = {
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
 @pytest.mark.parametrize("name", NAMES)
-def test_each_example_operators_bug_is_found_as_documented_and_its_fixed_version_passes(name: str) -> None:
+def test_each_example_operators_bug_is_found_as_documented_and_its_fixed_version_passes(
+    name: str,
+) -> None:
     fault, invariant, run = TABLE[name]
     verdict = search(example_test(name, settle_s=10), explore=(run,) if run else ())
     (finding,) = verdict.warnings if invariant == "no-leak" else verdict.findings
@@ -39,7 +41,9 @@ def test_each_example_operators_bug_is_found_as_documented_and_its_fixed_version
 
 @pytest.mark.soak
 @pytest.mark.parametrize("name", NAMES)
-def test_fixed_example_operators_pass_with_fresh_random_injection_points_and_seeds(name: str, first_seed: int) -> None:
+def test_fixed_example_operators_pass_with_fresh_random_injection_points_and_seeds(
+    name: str, first_seed: int
+) -> None:
     fixed = example_test(name, fixed=True, schedules=5)
     numbers = range(1, len(search(fixed).possible) + 1)
     points = Random(first_seed).sample(numbers, min(20, len(numbers)))

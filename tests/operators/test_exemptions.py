@@ -141,7 +141,7 @@ def respelled(spec: Any, actual: Any, expected: Any) -> Judged:
     ],
 )
 @pytest.mark.parametrize("second", [1, 5])
-def test_a_timestamp_from_the_manifests_is_compared_in_any_format(
+def test_a_timestamp_supplied_by_the_manifests_is_compared_even_after_reformatting(
     spelling: str, second: int
 ) -> None:
     result = respelled(f"2026-01-01T10:00:0{second}Z", spelling.format(1), spelling.format(2))

@@ -118,7 +118,7 @@ def test_an_object_that_never_becomes_ready_is_reported_as_unfinished_work(
 
 
 @pytest.mark.linux("operators as commands")
-def test_generated_regression_test_repeats_the_arguments_and_faults() -> None:
+def test_a_generated_regression_test_reruns_the_operator_with_the_same_options_and_faults() -> None:
     line = 'run "a\\b" \n é'
     point = InjectionPoint("conflict", 1, "update", "pods", 2)
     test = OperatorTest(Command(line, {"A": "1"}), setup=Path(SETUP), without=("no-leak",))

@@ -260,7 +260,7 @@ asyncio.run(main())
 
 
 @pytest.mark.linux("trio on epoll: kqueue is not simulated")
-def test_trio_sleeps_runs_threads_and_reads_sockets(folder: Path) -> None:
+def test_trio_sleeps_threads_and_sockets_work_in_an_operator_on_virtual_time(folder: Path) -> None:
     text = """
 import time, trio
 async def main():

@@ -23,7 +23,9 @@ def annotated(text):
         ("widgets", {"kind": "Widget", "spec": {"leaseDurationSeconds": 15}}, False),
     ],
 )
-def test_a_run_waits_until_the_operator_has_acquired_its_leader_election_lock(resource, obj, is_lock):
+def test_a_run_waits_until_the_operator_has_acquired_its_leader_election_lock(
+    resource, obj, is_lock
+):
     pending = PendingWork(Timing(30, 10), 1, Mask().matters, lambda key: lock_duration_s(obj))
     pending.add(Moment(0, 0, Traced(at_s=0, verb="get", resource=resource, name="lock", code=200)))
     assert pending.awaits_lease(14) == is_lock

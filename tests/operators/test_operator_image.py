@@ -100,7 +100,7 @@ def test_the_operator_image_runs_with_its_init_container_sidecar_and_volumes() -
 
 
 @pytest.mark.parametrize("is_mended", [False, True])
-def test_a_user_without_root_finds_a_crash_bug_in_an_operator_image(
+def test_a_non_root_user_can_run_an_operator_image_and_find_its_crash_recovery_bug(
     home: Path, is_mended: bool
 ) -> None:
     if os.geteuid():
@@ -156,7 +156,7 @@ def test_notes_name_the_settings_of_the_operators_pod_that_have_no_effect(
     assert ("owns all its files" in str(as_user)) != has_other_ids
 
 
-def test_a_crd_that_the_chart_lacks_is_named_and_not_made_up() -> None:
+def test_a_crd_missing_from_the_chart_is_an_error_that_names_the_crd() -> None:
     code, output = search("--operator-image", "--example=../sample.yaml", "--env=NEEDS_ISSUERS=1")
     assert code == 2, output
     assert re.search(r"the CRD of Issuer \(other.example/v1\).* --setup FILE", output)
@@ -174,7 +174,7 @@ def test_rebuilding_the_operator_image_changes_the_cache_fingerprint(manager: by
     assert fingerprint(image_test(), ()) != before
 
 
-def test_a_sidecar_in_a_crash_loop_is_named() -> None:
+def test_a_crash_looping_sidecar_is_named_in_the_violation() -> None:
     test = image_test("sidecarStart=true")
     test.steps = []
     assert "sidecar proxy keeps exiting" in run_once(test, 0).violations["goal"].text

@@ -99,7 +99,9 @@ def test_junit_gets_a_case_for_a_finding_that_belongs_to_no_run() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_terminal_json_page_and_junit_name_the_same_exemption(folder: Path, tmp_path: Path) -> None:
+def test_an_exemption_is_listed_in_the_terminal_json_html_and_junit_outputs(
+    folder: Path, tmp_path: Path
+) -> None:
     script(folder, STAMPS)
     (tmp_path / "order.yaml").write_text(ORDER)
     words = ["test", "--python", str(folder / "main.py"), "--step", str(tmp_path / "order.yaml")]

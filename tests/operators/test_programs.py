@@ -37,7 +37,7 @@ async def print_time_and_randomness() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_function_operator_gets_seeded_time_and_randomness_and_its_own_event_loop() -> None:
+def test_an_operator_given_as_a_function_gets_seeded_time_and_randomness() -> None:
     before = dict(os.environ), time.monotonic, socket.socket.connect
     other, first, second = (
         run_once(OperatorTest(Program(print_time_and_randomness)), seed).log for seed in (2, 1, 1)
@@ -83,7 +83,7 @@ asyncio.new_event_loop().run_until_complete(httpx.AsyncClient().get("http://exam
     ("text", "message"), [(FILE, "not in the simulated world"), ("raise SystemExit(3)", "Exit: 3")]
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_file_operator_runs_as_main_and_its_exit_reason_is_reported(
+def test_an_operator_given_as_a_python_file_runs_as_main_and_its_exit_reason_is_reported(
     folder: Path, text: str, message: str
 ) -> None:
     (folder / "o.py").write_text(text)
@@ -113,7 +113,7 @@ with without_workloads():
 
 
 @pytest.mark.system
-def test_seed_gives_the_same_digest_in_another_process_and_after_other_seeds() -> None:
+def test_a_runs_digest_depends_only_on_its_seed_and_not_on_earlier_runs_in_the_process() -> None:
     env = os.environ | {"PYTHONHASHSEED": "0"}
     digests = {
         subprocess.check_output(

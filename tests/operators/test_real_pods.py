@@ -135,7 +135,7 @@ def test_an_image_that_cannot_start_is_a_setup_error_and_not_a_finding(project: 
 
 @pytest.mark.system("runc", "busybox", "nft")
 @pytest.mark.parametrize("keeps_crashing", [False, True])
-def test_ignoring_restart_counts_does_not_hide_a_slow_crash_loop(
+def test_a_slow_crash_loop_is_detected_even_though_restart_counts_are_not_compared(
     project: Path, keeps_crashing: bool
 ) -> None:
     def ending(script: str) -> Record:
@@ -186,7 +186,7 @@ def test_options_that_conflict_with_real_pods_are_rejected(
 
 @pytest.mark.skipif(os.name != "posix", reason="the image store needs POSIX")
 @pytest.mark.linux("operators as commands")
-def test_the_cache_forgets_runs_when_an_image_changes(project: Path) -> None:
+def test_cached_runs_are_invalidated_when_a_container_image_changes(project: Path) -> None:
     test = OperatorTest(Command("true", skip_idle=False))
     store_image(project, tar(("version", b"1")))
     (image_id,) = ImageStore().names().values()
@@ -287,7 +287,7 @@ def test_a_real_pod_that_never_gets_ready_is_unfinished_work(
 
 @pytest.mark.system("runc", "busybox", "nft", "kubectl")
 @pytest.mark.parametrize("is_calling", [False, True])
-def test_endless_failed_operator_calls_to_a_real_pod_are_reported_but_failed_probes_are_not(
+def test_failing_connections_to_a_real_pod_are_reported_for_the_operator_but_not_for_probes(
     project: Path, is_calling: bool
 ) -> None:
     store_image(project, busybox(), Cmd=["sleep", "1000"])

@@ -90,7 +90,9 @@ def test_recorded_writes_drop_the_uids_and_revisions_of_the_recorded_cluster():
         ({"failed": False, "archived": True}, None, "jsonpath={.status.archived}=true"),
     ],
 )
-def test_a_recorded_read_becomes_a_wait_step_if_the_status_that_it_saw_is_final(seen, later, condition):
+def test_a_recorded_read_becomes_a_wait_step_if_the_status_that_it_saw_is_final(
+    seen, later, condition
+):
     session = Session()
     session.call("create", "a", config("a"))
     session.store("a", config("a", status=seen))
@@ -180,7 +182,7 @@ VALUES = st.recursive(
 
 
 @given(VALUES, VALUES)
-def test_a_saved_patch_turns_the_old_object_into_the_new(old, new):
+def test_a_patch_saved_in_a_scenario_file_turns_the_old_object_into_the_new_object(old, new):
     before, after = config("a", spec=old), config("a", spec=new)
     step = {"patch": patch_of(before, after) or {}}
     (saved,) = yaml.safe_load(render([Entry(step, "a comment"), Entry(step)]))["steps"]
@@ -276,7 +278,7 @@ def test_a_recorded_kubectl_script_reveals_a_bug(tmp_path):
 
 
 @pytest.mark.system("kubectl")
-def test_a_failed_client_fails_the_recording_and_keeps_the_scenario_file(tmp_path):
+def test_a_recording_whose_client_fails_exits_with_2_and_overwrites_no_scenario_file(tmp_path):
     (tmp_path / "kube-actors-scenario.yaml").write_text("edited")
     done = record(tmp_path, "kubectl create secret generic a --from-literal a=b; exit 7")
     assert done.returncode == 2
@@ -299,7 +301,9 @@ def test_an_operator_run_in_real_time_resolves_the_api_servers_name_and_sees_its
 
 
 @pytest.mark.system
-def test_a_note_says_that_an_operator_run_as_a_command_ignores_the_scenarios_start_date(folder, tmp_path):
+def test_a_note_says_that_an_operator_run_as_a_command_ignores_the_scenarios_start_date(
+    folder, tmp_path
+):
     (tmp_path / "s.yaml").write_text("date: 2020-01-01\nsteps: [wait 1s]")
     script(folder, "any(polls())")
     command = Command([sys.executable, folder / "main.py"])
@@ -356,7 +360,7 @@ RENDERED = "helm template widgets chart -n ops --include-crds --no-hooks | kubec
     ],
     ids=["helm install", "helm upgrade", "create", "apply", "server-side apply"],
 )
-def test_a_client_that_installs_the_operator_adds_no_step_to_the_scenario(
+def test_commands_that_install_the_operator_are_left_out_of_a_recorded_scenario(
     installation, tmp_path, monkeypatch
 ):
     as_process()

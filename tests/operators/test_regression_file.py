@@ -5,7 +5,7 @@ from pathlib import Path
 from kube_actors.cli.operators.regression_file import write_regression_tests
 
 
-def test_generated_tests_are_replaced_unless_the_user_has_edited_them(tmp_path):
+def test_generated_regression_tests_are_overwritten_unless_the_user_has_edited_them(tmp_path):
     first = write_regression_tests("a = 1\n", tmp_path, Path())
     assert write_regression_tests("a = 2\n", tmp_path, Path()) == first
     edited = first.read_text() + "mine = 1\n"

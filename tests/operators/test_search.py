@@ -27,9 +27,7 @@ from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test, short_te
 
 
 @pytest.mark.system
-def test_the_first_injection_points_explored_cover_every_fault_type() -> (
-    None
-):
+def test_the_first_injection_points_explored_cover_every_fault_type() -> None:
     verdict = search(
         example_test("swallowed_conflict", fixed=True), explore=range(1, len(FAULTS) + 1)
     )

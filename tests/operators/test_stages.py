@@ -63,6 +63,6 @@ def test_the_judge_and_search_packages_contain_no_user_facing_sentences(folder):
     assert found == {}
 
 
-def test_the_checks_of_package_structure_detect_a_misplaced_violation_and_user_facing_text():
+def test_the_layering_checks_detect_a_misplaced_violation_and_misplaced_user_facing_text():
     tree = ast.parse('record.violate("alive", "it has ended too often")')
     assert (calls(tree, DECISIONS), sentences(tree)) == (["violate:1"], ["it has ended too often"])

@@ -115,7 +115,7 @@ api(MAPS), time.sleep(999)
     assert run_once(test, 0).log == '404  {"id": 7} 501\nunreachable unreachable\n'
 
 
-def test_exec_gets_the_scripted_streams_and_exit_code(folder: Path) -> None:
+def test_a_mocked_pod_exec_returns_the_configured_stdout_stderr_and_exit_code(folder: Path) -> None:
     text = "time.sleep(3), print(execute('psql', 'role')), time.sleep(999)"
     rules = [
         {"command": "psql *", "pod": "db-1", "stdout": "replica"},
@@ -144,7 +144,9 @@ def test_a_500_injected_into_a_mock_server_call_exposes_a_missing_retry(folder: 
         assert (record.happened, record.violations) == ({0}, {})
 
 
-def test_generated_mock_rules_cover_the_unmatched_calls_and_contain_no_secrets(folder: Path) -> None:
+def test_generated_mock_rules_cover_the_unmatched_calls_and_contain_no_secrets(
+    folder: Path,
+) -> None:
     text = """
 call("https://chat.test/hooks/hunter2-hunter2?key=1", b"{}"), call("http://localhost:8200/health")
 call("https://idp.test/users/1"), time.sleep(3), execute("login", "hunter2-hunter2")

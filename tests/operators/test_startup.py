@@ -116,7 +116,7 @@ def test_a_malformed_wait_step_is_rejected(folder: Path, step: str) -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_service_account_name_too_long_for_a_certificate_falls_back_to_its_token(folder):
+def test_a_service_account_whose_name_is_too_long_for_a_certificate_uses_its_token(folder):
     name = "node-maintenance-operator-controller-manager"
     account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name}}
     program = script(folder, "api('/api'), time.sleep(999)")

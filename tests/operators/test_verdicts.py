@@ -80,7 +80,7 @@ def test_a_slowly_polling_operator_sees_every_step_and_its_poll_period_is_learne
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_bug_after_leader_election_is_found_by_waiting_for_the_lease() -> None:
+def test_the_search_waits_out_the_leader_lease_to_find_a_bug_that_follows_a_restart() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         await client.apply(child(database, f"part-{uuid.uuid4().hex[:6]}"))
 
@@ -143,7 +143,7 @@ def test_late_write_that_also_happens_without_faults_is_not_a_finding() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_race_is_reported_without_blaming_a_fault() -> None:
+def test_a_race_in_the_operator_is_reported_as_a_race_and_not_blamed_on_a_fault() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         async def claim(owner: str) -> None:
             with suppress(StatusError):
@@ -160,7 +160,7 @@ def test_race_is_reported_without_blaming_a_fault() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_path_dependence_that_a_fault_reveals_is_reported_as_a_bug_that_needs_no_fault() -> None:
+def test_a_path_independence_bug_that_a_fault_reveals_is_not_blamed_on_that_fault() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         size = str(database["spec"]["size"])
         await client.apply(child(database, f"size-{size}"))
@@ -175,7 +175,9 @@ def test_path_dependence_that_a_fault_reveals_is_reported_as_a_bug_that_needs_no
 @pytest.mark.system
 @pytest.mark.parametrize("leaks", [False, True])
 @pytest.mark.usefixtures("no_workloads")
-def test_an_object_that_the_operator_creates_regardless_of_the_test_steps_is_not_a_leak(leaks: bool) -> None:
+def test_an_object_that_the_operator_creates_regardless_of_the_test_steps_is_not_a_leak(
+    leaks: bool,
+) -> None:
     def orphan(name: str) -> Object:
         return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
 
@@ -260,7 +262,7 @@ def test_an_operator_that_only_reads_passes_with_a_warning() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_search_injects_faults_even_after_fault_free_findings() -> None:
+def test_the_search_still_injects_faults_after_the_fault_free_run_has_findings() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         with suppress(StatusError):
             await client.create(child(database, "a", "Secret", stringData={"key": "long-enough"}))
@@ -274,7 +276,9 @@ def test_search_injects_faults_even_after_fault_free_findings() -> None:
 
 
 @pytest.mark.system
-def test_failed_connections_of_an_operator_script_are_recorded_with_their_targets(folder: Path) -> None:
+def test_failed_connections_of_an_operator_script_are_recorded_with_their_targets(
+    folder: Path,
+) -> None:
     (folder / "o.py").write_text(
         "import contextlib, socket\n"
         "for address in ('10.0.0.1', 443), ('127.0.0.1', 9), ('192.0.2.1', 9), ('database', 9):\n"
@@ -318,7 +322,7 @@ def test_logged_passwords_are_a_violation_but_a_logged_user_name_is_not() -> Non
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
 @pytest.mark.parametrize("logged", ["s3cr3t/xyzzy+1", "s3cr3t/other+1"])
-def test_a_quoted_secret_is_found_and_redacted(logged: str) -> None:
+def test_a_url_encoded_secret_in_the_operators_log_is_detected_and_redacted(logged: str) -> None:
     async def reconcile(client: Client, database: Object) -> None:
         await client.apply(child(database, "a", "Secret", stringData={"db": "s3cr3t/xyzzy+1"}))
         print(f"postgres://app:{urllib.parse.quote(logged, safe='')}@db")

@@ -73,7 +73,9 @@ def test_a_forked_run_has_the_same_outcome_as_a_run_from_boot(monkeypatch):
 
 @pytest.mark.anyio
 @pytest.mark.parametrize(("polls", "expected"), [("x.x..", None), ("x.xx", "x"), ("..", None)])
-async def test_settle_returns_when_no_problem_is_seen_for_the_stable_period_or_at_the_timeout(polls, expected):
+async def test_settle_returns_when_no_problem_is_seen_for_the_stable_period_or_at_the_timeout(
+    polls, expected
+):
     remaining = list(polls)
 
     async def problem():

@@ -15,7 +15,7 @@ def test_a_coalesced_timer_is_never_early_and_its_delay_is_bounded():
         assert 0 <= late_s <= min(length_s / 4, 0.5) + 1e-8
 
 
-def test_past_and_infinite_deadlines_are_not_rounded():
+def test_timer_coalescing_leaves_past_and_infinite_deadlines_unchanged():
     assert [coalesced(due_s, 5.1) for due_s in (0.3, 5.1, math.inf)] == [0.3, 5.1, math.inf]
 
 

@@ -42,7 +42,9 @@ def choose(tmp_path):
         ("generate = lambda: 1", "", "unique-ids"),
     ],
 )
-def test_the_workload_is_chosen_from_the_client_files_functions_and_the_model_option(source, model, workload, choose):
+def test_the_workload_is_chosen_from_the_client_files_functions_and_the_model_option(
+    source, model, workload, choose
+):
     assert choose(source, model) == workload
 
 
@@ -82,6 +84,8 @@ def test_client_functions_are_found_even_if_imported_from_a_package_or_assigned_
         (REGISTER, "none.py:Model", "none.py: no such file"),
     ],
 )
-def test_a_client_file_whose_functions_do_not_match_exactly_one_workload_is_rejected(source, model, message, choose):
+def test_a_client_file_whose_functions_do_not_match_exactly_one_workload_is_rejected(
+    source, model, message, choose
+):
     with pytest.raises(ValueError, match=message):
         choose(source, model)

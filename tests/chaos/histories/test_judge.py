@@ -100,7 +100,7 @@ def pods_history(*calls):
     return record(history="\n".join(map(json.dumps, events)))
 
 
-def test_a_history_logged_by_pods_is_not_judged_without_a_successful_read():
+def test_a_history_logged_by_pods_fails_as_uncheckable_if_no_read_succeeded():
     blind = pods_history(("write", 1, "ok", 1), ("read", None, "info", None))
     assert "was not judged" in conclude(evolve(PLAN, model="register"), blind).violation.text
 

@@ -247,7 +247,7 @@ class LosesOneKey(Store):
 
 @pytest.mark.parametrize("seed", range(2))
 @pytest.mark.parametrize("model", ["register", "list-append/read-committed"])
-async def test_the_loss_of_any_key_is_found_after_a_long_outage(model, seed):
+async def test_the_history_check_detects_a_single_lost_key_even_after_a_long_outage(model, seed):
     clients = clients_of(store := LosesOneKey(), model, seed)
     await clients.begin(60)
     assert (await run(clients, store, down_s=100))[0].anomaly is not None
@@ -347,7 +347,7 @@ async def test_clients_send_few_updates_to_standbys_but_do_final_reads_on_every_
     assert len(set(final.values())) == 1
 
 
-async def test_a_member_that_no_longer_answers_has_not_recovered():
+async def test_a_member_that_refuses_connections_after_the_faults_is_reported_as_not_recovered():
     clients = clients_of(store := WithDeadMember(), "register", connect=("address",))
     await clients.begin(60)
     *_, failure = await run(clients, store)

@@ -73,7 +73,9 @@ def test_an_outage_lists_exactly_the_faults_that_contributed_to_it(changes, need
 
 
 @pytest.mark.parametrize(("seconds", "cause"), [([10], kinds.EarlyStop()), ([150], None)])
-def test_failed_requests_are_blamed_on_a_stopping_pod_only_near_the_time_of_its_deletion(seconds, cause):
+def test_failed_requests_are_blamed_on_a_stopping_pod_only_near_the_time_of_its_deletion(
+    seconds, cause
+):
     found = application("ab")
     rollout = Hit(5, 5, faults.RolloutRestart(WEB), (WEB,))
     traffic = {SITE: failing(seconds, STOPPED, endpoints=2)}
@@ -159,7 +161,9 @@ def test_an_outage_without_a_cause_shows_its_failed_requests_and_new_log_errors(
         ("LicenseExpiresSoon", False),
     ],
 )
-def test_only_events_that_keep_a_pod_from_starting_are_reported_as_obstacles_to_recovery(reason, is_obstacle):
+def test_only_events_that_keep_a_pod_from_starting_are_used_to_explain_an_outage(
+    reason, is_obstacle
+):
     signal = Signal(WEB, "pod/default/web-0", reason, "", 0, math.inf)
     assert bool(find_obstacles(Record(0), [signal])) == is_obstacle
 
@@ -190,7 +194,9 @@ def test_a_suggested_fix_is_labelled_untried_until_a_run_has_tested_it():
 
 
 @pytest.mark.parametrize(("events", "advice"), [([], ""), ([event("Killing", KILLING, 40)], "own")])
-def test_a_fix_is_suggested_for_a_liveness_probe_that_fails_while_the_database_is_down(events, advice):
+def test_a_fix_is_suggested_for_a_liveness_probe_that_fails_while_the_database_is_down(
+    events, advice
+):
     result = conclude(PLAN, site_and_stores(range(11, 90), objects={"events": events}))
     (row,) = (row for row in chaos.worst_rows([result]) if row.weakness.subject == SITE)
     assert (bool(row.advice), advice in row.advice) == (bool(advice), True)

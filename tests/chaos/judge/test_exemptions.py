@@ -298,7 +298,9 @@ CASES = [
 
 
 @pytest.mark.parametrize(("name", "harmless", "bug", "failure"), CASES, ids=[c[0] for c in CASES])
-def test_an_exempted_false_alarm_passes_but_a_similar_real_bug_still_fails(name, harmless, bug, failure):
+def test_an_exempted_false_alarm_passes_but_a_similar_real_bug_still_fails(
+    name, harmless, bug, failure
+):
     result = conclude(*harmless)
     assert result.violation is None
     assert {each.exemption.name for each in exemptions_of([result])} == {name}

@@ -54,9 +54,7 @@ def limited(outage_s):
         "one fails",
     ],
 )
-def test_writes_are_read_back_until_the_reads_stay_correct_or_a_loss_persists(
-    rounds, left_s
-):
+def test_writes_are_read_back_until_the_reads_stay_correct_or_a_loss_persists(rounds, left_s):
     assert reads_left_s(REQUESTS, reads(*rounds)) == left_s
 
 
@@ -71,13 +69,15 @@ def test_writes_are_read_back_until_the_reads_stay_correct_or_a_loss_persists(
         (["ab !"] * 5, "a a", "unchecked-writes", "no final read from web-1"),
     ],
 )
-def test_a_write_that_is_missing_or_duplicated_on_a_ready_replica_is_a_violation(rounds, before, invariant, text):
+def test_a_write_that_is_missing_or_duplicated_on_a_ready_replica_is_a_violation(
+    rounds, before, invariant, text
+):
     found = conclude(PLAN, record(writes=reads(*rounds, before=before))).violation
     assert found.invariant == invariant
     assert text in found.text
 
 
-def test_lost_writes_are_listed_first_and_other_findings_are_kept():
+def test_lost_writes_are_reported_ahead_of_an_outage_violation_from_the_same_run():
     result = conclude(limited(1), record(writes=reads(*["a"] * 5), traffic=down(range(9))))
     assert [found.invariant for found in result.violations] == ["lost-writes", "max-outage"]
     assert "also max-outage, by service/default/web" in chaos.finding_of(result, "").details[0]
@@ -116,7 +116,7 @@ def test_a_container_exit_counts_as_a_crash_unless_an_injected_fault_accounts_fo
     assert [crash.seen_s for crash in crashes] == crashes_s
 
 
-def test_every_output_shows_a_crash_with_its_last_log_lines(tmp_path):
+def test_a_container_crash_is_shown_in_the_terminal_and_in_the_html_and_junit_reports(tmp_path):
     result = conclude(PLAN, record(exits=(ended(5, lines=("panic: \x1b[2Jno peer",)), ended(7))))
     line = "crashed: web-0/main exited with code 2 at 5 s"
     assert chaos.run_notes(result) == [line]

@@ -53,7 +53,9 @@ def test_events_caused_by_the_simulator_or_a_pause_fault_are_not_blamed_on_the_a
         ([], [10], [10]),
     ],
 )
-def test_a_restart_is_not_counted_as_a_crash_if_a_pause_fault_made_the_liveness_probe_fail(events, exits_s, crashes_s):
+def test_a_restart_is_not_counted_as_a_crash_if_a_pause_fault_made_the_liveness_probe_fail(
+    events, exits_s, crashes_s
+):
     found = record(objects={"events": events}, exits=tuple(map(ended, exits_s)))
     assert [crash.seen_s for crash in judge_run(PLAN, found).crashes] == crashes_s
 

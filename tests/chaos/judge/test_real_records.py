@@ -91,13 +91,13 @@ def test_a_replica_that_catches_up_late_passes_and_is_named_in_the_output():
     assert ("lagging-replica", "pod/default/shop-1") in [(e.name, s) for e, s in result.exempted]
 
 
-def test_a_replica_that_stays_empty_fails():
+def test_a_replica_that_stays_empty_after_a_restart_is_reported_as_losing_writes():
     found = conclude(*run("forgets")).violation
     assert found.invariant == "lost-writes"
     assert found.text.endswith("wrong on shop-1, right on shop-0, shop-2")
 
 
-def test_the_log_of_a_container_that_cannot_start_is_quoted():
+def test_a_recovery_violation_quotes_the_log_of_the_container_that_cannot_start():
     found = conclude(*run("fails")).violation
     assert found.invariant == "recovery"
     quote = (
@@ -137,7 +137,7 @@ def summary(verdict):
 
 
 @pytest.mark.parametrize("restart", ["catches up", "forgets", "fails"])
-def test_names_and_log_lines_do_not_change_a_verdict(restart):
+def test_renaming_workloads_or_adding_log_lines_does_not_change_a_verdict(restart):
     expected = summary(judge_run(*run(restart)))
     for seed in range(12):
         random = Random(seed)

@@ -34,7 +34,7 @@ NOTES = (
 )
 
 
-def test_sample_records_cover_every_type_of_problem_and_note():
+def test_the_test_fixtures_include_every_problem_type_and_note_type_of_a_record():
     assert set(map(type, PROBLEMS)) == set(get_args(records.Problem))
     assert set(map(type, NOTES)) == set(get_args(records.Note))
 

@@ -37,7 +37,9 @@ def table(lines):
     "language",
     [pytest.param(name, marks=pytest.mark.system(*row[0].split())) for name, row in ROWS.items()],
 )
-def test_each_kind_of_wait_lasts_as_long_with_time_skipping_as_in_real_time(language, tmp_path, monkeypatch):
+def test_each_kind_of_wait_lasts_as_long_with_time_skipping_as_in_real_time(
+    language, tmp_path, monkeypatch
+):
     needs, build, line, count = ROWS[language]
     directory = Path(find_program(needs.split()[0])).parent
     monkeypatch.chdir(tmp_path)
@@ -59,7 +61,7 @@ def test_each_kind_of_wait_lasts_as_long_with_time_skipping_as_in_real_time(lang
 
 
 @pytest.mark.system
-def test_a_timeout_does_not_fire_before_an_earlier_kernel_timer():
+def test_time_skipping_does_not_fire_a_timeout_before_an_earlier_kernel_timer():
     words = [sys.executable, "-S", f"{PROGRAMS}/kernel_timers.py.txt"]
     with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as real:
         lines, _ = skipped(f"subprocess.run({words})")

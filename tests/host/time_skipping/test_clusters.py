@@ -110,7 +110,7 @@ def test_container_probes_and_termination_work_with_time_skipping(tmp_path, monk
     assert "real time" not in done.stdout
 
 
-def test_virtual_time_and_skipped_time_exclude_each_other():
+def test_enabling_both_virtual_time_and_skip_idle_is_an_error():
     async def main():
         raise AssertionError("it ran")
 

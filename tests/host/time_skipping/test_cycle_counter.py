@@ -50,7 +50,7 @@ def table(lines):
 
 
 @pytest.mark.parametrize("options", ["-O0", "-O2 -s -no-pie -Wl,-z,noseparate-code"])
-def test_the_cycle_counter_measures_a_sleep_as_in_real_time(options):
+def test_the_cpu_cycle_counter_advances_across_a_skipped_sleep_as_it_does_in_real_time(options):
     build(*options.split())
     build("-DLIBRARY", "-shared", name="kept.so")
     for copy in ("real.so", "skipped.so"):
@@ -86,7 +86,9 @@ def test_an_execute_only_program_can_still_read_the_cycle_counter():
 
 
 @pytest.mark.system("go")
-def test_a_go_program_that_reads_the_cycle_counter_in_assembly_sees_the_skipped_time(tmp_path, monkeypatch):
+def test_a_go_program_that_reads_the_cycle_counter_in_assembly_sees_the_skipped_time(
+    tmp_path, monkeypatch
+):
     Path("go.mod").write_text("module cycles\n")
     Path("cycles_amd64.s").write_text(GO_ASSEMBLY)
     Path("main.go").write_text(GO)

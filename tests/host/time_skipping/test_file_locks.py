@@ -60,7 +60,7 @@ def beside_a_holder(holder, script, release_s=0.3):
     ("kind", "other_kind", "release_s"),
     [("flock", "POSIX", 2), ("POSIX", "flock", 0.3), ("OFD", "flock", 0.3)],
 )
-def test_a_timeout_does_not_fire_early_while_an_untraced_process_holds_the_lock(
+def test_time_is_not_skipped_while_waiting_for_a_file_lock_that_an_untraced_process_holds(
     kind, other_kind, release_s
 ):
     script = f"""
@@ -89,7 +89,7 @@ def test_time_skipping_stops_once_only_an_untraced_process_holds_the_lock():
     assert status.skipped_s > 90
 
 
-def test_a_timeout_does_not_fire_early_while_a_file_lease_is_being_broken():
+def test_time_is_not_skipped_while_a_file_lease_is_being_broken():
     holder = (
         "signal.signal(signal.SIGIO, signal.SIG_IGN)\n"
         "fcntl.fcntl(take('none'), fcntl.F_SETLEASE, fcntl.F_WRLCK)"
@@ -102,7 +102,7 @@ def test_a_timeout_does_not_fire_early_while_a_file_lease_is_being_broken():
     assert beside_a_holder(holder, script)[0] == ["0"]
 
 
-def test_waits_for_a_traced_lock_holder_are_skipped():
+def test_time_is_skipped_while_waiting_for_a_file_lock_that_a_traced_process_holds():
     script = """
         pairs = [("flock", "flock"), ("POSIX", "POSIX"), ("OFD", "OFD"), ("POSIX", "OFD")]
         for number, (held, wanted) in enumerate(pairs):

@@ -27,7 +27,7 @@ echo "$left"; grep kube-actors /proc/self/mounts
 
 @pytest.mark.system("ps")
 @pytest.mark.parametrize("network", ["loopback", "namespaces"])
-def test_fuse_volumes_work_on_skipped_time_and_a_killed_cluster_leaves_nothing(network):
+def test_fuse_volumes_work_with_time_skipping_and_are_cleaned_up_if_the_cluster_is_killed(network):
     if obstacle := skipping_obstacle() or FUSE.obstacle() or (os.geteuid() and "it takes root"):
         pytest.skip(obstacle)
     with tempfile.TemporaryDirectory(dir="/var/tmp") as home:

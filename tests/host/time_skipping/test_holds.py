@@ -40,7 +40,7 @@ print(child.returncode)
     ],
     ids=["a processor", "a disk", "forks", "two processes in turns", "Nagle's algorithm"],
 )
-def test_a_timeout_does_not_fire_early_while_a_process_is_working(work, tmp_path, monkeypatch):
+def test_time_is_not_skipped_while_a_child_process_is_working(work, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     lines, status = skipped(RACE.format(CHILD.format(work)))
     assert lines == ["0"]
@@ -78,7 +78,7 @@ def test_an_unsupported_kind_of_wait_prevents_time_skipping_and_is_reported():
 
 
 @pytest.mark.system("ip", "unshare")
-def test_a_timeout_does_not_fire_early_during_a_slow_kernel_request():
+def test_time_is_not_skipped_while_a_process_sleeps_inside_a_slow_netlink_request():
     """Deleting a link sleeps inside ``sendmsg`` until an RCU grace period has passed."""
     lines = "link add one type veth peer name two\nlink del one\n" * 10
     words = ["unshare", "--map-root-user", "--net", find_program("ip"), "-batch", "-"]

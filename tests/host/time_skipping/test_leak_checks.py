@@ -28,7 +28,7 @@ for more in ([], ["leak"]):
 
 
 @pytest.mark.system("gcc")
-def test_leak_sanitizer_gives_the_same_result_as_in_real_time(tmp_path, capsys):
+def test_leak_sanitizer_reports_the_same_leaks_with_time_skipping_as_in_real_time(tmp_path, capsys):
     program = str(tmp_path / "program")
     build = [find_program("gcc"), "-fsanitize=address", "-xc", "-", "-o", program, "-pthread"]
     subprocess.run(build, input=SOURCE, text=True, check=True)

@@ -95,5 +95,5 @@ def test_tcp_timers_fire_at_the_same_times_as_in_real_time(case):
 @pytest.mark.parametrize(
     ("after_s", "expected_s"), [(0, 1), (1, 3), (6, 7), (127, 247), (250, 367)]
 )
-def test_retransmissions_back_off_up_to_two_minutes(after_s, expected_s):
+def test_the_tcp_retransmission_interval_backs_off_to_at_most_two_minutes(after_s, expected_s):
     assert next_retry_ns(0, 10**9, after_s * 10**9) == expected_s * 10**9

@@ -133,7 +133,7 @@ def test_limits_that_just_suffice_leave_the_search_complete() -> None:
     assert not explore(Grid, 3, limits=Limits(states=15)).complete
 
 
-def test_an_interrupt_keeps_the_result_so_far() -> None:
+def test_an_interrupted_search_returns_its_partial_result() -> None:
     def poll(progress: Progress) -> None:
         if progress.states > 300:
             raise KeyboardInterrupt

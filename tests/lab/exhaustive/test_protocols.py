@@ -62,14 +62,16 @@ def test_search_bounds_determine_which_message_delivery_orders_are_explored(
         assert Stepper.replay(result.examples[word] or "").node(2).received == word
 
 
-def test_crash_loses_writes_only_with_slow_disks() -> None:
+def test_a_crash_loses_writes_only_if_slow_disks_are_enabled() -> None:
     bounds = Bounds(requests=0, crashes=1, ordered=True)
     assert explore(Watched, 2, bounds=bounds).examples["b"] is None
     assert explore(Watched, 2, bounds=bounds, slow_disks=True).examples["b"]
 
 
 @pytest.mark.parametrize(("name", "options"), [("raft", PLAIN_RAFT), ("multi-paxos", {})])
-def test_the_search_reaches_the_same_node_states_as_a_brute_force_enumeration(name: str, options: Any) -> None:
+def test_the_search_reaches_the_same_node_states_as_a_brute_force_enumeration(
+    name: str, options: Any
+) -> None:
     def key(nodes: Sequence[Any]) -> Any:
         return tuple(freeze(vars(node)) for node in nodes)
 

@@ -39,7 +39,7 @@ class Unreplicated(Node):
 
 
 @pytest.mark.parametrize("deepen", [False, True])
-def test_default_bounds_find_a_stale_read(deepen: bool) -> None:
+def test_a_search_with_the_default_bounds_finds_a_stale_read(deepen: bool) -> None:
     assert explore(Unreplicated, deepen=deepen).counterexample_notes == ("write 1 1", "read 2")
     assert explore(Unreplicated, bounds=Bounds()).passed
 
@@ -69,7 +69,9 @@ def test_agreement_is_checked_within_one_execution_and_not_across_explored_execu
     assert explore(Logged, 1, bounds=Bounds(requests=3)).passed
 
 
-def test_violation_that_comes_from_a_global_variable_is_an_error(tmp_path: Path) -> None:
+def test_a_violation_caused_by_a_global_variable_is_reported_as_an_error_in_the_protocol(
+    tmp_path: Path,
+) -> None:
     (tmp_path / "mine.py").write_text(
         "from kube_actors.lab import Node\n"
         "VALUES = {}\n"
@@ -93,7 +95,9 @@ def test_iterative_deepening_postpones_bounds_whose_state_space_explodes() -> No
     assert any(covers(bounds, evolve(STALE_READ, requests=3, crashes=1)) for bounds in completed)
 
 
-def test_iterative_deepening_raises_the_timeout_bound_even_if_other_bounds_cost_fewer_states() -> None:
+def test_iterative_deepening_raises_the_timeout_bound_even_if_other_bounds_cost_fewer_states() -> (
+    None
+):
     deepening = Deepening(evolve(STALE_READ, timeouts=1), [])
     other_states = 0
     while True:
@@ -135,7 +139,7 @@ def test_random_walks_and_exhaustive_search_compute_the_same_successors() -> Non
         state = random.choice(list(steps.values()))
 
 
-def test_walks_are_seeded_and_their_counterexample_is_shrunk() -> None:
+def test_random_walks_are_reproducible_from_a_seed_and_shrink_their_counterexample() -> None:
     name = "two-phase-commit/commits-on-majority"
     first, second = (explore(name, walks=5_000, seed=1) for _ in range(2))
     assert (first.walks, first.counterexample) == (second.walks, second.counterexample)

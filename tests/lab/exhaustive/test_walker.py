@@ -42,7 +42,7 @@ def test_a_random_walk_respects_its_bounds_and_reaches_the_same_state_as_the_ste
 
 @pytest.mark.system
 @pytest.mark.parametrize("name", ["abd/no-recovery", "multi-paxos/forgets-accepted"])
-def test_walks_find_state_that_a_node_fails_to_persist(name):
+def test_random_walks_find_a_bug_in_which_a_node_fails_to_persist_its_state(name):
     result = explore(name, walks=300)
     assert result.found_by_walk
     assert any(note.startswith("restart") for note in result.counterexample_notes)

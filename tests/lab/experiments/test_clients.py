@@ -103,7 +103,7 @@ def test_clients_that_could_never_send_a_request_count_as_never_served() -> None
     assert opened.failed_requests == "3 of 3 clients never served; 100 % unanswered"
 
 
-def test_client_that_waits_for_half_of_the_run_has_half_the_availability() -> None:
+def test_a_client_stalled_for_half_of_the_run_has_50_percent_availability() -> None:
     faults = [{"at_s": 1.99, "fault": "pause", "targets": ["node/2"]}]
     (row,) = run(Server, faults=faults).rows
     assert [client.availability for client in row.clients] == [100, 50, 100]
@@ -136,7 +136,9 @@ QUEUE = {"nodes": 1, "latency_ms": 0, "cpu_ms": 10}
 
 
 @pytest.mark.parametrize("load", [0.3, 0.7])
-def test_open_loop_latency_matches_the_formula_for_a_queue_with_constant_service_time(load: float) -> None:
+def test_open_loop_latency_matches_the_formula_for_a_queue_with_constant_service_time(
+    load: float,
+) -> None:
     (row,) = run(Server, **QUEUE, rate_per_s=100 * load, duration_s=150).rows
     pollaczek_khinchine_ms = 10 * (1 + load / (2 * (1 - load)))
     assert value(row, "latency_ms") == pytest.approx(pollaczek_khinchine_ms, rel=0.05)
@@ -168,7 +170,7 @@ def test_invalid_open_loop_settings_are_rejected(settings: dict[str, Any], messa
         run(Server, **settings)
 
 
-def test_error_for_a_history_too_hard_to_check_names_the_request_rate(
+def test_the_error_for_a_history_too_expensive_to_check_names_the_request_rate(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("kube_actors.workloads.linearizable.CHECK_STEPS_MAX", 1)

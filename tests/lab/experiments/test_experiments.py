@@ -54,7 +54,7 @@ def test_message_count_and_cpu_bound_throughput_match_their_formulas() -> None:
     assert busy["throughput_per_s"] == pytest.approx(3 * 200 / 9, rel=0.1)
 
 
-def test_election_time_is_measured_from_the_fault_and_absent_without_a_quorum() -> None:
+def test_election_time_is_measured_from_the_fault_and_is_none_if_no_quorum_remains() -> None:
     def kill(*targets: str) -> dict[str, Any]:
         return {"faults": [{"at_s": 1.5, "fault": "kill", "targets": list(targets)}]}
 
@@ -168,7 +168,9 @@ def test_wan_election_times_are_within_ten_percent_of_the_published_means() -> N
 
 
 @pytest.mark.soak
-def test_wan_election_times_match_the_published_means_with_fresh_random_seeds(first_seed: int) -> None:
+def test_wan_election_times_match_the_published_means_with_fresh_random_seeds(
+    first_seed: int,
+) -> None:
     assert_published_wan_means(range(first_seed, first_seed + 10_000))
 
 

@@ -122,7 +122,9 @@ def test_a_leader_that_keeps_serving_with_a_small_quorum_does_not_count_as_an_el
 
 
 @pytest.mark.system
-def test_table_and_plot_label_a_protocol_that_never_served_a_request_or_elected_a_leader(tmp_path: Path) -> None:
+def test_table_and_plot_label_a_protocol_that_never_served_a_request_or_elected_a_leader(
+    tmp_path: Path,
+) -> None:
     # The first reply of Echo is on its way when the warm-up ends and the nodes stop.
     results = run(
         Echo,

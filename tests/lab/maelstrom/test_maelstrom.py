@@ -19,7 +19,9 @@ from tests.lab.maelstrom import maelstrom_node, maelstrom_workload_node
 NODE = [sys.executable, "-I", "-S", maelstrom_node.__file__]
 
 
-def test_a_maelstrom_store_kept_on_one_node_stays_linearizable_under_a_partition_and_a_kill(tmp_path):
+def test_a_maelstrom_store_kept_on_one_node_stays_linearizable_under_a_partition_and_a_kill(
+    tmp_path,
+):
     faults = [
         Entry(at_s=0, fault=Partition([["node/3"]])),
         Entry(at_s=0.3, fault=Kill("node/2"), for_s=0.2),
@@ -67,7 +69,7 @@ def test_node_that_fails_to_start_or_prints_garbage_raises_a_descriptive_error(
         run_maelstrom(command, 0, Schedule(), Setup(), tmp_path)
 
 
-def test_generated_faults_are_supported_and_disk_faults_are_not(tmp_path):
+def test_maelstrom_runs_use_only_process_and_network_faults_and_reject_disk_faults(tmp_path):
     for seed in range(20):
         entries = maelstrom_schedule(seed, Setup(duration_s=30)).entries
         assert all(entry.end_s <= 30 and "leader" not in str(entry) for entry in entries)
@@ -86,7 +88,7 @@ def test_generated_faults_are_supported_and_disk_faults_are_not(tmp_path):
         ("write", 0, [], []),
     ],
 )
-def test_indefinite_error_leaves_the_outcome_of_a_request_unknown(
+def test_an_indefinite_maelstrom_error_leaves_the_outcome_of_a_request_unknown(
     function, code, replies, rejections
 ):
     out = Effects(Random(0))
@@ -144,7 +146,7 @@ def test_kv_services_give_exactly_their_consistency_guarantees(
     assert len(set(settled[30:])) == 1
 
 
-def test_a_service_answers_with_maelstroms_error_codes():
+def test_the_lin_kv_service_returns_maelstroms_error_codes():
     service = new_services(Random(0))["lin-kv"]
     cas = {"type": "cas", "key": 1, "from": 1, "to": 2}
     creating = cas | {"create_if_not_exists": True}

@@ -27,7 +27,9 @@ def test_known_failing_steps_break_the_flawed_protocol_but_not_the_correct_proto
 @pytest.mark.parametrize(
     "path", sorted(Path(__file__).with_name("found").glob("*.json")), ids=lambda path: path.stem
 )
-def test_a_saved_failing_schedule_breaks_the_flawed_protocol_but_not_the_correct_protocol(path) -> None:
+def test_a_saved_failing_schedule_breaks_the_flawed_protocol_but_not_the_correct_protocol(
+    path,
+) -> None:
     name, seed = path.stem.split("-")
     (bug,) = (bug for bug in (*BUGS, *bugs("tuning"), *bugs("held_out")) if bug.__name__ == name)
     arguments = (int(seed), Schedule.read(path), Setup())

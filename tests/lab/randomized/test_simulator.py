@@ -89,12 +89,12 @@ def test_network_fault_affects_exactly_its_links(fault: Fault, received: tuple[i
     assert tuple(map(len, links)) == received
 
 
-def test_a_healed_delay_does_not_hold_back_an_ordered_link() -> None:
+def test_messages_on_an_ordered_link_stop_being_held_back_when_a_delay_fault_ends() -> None:
     delays_s = seen("from 2", faults.Delay("node/1", 100), setup=evolve(QUIET, ordered=True))
     assert delays_s[10:] == [round(0.95 - n / 10, 3) for n in range(10)] + [0.01] * 10
 
 
-def test_delays_add_up_and_end() -> None:
+def test_overlapping_delay_faults_add_up_and_stop_applying_when_they_end() -> None:
     delay = faults.Delay("node/1", 0.02)
     assert seen("from 2", delay, delay) == [0.01] * 10 + [0.05] * 10 + [0.01] * 10
     assert max(seen("from 2", faults.Reorder("node/1", 1))) > 0.02
@@ -212,7 +212,9 @@ class Misuser(Node):
         ("returns", "returned list"),
     ],
 )
-def test_api_misuse_in_a_handler_is_reported_with_the_handlers_source_line(mistake: str, message: str) -> None:
+def test_api_misuse_in_a_handler_is_reported_with_the_handlers_source_line(
+    mistake: str, message: str
+) -> None:
     line = Misuser.on_request.__code__.co_firstlineno
     with pytest.raises(LabError, match=f"test_simulator.py:{line}: Misuser.on_request.*{message}"):
         run_seeds(load_protocol(Misuser, {"mistake": mistake}), [0], Setup(duration_s=1))
@@ -257,7 +259,7 @@ def test_a_user_invariant_violation_is_reported_with_a_shrunk_fault_schedule() -
         ("raft --schedule -", "the targets are node/1 to node/3"),
     ],
 )
-def test_bad_argument_exits_with_2(arguments: str, message: str) -> None:
+def test_lab_run_exits_with_code_2_on_a_bad_argument(arguments: str, message: str) -> None:
     schedule = Schedule([Entry(1, faults.Kill("node/4"))]).to_text()
     result = CliRunner().invoke(main, ["lab", "run", *arguments.split()], schedule)
     assert (result.exit_code, message in result.output) == (2, True), result.output

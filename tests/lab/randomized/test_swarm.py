@@ -65,7 +65,9 @@ def mix_of(seed: int, setup: Setup, vary: Sequence[str] = ()) -> Mix:
 
 
 @pytest.mark.parametrize("tick_s", [0.001, 0.5])
-def test_calibration_measures_a_protocols_timeout_as_its_failover_time_and_not_its_tick(tick_s: float) -> None:
+def test_calibration_measures_a_protocols_timeout_as_its_failover_time_and_not_its_tick(
+    tick_s: float,
+) -> None:
     profile = calibrate(load_protocol("raft", {"tick_s": tick_s}), Setup())
     assert 9 <= profile.timeout_s / tick_s <= 30
     assert "VoteReply" in profile.acknowledgements
@@ -147,7 +149,9 @@ def test_quorum_rotation_without_partitions_restarts_one_node_at_a_time() -> Non
 
 
 @pytest.mark.parametrize(("name", "kinds"), [("epaxos", ("commit",)), ("abd", ())])
-def test_calibration_identifies_the_message_types_that_announce_a_decided_value(name, kinds) -> None:
+def test_calibration_identifies_the_message_types_that_announce_a_decided_value(
+    name, kinds
+) -> None:
     assert calibrate(load_protocol(name), Setup()).announcements == kinds
 
 
@@ -165,7 +169,7 @@ def test_the_share_of_cas_requests_is_randomized_unless_it_is_set_or_cas_is_unsu
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_schedule_file_repeats_a_generated_run(seed: int) -> None:
+def test_a_saved_schedule_file_reproduces_a_generated_run(seed: int) -> None:
     setup = Setup(duration_s=2.5)
     trial = run_mix(PAXOS, seed, mix_of(seed, setup), setup)
     assert faults_of(trial.schedule)
@@ -188,7 +192,7 @@ def test_the_stepper_replays_a_run_with_duplicates_power_loss_and_membership_cha
         assert len(group.node(node).raft.config_state.learners) == 1
 
 
-def test_every_kind_of_request_must_complete_after_the_faults() -> None:
+def test_a_request_type_that_no_longer_completes_after_the_faults_violates_progress() -> None:
     def violation(node: type[Node]) -> str:
         finding = run_seeds(
             load_protocol(node), [0], SINGLE_NODE, faults=["crash"], shrink_s=0

@@ -13,7 +13,9 @@ NAMES = ("raft", "viewstamped", "multi-paxos", "abd")
 @pytest.mark.system
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("name", NAMES)
-def test_replaying_a_seeded_run_in_the_stepper_gives_the_same_node_statuses(name: str, seed: int) -> None:
+def test_replaying_a_seeded_run_in_the_stepper_gives_the_same_node_statuses(
+    name: str, seed: int
+) -> None:
     check_replay(name, seed)
 
 

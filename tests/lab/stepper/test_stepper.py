@@ -127,7 +127,9 @@ def test_random_steps_can_be_undone_and_replayed(name: str, tmp_path: Path) -> N
         ("lose-records 1 1", "must be down"),
     ],
 )
-def test_an_impossible_step_is_explained_and_changes_nothing(step: str, message: str) -> None:
+def test_an_impossible_step_raises_an_error_and_leaves_the_stepper_unchanged(
+    step: str, message: str
+) -> None:
     group = Stepper("raft")
     group.crash(3)
     before = group.moment

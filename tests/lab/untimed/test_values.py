@@ -101,7 +101,7 @@ def test_show_omits_default_field_values_and_memory_addresses() -> None:
 
 @pytest.mark.parametrize("base", [list, dict, set, deque])
 @pytest.mark.parametrize("body", [{}, {"__slots__": ("first",)}])
-def test_attributes_of_a_container_subclass_are_copied_and_compared(base, body):
+def test_clone_and_freeze_include_the_attributes_of_a_container_subclass(base, body):
     kind = type("Votes", (base,), body)
     one, same, other = kind(), kind(), kind()
     one.first, same.first, other.first = 1, 1, 2

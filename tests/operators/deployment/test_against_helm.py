@@ -49,7 +49,7 @@ def by_name(objects):
     return {obj["metadata"]["name"]: obj["data"] for obj in objects if obj}
 
 
-def test_local_dependencies_render_as_after_helm_dependency_build(tmp_path):
+def test_local_chart_dependencies_render_the_same_as_after_helm_dependency_build(tmp_path):
     data = {"a.sql": "", "b.bak": "", "docs/c.md": ""}
     write_chart(tmp_path / "base", files=data)
     needs_base = [local("base", name="base")]
@@ -66,7 +66,7 @@ def test_local_dependencies_render_as_after_helm_dependency_build(tmp_path):
     assert ours == by_name(yaml.safe_load_all(run_helm("template", app)))
 
 
-def test_a_local_chart_dependency_renders_without_a_version_and_if_helmignore_has_tgz(tmp_path):
+def test_a_local_chart_dependency_renders_even_if_helmignore_excludes_tgz_files(tmp_path):
     write_chart(tmp_path / "db")
     app = write_chart(tmp_path / "app", [local("db", version="")], {".helmignore": "*.tgz\r\n"})
     assert "db-1.0.0" in by_name(render(app))
@@ -82,7 +82,9 @@ def test_a_chart_archive_is_not_mistaken_for_a_dependency_whose_name_is_a_prefix
 
 
 @pytest.mark.parametrize("source", ["pipe", "stdin", 'a,"b".yaml'])
-def test_helm_values_from_every_source_reach_every_helm_call(source, tmp_path, monkeypatch):
+def test_helm_values_from_a_file_pipe_or_stdin_survive_repeated_rendering(
+    source, tmp_path, monkeypatch
+):
     template = "{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Values.name }} }, data: {}}"
     app = write_chart(tmp_path / "app", files={"templates/named.yaml": template})
     read_end, write_end = os.pipe()

@@ -88,7 +88,7 @@ def test_an_operator_process_sees_updates_to_a_mounted_secret_and_has_a_private_
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_step_is_retried_while_the_operators_webhook_is_down() -> None:
+def test_a_test_step_is_retried_while_the_operators_webhook_is_down() -> None:
     record = run(Program(OPERATOR), rendered(), InjectionPoint("kill:operator", 1), expect=EXPECTED)
     assert (record.violations, record.happened) == ({}, {0})
 
@@ -119,7 +119,7 @@ def test_a_test_step_that_the_operators_webhook_denies_is_a_usage_error() -> Non
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_verb_missing_from_the_role_is_a_finding() -> None:
+def test_a_verb_missing_from_the_operators_rbac_role_is_a_finding() -> None:
     objects = rendered()
     objects["Role"]["rules"][1]["verbs"] = ["get"]
     assert "is forbidden" in run(Program(OPERATOR), objects).violations["progress"].text

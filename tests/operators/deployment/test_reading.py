@@ -27,7 +27,9 @@ def workload(name: str, *containers: str, **spec: Any) -> dict[str, Any]:
 
 @pytest.mark.system("helm")
 @pytest.mark.usefixtures("helm")
-def test_a_chart_is_rendered_with_its_values_and_gets_a_certificate(tmp_path: Path) -> None:
+def test_a_chart_is_rendered_with_the_given_values_and_its_webhook_gets_a_certificate(
+    tmp_path: Path,
+) -> None:
     values = tmp_path / "my values.yaml"
     values.write_text("greeting: from-file\nverbs: [get]\n")
     deployment = read_deployment(CHART, namespace="ops", values=[values], settings=["verbs={list}"])
@@ -128,7 +130,7 @@ def test_webhooks_served_by_a_workload_other_than_the_operator_are_not_installed
         ([{**workload("a"), "spec": None}], {}, "Deployment a has no container"),
     ],
 )
-def test_ambiguous_or_invalid_deployment_is_rejected(
+def test_ambiguous_or_invalid_operator_manifests_are_rejected(
     objects: Any, options: Any, message: str
 ) -> None:
     with pytest.raises(ValueError, match=message):
@@ -158,7 +160,7 @@ def test_program_arguments_exclude_wrappers_interpreter_and_script(
     assert program_arguments(shlex.split(command), shlex.split(args)) == shlex.split(expected)
 
 
-def test_an_unknown_field_is_dropped_with_a_note() -> None:
+def test_an_unknown_field_in_the_operators_manifests_is_dropped_with_a_note() -> None:
     deployment = read_deployment([workload("a", restart="always")])
     assert "restart" not in deployment.objects[-1]["spec"]["template"]["spec"]
     assert [note.rpartition(": ")[2] for note in deployment.notes] == ["spec.template.spec.restart"]
@@ -171,7 +173,7 @@ def test_a_trailing_separator_or_comment_in_a_shell_command_does_not_hide_its_ar
     assert program_arguments(["sh", "-c"], [f"true; exec operator --flag{end}"], {}) == ["--flag"]
 
 
-def test_a_shell_expands_the_containers_variables() -> None:
+def test_environment_variables_are_expanded_in_a_containers_shell_command() -> None:
     line = "kopf run x.py -n \"$NS\" --id=${ID:-one} $UNSET '$NS'"
     assert program_arguments(["sh", "-c"], [line], {"NS": "a"}) == ["-n", "a", "--id=one", "$NS"]
 

@@ -21,7 +21,7 @@ metadata: {name: migrate, annotations: {helm.sh/hook: "pre-install, pre-upgrade"
 
 
 @pytest.mark.system("helm")
-def test_a_chart_is_rendered_without_removed_api_versions_and_its_hook_is_named_in_a_note(
+def test_a_chart_is_rendered_with_current_api_versions_and_warns_that_its_hook_is_not_run(
     tmp_path, monkeypatch
 ):
     monkeypatch.setenv("PATH", str(Path(HELM).parent), prepend=os.pathsep)

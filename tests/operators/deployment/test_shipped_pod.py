@@ -75,7 +75,9 @@ def warning(*objects: Any) -> str:
         ),
     ],
 )
-def test_an_operator_pod_that_could_not_start_gets_a_warning_with_the_reason(objects: Any, reason: str) -> None:
+def test_an_operator_pod_that_could_not_start_gets_a_warning_with_the_reason(
+    objects: Any, reason: str
+) -> None:
     assert reason in warning(*objects)
 
 

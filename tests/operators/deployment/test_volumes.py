@@ -82,7 +82,7 @@ def test_verdict_names_the_ignored_files_if_they_are_all_that_the_operator_wrote
 
 
 @pytest.mark.parametrize(("is_process", "unseen"), [(False, ["/tmp"]), (True, ["/tmp", "/usr"])])
-def test_a_volume_is_not_mounted_over_an_existing_directory_of_the_machine(
+def test_a_pod_volume_is_not_mounted_over_an_existing_directory_of_the_host(
     monkeypatch: pytest.MonkeyPatch, is_process: bool, unseen: list[str]
 ) -> None:
     monkeypatch.setattr("os.path.isdir", lambda path: path == "/usr")

@@ -59,7 +59,7 @@ def roles(*resources):
         ("no-args", True, {}, True),
     ],
 )
-def test_discovery_generates_only_the_inputs_that_a_user_would_supply(
+def test_discovery_generates_inputs_that_a_user_would_supply_but_not_missing_chart_parts(
     option, value, container, is_allowed
 ):
     repository({"README.md": "kubectl create secret generic login\nThe settings are simple."})

@@ -125,7 +125,7 @@ def run(*words: str) -> tuple[int, str]:
         ),
     ],
 )
-def test_program_is_discovered_from_the_containers_command(
+def test_discovery_finds_the_operator_program_from_the_containers_command(
     files: dict[str, str], container: Any, expected: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(shutil, "which", str)
@@ -295,7 +295,7 @@ def test_samples_are_found_in_templates_scripts_and_tests(name: str, text: str) 
     assert (json.loads(str(sample.value))["spec"], name in sample.reason) == ({"size": 1}, True)
 
 
-def test_a_sample_that_a_kustomization_lists_is_ranked_first() -> None:
+def test_discovery_prefers_the_sample_resource_that_a_kustomization_lists() -> None:
     files = {f"config/samples/{name}.yaml": json.dumps(widget(size=1)) for name in "ab"}
     listing = {"config/samples/kustomization.yaml": "resources:\n- b.yaml\n"}
     repository({"h.py": HANDLERS, **files, **listing})
@@ -368,7 +368,7 @@ api(MAPS, {"metadata": {"name": "done"}}), time.sleep(9999)
     )
 
 
-def test_the_entry_points_of_other_images_are_not_candidates() -> None:
+def test_discovery_ignores_the_entry_points_of_images_other_than_the_operators() -> None:
     image = "FROM a\nCOPY main.py /\nCMD python /main.py"
     files = {"Dockerfile": image, "main.py": "import kubernetes"}
     folders = ("agent", "shop_operator")
@@ -397,7 +397,7 @@ def test_discovery_generates_a_rollout_as_input_for_an_operator_that_watches_pod
     assert (rollout["metadata"]["namespace"], last.wait_s) == ("shop", 1200)
 
 
-def test_an_operator_that_watches_nodes_is_also_given_a_new_node() -> None:
+def test_discovery_generates_a_new_node_as_input_for_an_operator_that_watches_nodes() -> None:
     seen = Observation(served_kinds([]), [Watch("", "nodes")], "default")
     first, *_, last = Candidates({}).inputs.built_in(seen)
     assert [each.main["metadata"]["name"] for each in (first, last)] == ["node-1", "sample"]
@@ -430,7 +430,7 @@ def test_discovery_saves_a_config_template_if_the_operator_does_no_work() -> Non
         ({"metadata": {"labels": {"a": "b"}}}, Grade.WORKS),
     ],
 )
-def test_finalizers_and_kopf_annotations_do_not_count_as_real_work(
+def test_writing_only_finalizers_or_kopf_annotations_does_not_count_as_operator_work(
     change: dict[str, Any], grade: Grade
 ) -> None:
     key = Key("example.com", "widgets", "default", "a")

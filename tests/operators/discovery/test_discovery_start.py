@@ -62,7 +62,7 @@ def test_programs_in_other_languages_are_found(files, expected, monkeypatch):
     assert discovered_options()[2:-2] == expected
 
 
-def test_a_jar_is_found_once_it_is_built():
+def test_discovery_finds_a_java_operators_jar_once_it_is_built():
     repository({"pom.xml": "io.fabric8", "target/a.jar": ""})
     with pytest.raises(NotDiscovered, match="mvn package"):
         discovered_options()
@@ -164,7 +164,7 @@ def test_discovery_uses_an_example_deployment_that_runs_the_projects_own_image()
         ("error: the following arguments are required: -p/--port", ["--port=8080"]),
     ],
 )
-def test_arguments_are_read_from_a_usage_message(usage, words):
+def test_discovery_reads_missing_arguments_from_the_programs_usage_message(usage, words):
     assert [each.value for each in repairs.missing_arguments(usage)] == words
 
 

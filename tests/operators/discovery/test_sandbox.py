@@ -64,7 +64,7 @@ def stack():
         ({"a.py": CLIENT, "setup.cfg": "uninstall-operator = a:b\noperator = a:c"}, ["operator"]),
     ],
 )
-def test_discovery_considers_only_watch_or_poll_loops_and_scripts_declared_as_operators(
+def test_discovery_considers_only_programs_that_watch_poll_or_are_declared_as_operators(
     files, expected
 ):
     repository(files)
@@ -83,7 +83,7 @@ def test_discovery_considers_only_watch_or_poll_loops_and_scripts_declared_as_op
         ('error: secrets "db" not found', ""),
     ],
 )
-def test_a_missing_dependency_is_named(failure, name):
+def test_discovery_names_the_missing_dependency_of_a_program_that_fails_to_start(failure, name):
     repository({"src/shop/a.py": ""})
     assert missing_dependency(failure, Repository()) == name
 
@@ -247,7 +247,7 @@ def test_symlinks_and_file_modes_that_a_recorded_client_creates_are_kept(record,
     assert os.readlink(home / ".kube/link") == "absent"
 
 
-def test_kube_directory_changes_from_another_terminal_survive_a_recording(record, home):
+def test_changes_to_the_kube_directory_made_elsewhere_during_a_recording_are_kept(record, home):
     with record("true"):
         (home / ".kube/keys/old").unlink()
         (home / ".kube/keys").rmdir()

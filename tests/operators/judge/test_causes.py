@@ -70,7 +70,9 @@ def test_runs_with_the_same_symptom_share_a_cause_unless_their_exceptions_differ
 @pytest.mark.parametrize(
     ("line", "codes", "same"), [(141, [409], True), (160, [409], False), (141, [409, 201], False)]
 )
-def test_runs_that_abandon_a_write_at_the_same_source_line_share_a_cause(line, codes, same):
+def test_failures_are_grouped_if_the_operator_gives_up_a_write_at_the_same_source_line(
+    line, codes, same
+):
     def run(fault, line, codes):
         finding = failed(fault, "pods", f"E1231 19:46:01.75  39 main.go:{line}] cannot create")
         writes = (Traced(at_s=1, verb="create", resource="pods", code=code) for code in codes)
@@ -81,7 +83,9 @@ def test_runs_that_abandon_a_write_at_the_same_source_line_share_a_cause(line, c
 
 
 @pytest.mark.parametrize(("secret", "same"), [("a", True), ("b", True), ("c", False)])
-def test_secret_leaks_are_grouped_into_one_finding_if_they_share_a_secret_or_a_log_line(secret, same):
+def test_secret_leaks_are_grouped_into_one_finding_if_they_share_a_secret_or_a_log_line(
+    secret, same
+):
     def leak(key, *secrets):
         logged = tuple(SecretValue(key, Key("", "secrets", "n", name)) for name in secrets)
         record = Record(0)
@@ -164,7 +168,9 @@ def test_a_stuck_deletion_and_the_failed_recreation_of_that_object_are_one_findi
 
 
 @pytest.mark.parametrize(("path", "index"), [(".data.size", 0), (".data.colour", 1)])
-def test_failing_to_apply_a_fields_change_and_failing_to_apply_its_removal_are_one_finding(path, index):
+def test_failing_to_apply_a_fields_change_and_failing_to_apply_its_removal_are_one_finding(
+    path, index
+):
     def stale(path, expected):
         record = Record(0)
         record.violate("path-independence", "differs")

@@ -58,7 +58,9 @@ def test_objects_owned_by_an_object_with_a_generated_name_are_compared_in_full(s
     ]
 
 
-def test_objects_with_the_same_generate_name_are_paired_across_runs_by_owner_and_similarity() -> None:
+def test_objects_with_the_same_generate_name_are_paired_across_runs_by_owner_and_similarity() -> (
+    None
+):
     def jobs(*owners_and_data: tuple[str, str]) -> Record:
         job_objects = (
             obj("jobs", f"job-{number}", owner, {"generateName": "job-"}, data=data)
@@ -78,7 +80,9 @@ def test_objects_with_the_same_generate_name_are_paired_across_runs_by_owner_and
     ("item", "compared"),
     [("[2026-01-01 00:00:07,123| INFO] Deploying", False), ("backup-2026-01-01T00:00:07Z", True)],
 )
-def test_list_lengths_are_compared_between_runs_unless_the_list_holds_log_lines(item: str, compared: bool) -> None:
+def test_list_lengths_are_compared_between_runs_unless_the_list_holds_log_lines(
+    item: str, compared: bool
+) -> None:
     short, long = (run(obj("widgets", "a", status={"past": [item] * number})) for number in (1, 2))
     assert bool(differences(Mask(), long, short)) == compared
 
@@ -125,7 +129,9 @@ def test_annotation_differences_are_listed_last_and_omit_kopfs_last_handled_conf
         ("at 2026-01-01T00:00:00Z by a", "at 2026-01-01T00:00:00Z by b", False),
     ],
 )
-def test_times_in_a_secret_are_masked_before_hashing(one: str, other: str, equal: bool) -> None:
+def test_timestamps_in_a_secret_are_masked_before_its_values_are_hashed(
+    one: str, other: str, equal: bool
+) -> None:
     first, second = (
         redact_secret(
             {"metadata": {"annotations": {"a": text}}, "data": {"a": b64encode(text.encode())}}
@@ -140,7 +146,9 @@ def test_times_in_a_secret_are_masked_before_hashing(one: str, other: str, equal
     ("times_s", "masked"),
     [((10, 20, 30, 40, 50), True), ((8, 16, 32), True), ((1, 2, 3), False), ((1, 1.1, 50), False)],
 )
-def test_a_field_that_keeps_changing_until_the_end_of_a_run_is_excluded_from_comparison(times_s: Any, masked: bool) -> None:
+def test_a_field_that_keeps_changing_until_the_end_of_a_run_is_excluded_from_comparison(
+    times_s: Any, masked: bool
+) -> None:
     record = run(obj("widgets", "a"))
     ((key, plain),) = record.end.items()
     for count, at_s in enumerate(times_s):
@@ -151,7 +159,7 @@ def test_a_field_that_keeps_changing_until_the_end_of_a_run_is_excluded_from_com
 
 
 @pytest.mark.parametrize(("size", "count"), [(1, 0), (2, 1)])
-def test_a_stored_copy_of_an_object_is_compared_without_its_kind_and_api_version(
+def test_a_json_copy_of_an_object_in_an_annotation_is_compared_without_kind_and_api_version(
     size: int, count: int
 ) -> None:
     def with_copy(**copy: Any) -> Record:

@@ -36,7 +36,7 @@ def test_a_plain_text_copy_of_a_secret_value_is_compared_but_never_printed() -> 
     ]
 
 
-def test_a_uuid_is_found_in_a_longer_text() -> None:
+def test_a_generated_uuid_embedded_in_a_longer_string_must_match_its_original() -> None:
     assert differences(beside(lambda value: {"spec": {"conf": f"id = {value}\n"}}), UUIDS)
 
 
@@ -44,7 +44,7 @@ def test_a_uuid_is_found_in_a_longer_text() -> None:
     ("values", "count"),
     [(TOKENS, 1), ([f"login@41{n}" for n in range(4)], 0), (["ab", "cd", "ef", "gh"], 0)],
 )
-def test_revisions_and_short_values_do_not_count_as_copies_of_a_generated_value(
+def test_resource_versions_and_short_values_are_not_treated_as_copies_of_a_generated_value(
     values: list[str], count: int
 ) -> None:
     assert len(differences(IN_STATUS, values)) == count
@@ -65,7 +65,9 @@ def test_an_ignored_field_need_not_match_the_generated_value_that_it_copies() ->
     ],
     ids=["annotation", "list in a status", "uid", "one object", "one of two fields"],
 )
-def test_fields_that_share_a_value_by_coincidence_are_not_required_to_stay_equal(scenario: Scenario) -> None:
+def test_fields_that_share_a_value_by_coincidence_are_not_required_to_stay_equal(
+    scenario: Scenario,
+) -> None:
     assert not differences(scenario, UUIDS)
 
 

@@ -54,7 +54,9 @@ def paths(record: Record, expected: Record) -> list[str]:
         ("200", "100", True),  # Each is from the other run.
     ],
 )
-def test_stored_resource_versions_of_the_same_object_compare_equal_across_runs(one: Any, other: Any, differs: bool) -> None:
+def test_stored_resource_versions_of_the_same_object_compare_equal_across_runs(
+    one: Any, other: Any, differs: bool
+) -> None:
     runs = [
         run((SECRET, {}), widget(synced=value), first=number)
         for value, number in ((one, 100), (other, 200))
@@ -84,7 +86,9 @@ def test_a_stored_pod_ip_may_differ_between_runs_unless_it_belongs_to_a_deleted_
 
 
 @pytest.mark.parametrize("name", ["nodeName", "generation", "volumeName", "podIP"])
-def test_a_custom_field_is_compared_between_runs_even_if_named_like_a_server_assigned_field(name: str) -> None:
+def test_a_custom_field_is_compared_between_runs_even_if_named_like_a_server_assigned_field(
+    name: str,
+) -> None:
     one, other = (run((WIDGET, {"status": {name: value}})) for value in "ab")
     assert paths(one, other) == [f".status.{name}"]
 
@@ -99,7 +103,7 @@ def test_a_custom_field_is_compared_between_runs_even_if_named_like_a_server_ass
         "0000000{}-0000-0000-0000-000000000000",
     ],
 )
-def test_timestamps_and_uuids_are_compared_only_if_they_come_from_the_manifests(
+def test_timestamps_and_uuids_are_compared_between_runs_only_if_the_manifests_supply_them(
     pattern: str,
 ) -> None:
     values = [pattern.format(number) for number in (1, 2)]
@@ -138,7 +142,9 @@ def run_through_states(status: Any, *states: str) -> Record:
 
 
 @pytest.mark.parametrize("status", HISTORIES.values(), ids=list(HISTORIES))
-def test_only_the_newest_entry_of_a_history_list_in_an_object_is_compared(status: Any) -> None:
+def test_only_the_newest_entry_of_a_history_list_in_a_status_is_compared_between_runs(
+    status: Any,
+) -> None:
     expected = run_through_states(status, "ready")
     assert paths(run_through_states(status, "new", "error", "ready"), expected) == []
     assert paths(run_through_states(status, "ready", "error"), expected)
@@ -153,7 +159,7 @@ def test_member_lists_and_status_conditions_are_not_mistaken_for_history_lists(s
     )
 
 
-def test_timestamped_list_of_object_names_is_compared_in_full() -> None:
+def test_a_timestamped_list_of_object_names_is_not_mistaken_for_a_history_list() -> None:
     def listing(*lists: list[str]) -> Record:
         return run((POD, {}), (SECRET, {}), *(widget(made=timestamped(names)) for names in lists))
 
@@ -161,7 +167,9 @@ def test_timestamped_list_of_object_names_is_compared_in_full() -> None:
 
 
 @pytest.mark.parametrize(("values", "errors"), [("12", 0), ("22", 1)])
-def test_numeric_annotation_is_ignored_only_if_it_was_incremented(values: str, errors: int) -> None:
+def test_a_numeric_annotation_is_ignored_in_comparisons_only_if_it_behaves_like_a_counter(
+    values: str, errors: int
+) -> None:
     changed, direct = (
         run(*((SECRET, {"metadata": {"annotations": {"version": value}}}) for value in versions))
         for versions in (values, "1")
@@ -196,7 +204,7 @@ def test_user_object_lost_in_a_cascading_delete_is_only_a_warning(
     assert tuple(map(len, compare_paths(changed, direct, Mask()))) == counts
 
 
-def test_missing_subtree_is_collapsed_into_one_difference() -> None:
+def test_a_missing_subtree_of_fields_is_reported_as_one_difference() -> None:
     record = run(widget(kept={"a": 1}))
     expected = run(widget(kept={"a": 1, "b": 2, "c": 3}, lost={"x": [1, 2], "y": 3}))
     rows = collapse(Mask().compare(record, expected), record.end, expected.end)
@@ -274,7 +282,9 @@ def test_a_write_forbidden_only_during_operator_startup_is_treated_as_optional(
 
 
 @pytest.mark.parametrize(("skips_idle", "expected_s"), [(True, 29), (False, 0)])
-def test_the_learned_duration_of_a_step_includes_failed_connections_if_idle_time_is_skipped(skips_idle, expected_s):
+def test_the_learned_duration_of_a_step_includes_failed_connections_if_idle_time_is_skipped(
+    skips_idle, expected_s
+):
     operator = SimpleNamespace(pace=1, linger_s=35, skips_idle=skips_idle)
     test = SimpleNamespace(operator=operator, steps=[None], settle_s=30, quiet_s=1)
     moments = [Moment(at_s, step, Remark("user", "")) for step, at_s in enumerate((0, 1, 40))]

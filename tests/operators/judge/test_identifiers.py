@@ -52,7 +52,9 @@ RELEASED = {
 
 
 @pytest.mark.parametrize("released_id", RELEASED)
-def test_a_symptom_keeps_its_released_id_when_its_wording_changes(released_id, monkeypatch):
+def test_a_finding_id_stays_the_same_when_the_findings_message_is_reworded(
+    released_id, monkeypatch
+):
     symptom = RELEASED[released_id]
     assert diagnose(symptom, Record(0)).id == released_id
     monkeypatch.setattr(diagnosis, "describe", lambda symptom: "other words")

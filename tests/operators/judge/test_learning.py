@@ -125,7 +125,7 @@ def passwords_by_step(*values):
     ("values", "invariants"),
     [(["a"], []), (["a", "b"], ["idempotent"]), ([digest(b"")], ["final-state"])],
 )
-def test_a_generated_password_may_be_neither_replaced_nor_empty(values, invariants):
+def test_a_generated_password_that_is_replaced_or_left_empty_is_a_violation(values, invariants):
     fault_free = passwords_by_step("x")
     expectations = Expectations(fault_free, Mask().learn(fault_free, passwords_by_step("y")), 2)
     symptoms = expectations.symptoms(passwords_by_step(*values))
@@ -133,14 +133,16 @@ def test_a_generated_password_may_be_neither_replaced_nor_empty(values, invarian
 
 
 @pytest.mark.parametrize(("long_run", "is_exempted"), [("x", False), ("xy", True)])
-def test_a_replaced_password_is_not_a_finding_if_the_operator_also_rotates_it_periodically(long_run, is_exempted):
+def test_a_replaced_password_is_not_a_finding_if_the_operator_also_rotates_it_periodically(
+    long_run, is_exempted
+):
     (replacement,) = replaced_passwords(passwords_by_step("a", "b"), Names())
     symptom = Symptom("idempotent", Flaw.REPLACED_PASSWORD, differences=(replacement.difference,))
     exempted = schedules.exempted_as_rotation(symptom, passwords_by_step(*long_run), Mask())
     assert bool(exempted) == is_exempted
 
 
-def test_a_generated_value_in_a_config_map_may_not_be_empty():
+def test_a_generated_config_map_value_may_differ_between_runs_but_may_not_be_empty():
     mask = Mask().learn(writing(data(token="a")), writing(data(token="b")))
     expected = writing(data(token="a"))
     assert [bool(mask.compare(writing(data(token=each)), expected)) for each in ("c", "")] == [0, 1]
@@ -181,7 +183,9 @@ def test_a_varying_line_of_a_file_does_not_mask_the_files_other_lines(key):
         ("2026-01-01T0{}:00:00Z", False),
     ],
 )
-def test_a_fixed_uuid_or_timestamp_is_compared_unless_the_timestamp_is_near_the_current_time(value, is_compared):
+def test_a_fixed_uuid_or_timestamp_is_compared_unless_the_timestamp_is_near_the_current_time(
+    value, is_compared
+):
     def holding(digit, seed=0):
         metadata = {"creationTimestamp": "2026-01-01T00:00:00Z"}
         record = writing((CONFIG, {"metadata": metadata, "data": {"a": value.format(digit)}}))

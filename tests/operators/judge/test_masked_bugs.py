@@ -36,7 +36,7 @@ def stamped(second, key=SERVER):
 
 
 @pytest.mark.parametrize("resource", ["deployments", "statefulsets", "daemonsets"])
-def test_a_missing_rollout_after_a_change_of_configuration_is_a_difference(resource):
+def test_a_config_change_that_triggers_no_rollout_differs_from_a_run_in_which_it_does(resource):
     key = SERVER._replace(resource=resource)
     start = data(size="1"), stamped(1, key)
     expected = writing(*start, data(size="3"), stamped(2, key))
@@ -61,7 +61,7 @@ def test_a_rollout_is_not_missing_if_the_pods_get_the_final_configuration(writes
 
 
 @pytest.mark.parametrize(("period_s", "signs"), [(10, [Sign.ENDLESS_ROLLOUT]), (0.1, [])])
-def test_periodic_rollouts_mean_the_operator_never_settles_but_one_burst_does_not(period_s, signs):
+def test_periodic_rollouts_count_as_unfinished_work_but_a_single_burst_does_not(period_s, signs):
     record = writing(*map(stamped, range(6)))
     record.moments = [
         moment._replace(at_s=index // 2 * period_s) for index, moment in enumerate(record.moments)
@@ -69,7 +69,7 @@ def test_periodic_rollouts_mean_the_operator_never_settles_but_one_burst_does_no
     assert [unmet.sign for unmet in unfinished_work(record, 1)] == signs
 
 
-def test_a_rollout_that_only_a_restart_causes_violates_idempotence():
+def test_a_rollout_triggered_by_an_operator_restart_gets_an_idempotence_warning():
     record = writing(stamped(1))
     change = Change(200, SERVER, record.end[SERVER], {"metadata": {}, **stamped(9)[1]})
     record.moments += [Moment(9, 2, RestartRequested()), Moment(9, 2, change)]
@@ -106,12 +106,12 @@ def test_only_the_random_token_in_a_line_is_ignored_and_the_rest_is_still_compar
 @pytest.mark.parametrize(
     ("value", "differs"), [("", False), (0, False), (False, True), ("timeout", True), (2, True)]
 )
-def test_a_status_field_that_was_reset_equals_an_absent_field(value, differs):
+def test_a_status_field_reset_to_its_empty_value_compares_equal_to_an_absent_field(value, differs):
     runs = writing(status(phase="Done", error=value)), writing(status(phase="Done"))
     assert bool(Mask().compare(*runs)) == differs
 
 
-def test_a_varying_message_in_a_status_is_masked_whole():
+def test_a_status_message_that_varies_between_fault_free_runs_is_ignored_entirely():
     runs = [writing(status(message=text)) for text in ("synced by a", "synced by b", "waiting")]
     assert not Mask().learn(*runs[:2]).compare(runs[2], runs[0])
 
@@ -144,7 +144,9 @@ def test_a_generated_password_embedded_in_a_string_must_match_its_copy_in_anothe
         ("2026-01-08T00:00:00Z", "2026-01-01T00:00:02Z", 7 * 86400, False),
     ],
 )
-def test_future_dates_that_differ_only_slightly_between_runs_compare_equal(actual, expected, lasted_s, differs):
+def test_future_dates_that_differ_only_slightly_between_runs_compare_equal(
+    actual, expected, lasted_s, differs
+):
     runs = [writing(CLOCK, data(expires=text)) for text in (actual, expected)]
     for run in runs:
         run.moments[-1] = run.moments[-1]._replace(at_s=lasted_s)

@@ -54,7 +54,9 @@ def drops_a_field_at_first(spec, is_new):
 
 
 @pytest.mark.parametrize("follows_updates", [True, False])
-def test_path_independence_is_still_checked_if_the_operator_drops_a_field_from_the_spec(follows_updates):
+def test_path_independence_is_still_checked_if_the_operator_drops_a_field_from_the_spec(
+    follows_updates,
+):
     verdict = search_update(drops_a_field_at_first, follows_updates=follows_updates)
     assert (verdict.passed, verdict.not_measured) == (follows_updates, [])
     assert "path-independence" in verdict.evidence.checked

@@ -88,11 +88,13 @@ def described(schema: dict[str, Any], **spec: Any) -> list[str]:
         ),
     ],
 )
-def test_mutations_change_add_and_remove_each_field_as_its_schema_allows(schema: Any, spec: Any, expected: Any) -> None:
+def test_mutations_change_add_and_remove_each_field_as_its_schema_allows(
+    schema: Any, spec: Any, expected: Any
+) -> None:
     assert described(schema, **spec) == expected
 
 
-def test_cel_rules_on_objects_and_on_transitions_are_obeyed() -> None:
+def test_mutations_obey_the_crds_cel_validation_and_transition_rules() -> None:
     fixed = {**STRING, "x-kubernetes-validations": [{"rule": "self == oldSelf"}]}
     grows = {**INTEGER, "x-kubernetes-validations": [{"rule": "self >= oldSelf"}]}
     spec = {"name": "a", "low": 2, "high": 2}
@@ -102,7 +104,7 @@ def test_cel_rules_on_objects_and_on_transitions_are_obeyed() -> None:
     assert described(schema, **spec) == ["change low 1", "change high 3", "change high 4"]
 
 
-def test_schemaless_spec_is_mutated_from_the_examples_fields() -> None:
+def test_a_spec_without_a_schema_is_mutated_using_the_fields_of_the_example_resource() -> None:
     schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     assert described(schema, image="db:7") == [
         'change image "db:8"',
@@ -162,7 +164,7 @@ def test_mutated_base64_value_is_valid_base64() -> None:
     assert described(obj(["key"], key=STRING), key="c2VjcmV0")[0] == 'change key "c2VjcmV0Mg=="'
 
 
-def test_namespace_fields_get_namespaces_that_exist() -> None:
+def test_mutations_of_namespace_fields_use_namespaces_that_exist() -> None:
     names = {"type": "array", "items": STRING}
     generated = described(
         obj(matchNamespace=names, avoidNamespaces=names), matchNamespace=["team-1"]

@@ -34,9 +34,7 @@ def test_faults_are_injected_first_into_scenarios_whose_writes_are_not_yet_cover
     assert [queue.pop().scenario for _ in range(3)] == ["a0", "c0", "b0"]
 
 
-def test_scenarios_change_every_field_once_before_they_change_any_field_twice() -> (
-    None
-):
+def test_scenarios_change_every_field_once_before_they_change_any_field_twice() -> None:
     fields = [
         change_scenario("x.a"),
         change_scenario("x.a", 1),

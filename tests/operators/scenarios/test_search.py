@@ -166,7 +166,9 @@ def test_finalizer_blocked_by_an_unreachable_server_is_only_a_warning(
 @pytest.mark.system
 @pytest.mark.parametrize(("bug", "found"), [("gives-up", 1), ("", 0)])
 @pytest.mark.usefixtures("no_workloads")
-def test_an_operator_must_recover_after_a_rollback(bug: str, found: int) -> None:
+def test_an_operator_that_does_not_recover_after_a_spec_rollback_gets_a_finding(
+    bug: str, found: int
+) -> None:
     test = widgets(bug, example=widget(size=3, colour="red"))
     verdict = search_scenarios(test, scenarios="rollback:*", with_faults=False)
     assert [finding.invariant for finding in verdict.findings] == ["path-independence"] * found
@@ -175,7 +177,7 @@ def test_an_operator_must_recover_after_a_rollback(bug: str, found: int) -> None
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_delete_during_reconcile_finds_a_leaked_object_without_an_owner() -> None:
+def test_deleting_a_resource_during_reconcile_exposes_a_leaked_object_without_an_owner() -> None:
     verdict = search_scenarios(widgets("adopts-late"), scenarios="delete-mid-*", findings_max=1)
     (finding,) = verdict.findings
     assert finding.text == "configmaps default/one: there are 1, not 0"
@@ -186,7 +188,7 @@ def test_delete_during_reconcile_finds_a_leaked_object_without_an_owner() -> Non
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_time_budget_stops_the_search_and_coverage_reports_it() -> None:
+def test_the_time_budget_stops_the_search_and_the_coverage_summary_says_so() -> None:
     progress_calls: list[Any] = []
     verdict = search_scenarios(
         widgets(),
