@@ -1,4 +1,7 @@
-"""Extracts a container's arguments, without the program, whose path is in the image. Pure."""
+"""Extracts the arguments from a container's command line, leaving out the program. Pure.
+
+The program's path is valid only inside the container's image.
+"""
 
 import re
 import shlex
@@ -21,7 +24,8 @@ def program_arguments(
     """Return what follows the program in a container's ``command`` and ``args``.
 
     The program includes wrappers such as ``sh -c`` and ``tini``, an interpreter with its script or
-    module, and ``kopf run`` with its files and modules. ``env`` has the variables of a shell.
+    module, and ``kopf run`` with its files and modules. ``env`` has the values for shell variables
+    in the command.
     """
     words = [*command, *args]
     if not command and not (args and _is_program(args[0])):
@@ -107,7 +111,7 @@ def _last_command(script: str) -> list[str]:
 
 
 def _split_kopf(words: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Split the arguments of ``kopf run`` into those that name handlers, and the options."""
+    """Split the arguments of ``kopf run`` into the handlers' files and modules, and options."""
     handlers = []
     options = []
     remaining = iter(words)

@@ -23,7 +23,7 @@ class Certificates:
     authority_pem: bytes
 
     def file(self, name: str) -> bytes:
-        """Return the key, CA certificate or serving certificate that a file name suggests."""
+        """Return the key, CA certificate or serving certificate, as the file ``name`` suggests."""
         name = name.lower()
         if "key" in name:
             return self.serving.key_pem

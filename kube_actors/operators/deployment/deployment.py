@@ -65,7 +65,7 @@ class Deployment:
     workload: Object | None = field(default=None, repr=False)
 
     def for_image(self) -> "Deployment":
-        """Adapt this deployment to run the operator's image. Raises ValueError without a pod."""
+        """Adapt these manifests to run the operator's image. Raises ValueError without a pod."""
         if not self.whole_pod or self.host_network:
             lack = "leave out --host-network" if self.pod else "the manifests have no Deployment"
             raise ValueError(lack)
@@ -193,7 +193,7 @@ def _describe(obj: Object) -> str:
 
 
 def _validate_and_prune(obj: Object) -> str:
-    """Reject manifest fields of the wrong type early, since we read them before the API does.
+    """Validate a manifest's field types, since we read the fields before the API validates them.
 
     Unknown fields are removed, as the API does without strict validation; the result names them.
     """
@@ -216,7 +216,7 @@ def _pod_spec(workload: Object) -> Object:
 
 
 def _template(workload: Object) -> Object:
-    """Return the namespace and labels of a workload's pods."""
+    """Return the namespace and labels that a workload's pods would have."""
     metadata = ((workload.get("spec") or {}).get("template") or {}).get("metadata") or {}
     return {"metadata": metadata | {"namespace": workload["metadata"].get("namespace")}}
 
@@ -264,7 +264,7 @@ def _find_workload(objects: Sequence[Object], name: str) -> Object | None:
 
 
 def _installable(objects: Sequence[Object], namespace: str) -> tuple[list[Object], list[str]]:
-    """Default the objects' namespace, and leave out the objects that need other software."""
+    """Give the objects a default namespace, and leave out those that need other software."""
     specs = [obj.get("spec") or {} for obj in objects if obj["kind"] == "CustomResourceDefinition"]
     scopes = {
         (spec.get("group"), (spec.get("names") or {}).get("kind")): spec.get("scope")
@@ -346,7 +346,11 @@ def _likelihood(container: Object, workload: Object) -> tuple[bool, ...]:
 
 
 def _companions(pod: Object, objects: Sequence[Object]) -> Iterator[Object]:
-    """Yield the default service account if needed, and the pod if the operator may look it up."""
+    """Yield the operator's default service account and its Pod object, where they are needed.
+
+    The account is needed if the pod uses it and the manifests lack it. The Pod is needed if the
+    operator is given its pod's name or UID, since the operator may then look the pod up.
+    """
     spec = pod["spec"]
     (container,) = pod["spec"]["containers"]
     account = _object("ServiceAccount", name="default", namespace=pod["metadata"]["namespace"])

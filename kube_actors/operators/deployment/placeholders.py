@@ -15,7 +15,7 @@ _FREE_FORM = ("data", "stringData", "annotations", "labels", "matchLabels", "sel
 
 
 def fill_placeholders(objects: Sequence[Object], namespace: str) -> list[str]:
-    """Replace placeholders in built-in ``objects`` in place; return a note on the fields filled."""
+    """Fill the placeholders in objects of built-in kinds, in place; return a note naming them."""
     filled = [
         f"{field} of {obj['kind']}"
         for obj in objects

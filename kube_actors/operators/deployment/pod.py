@@ -156,7 +156,7 @@ class Pod:
     async def follow_files(
         self, report: Callable[[dict[str, str]], None], period_s: float, ignored: Sequence[str]
     ) -> None:
-        """Periodically ``report`` the files that the operator wrote, except ``ignored`` paths."""
+        """Periodically pass the operator's volume files to ``report``, except ``ignored`` paths."""
 
         def is_compared(path: str) -> bool:
             return path not in self._files and not any(fnmatchcase(path, glob) for glob in ignored)
@@ -171,7 +171,7 @@ class Pod:
             report({path: content for path, content in files.items() if is_compared(path)})
 
     def file_hashes(self) -> dict[str, str]:
-        """Hash all files that the operator has written, even files that are not compared."""
+        """Hash every file that the operator wrote, even those not compared between runs."""
         hashes = hash_volumes(self._written_root, self.writable)
         return {path: digest for path, digest in hashes.items() if path not in self._files}
 
@@ -182,13 +182,16 @@ class Pod:
         return self._instance
 
     def suspend(self) -> bool:
-        """End the operator's process before the run is forked; True if ``resume`` is possible."""
+        """End the operator's process before the test run is forked.
+
+        Returns True if ``resume`` can rebuild the operator in the fork.
+        """
         # Only the last instance is rebuilt, so the files of an earlier one would be missing.
         suspended = isinstance(self._instance, Resumable) and self._instance.suspend()
         return self._instance_count == (1 if suspended else 0)
 
     def resume(self, directory: Path) -> bool:
-        """Resume the operator in ``directory``; return whether its state was restored."""
+        """Rebuild the suspended operator in ``directory``; True if its state was restored."""
         self._stage = evolve(self._stage, directory=directory)
         return not isinstance(self._instance, Resumable) or self._instance.resume(directory)
 
@@ -254,7 +257,7 @@ class Pod:
         return stream
 
     def incidents(self) -> Iterator[Incident]:
-        """Yield the webhook ports that no call reached, crashing sidecars and missing images."""
+        """Yield incidents for unreachable webhook ports, crashing sidecars and missing images."""
         silent = (port for port, has_answered in self._has_answered.items() if not has_answered)
         yield from (Incident(IncidentType.WEBHOOK_SILENT, str(port)) for port in silent)
         crashing = StandalonePod.crashing_sidecars(self._stage.directory)

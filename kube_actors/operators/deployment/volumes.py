@@ -42,7 +42,7 @@ def _writable(pod: Object) -> list[str]:
 
 
 def move_shared_tmp(container: Object, containers: Sequence[Object]) -> list[str]:
-    """Move a volume that containers share at /tmp to another path; return a note if it moved.
+    """Remount at another path a /tmp volume that containers share; return a note if it moved.
 
     The machine's /tmp must stay visible. The container's variables and arguments are changed to
     match.
@@ -69,7 +69,7 @@ def move_shared_tmp(container: Object, containers: Sequence[Object]) -> list[str
 
 
 def summarize(content: bytes) -> str:
-    """Return what is compared of a file between runs: a hash, since the file may hold a secret.
+    """Return the summary by which a file is compared between runs: a hash, as it may hold a secret.
 
     The bytes of a log or a database depend on how the state was reached, so they are not compared.
     """
@@ -109,7 +109,7 @@ def _is_journal(file: Path) -> bool:
 
 
 def hash_volumes(root: Path, mounts: Sequence[str]) -> dict[str, str]:
-    """Hash every file below ``mounts``, so a verdict can name the files that were not compared."""
+    """Hash every file below ``mounts``, so the report can name changed files that it tolerated."""
     return _describe(root, _files(root, mounts), _hash, lambda size: f"{size} bytes")
 
 

@@ -1,6 +1,6 @@
 """Removes the webhooks that are served by a pod other than the operator's. Pure.
 
-Such a pod is simulated and answers nothing, so its webhooks would reject every step.
+Such a pod is simulated and never answers, so its webhooks would fail the test's requests.
 """
 
 from collections.abc import Sequence
@@ -17,7 +17,9 @@ def selects(service: Object, pod: Object) -> bool:
 
 
 def drop_foreign_webhooks(objects: Sequence[Object], pod: Object, others: Sequence[Object]) -> str:
-    """Remove from ``objects`` the webhooks whose Service selects ``others`` and not ``pod``.
+    """Remove from ``objects`` the webhooks that are served by pods other than the operator's.
+
+    Their Service selects one of the pods ``others``, and not the operator's ``pod``.
 
     Returns a note that names the removed webhooks, or "".
     """

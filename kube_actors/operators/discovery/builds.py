@@ -17,7 +17,10 @@ _COMPILED = r"(\.[cm]?js|\.d\.ts)(\.map)?"
 
 
 class _Needs(NamedTuple):
-    """What a build may change: ``outputs`` matches its output files; ``text`` describes them."""
+    """The access that a sandboxed build command needs.
+
+    ``outputs`` matches the files that the build may write, and ``text`` describes those files.
+    """
 
     outputs: str
     text: str

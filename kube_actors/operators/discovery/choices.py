@@ -49,7 +49,7 @@ _IMAGE = Choice("operator-image", True, "the operator's source code was not foun
 
 @frozen
 class Candidate:
-    """One way to run the operator, as options for its manifests, its program and any ``extras``."""
+    """One way to run the operator: the test options for its manifests, its program and the rest."""
 
     installation: Sequence[Choice]
     program: Sequence[Choice]
@@ -174,7 +174,10 @@ class Candidates:
         return "\n  ".join([heading, *map(shlex.join, commands)])
 
     def _of_named_program(self, deployment: Deployment | None) -> list[list[Choice]]:
-        """List the sets of extra options to try with the user's program; the last is empty."""
+        """List the sets of extra options to try with the operator program that the user named.
+
+        The last set is empty.
+        """
         option = "python" if "python" in self.given else "operator"
         found: list[list[Choice]] = []
         with suppress(NotDiscovered):
@@ -263,7 +266,7 @@ def discover(given: Mapping[str, Any], *, as_process: bool = False) -> Iterator[
 
 
 def no_installation(errors: Sequence[str]) -> NotDiscovered:
-    """Return the error for a repository in which the operator's manifests cannot be rendered."""
+    """Return the error for a repository in which none of the operator's manifests render."""
     problem = errors[0] if errors else "no chart or Deployment was found"
     return NotDiscovered(
         f"{problem}; --set and --values pass values, and --from names other manifests"

@@ -16,7 +16,10 @@ _OF_THIS_MACHINE = ("PYTHONPATH", "ENABLE_WEBHOOKS")
 
 
 class Defects:
-    """Rejects automatic fixes that would hide an error in the manifests; ``found`` lists errors."""
+    """Collects errors in the operator's manifests, and rejects automatic fixes that would hide one.
+
+    The attribute ``found`` lists the errors.
+    """
 
     def __init__(self, deployment: Deployment | None, inputs: Inputs) -> None:
         self.found: dict[str, None] = {}
@@ -26,7 +29,7 @@ class Defects:
         self._inputs = inputs
 
     def allows_option(self, choice: Choice, record: Record) -> bool:
-        """Check that adding an option to fix the run ``record`` would hide no manifest error."""
+        """Check that the option ``choice``, added to fix a failed run, hides no manifest error."""
         name = str(choice.value).partition("=")[0]
         if choice.option == "setup":
             return all(self.allows_object(obj, record) for obj in render(str(choice.value)))
@@ -66,7 +69,11 @@ class Defects:
         return True
 
     def _allows_variable(self, name: str) -> bool:
-        """Check that the pod leaves an environment variable blank, or to a user's own object."""
+        """Check that the manifests expect the user to supply an environment variable.
+
+        They do if the container declares the variable without a value, or has an ``envFrom`` source
+        that the manifests do not ship.
+        """
         for variable in self._container.get("env") or ():
             if variable.get("name") == name:
                 return not (variable.get("value") or "valueFrom" in variable)
@@ -79,7 +86,7 @@ class Defects:
         ) or self._refuse(f"the operator's container lacks the variable {name}")
 
     def _is_documented(self, kind: str, name: str) -> bool:
-        """Check whether an object has a sample, or a line of the docs names its kind and name."""
+        """Check whether the repository has a sample of an object, or its docs name the object."""
         repository = self._inputs.repository
         samples = (obj for sample in self._inputs.samples(kind) for obj in sample.objects)
         mention = re.compile(rf"(?im)^(?=.*{kind}).*(?<![\w-]){re.escape(name)}(?![\w-])")

@@ -1,4 +1,4 @@
-"""Ranks the sample objects that may give an operator work, and adapts them to what it watches."""
+"""Ranks the sample objects that an operator may react to, and adapts them to what it watches."""
 
 import json
 import re
@@ -60,12 +60,15 @@ class Input:
 
     @property
     def is_made_up(self) -> bool:
-        """True if the objects are generated, since the repository has no such sample."""
+        """True if the objects were generated, rather than taken from a sample in the repository."""
         return not self.sample.path.parts
 
     @property
     def update(self) -> list[Object]:
-        """Changed built-in objects for a second test step: new config data, or a new rollout."""
+        """The objects for a second test step, which changes config data or triggers a rollout.
+
+        The list is empty if the main object is a custom resource, or must age first.
+        """
         objects = () if has_custom_group(self.main) or self.wait_s else self.objects
         changed = [
             obj | {"data": obj["data"] | {"added": "Mg=="}}
@@ -100,7 +103,11 @@ def inline(objects: Sequence[Object]) -> str:
 
 
 def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
-    """Yield the test options that apply the ``chosen`` objects; mention other ``ranked`` kinds."""
+    """Yield the test options that apply the ``chosen`` sample objects.
+
+    For a custom resource, the option's reason suggests testing the other kinds in ``ranked``
+    separately.
+    """
     kind, sample = chosen.main["kind"], chosen.sample
     is_whole = sample.is_file and chosen.objects == sample.objects
     value = sample.path.as_posix() if is_whole else inline(chosen.objects)
@@ -199,7 +206,10 @@ class Inputs:
         return self.samples("|".join(names)) if names else []
 
     def _source_names(self, key: str) -> bool:
-        """Check whether the source names a label or annotation, whole or as prefix and name."""
+        """Check whether the operator's source has a label or annotation key.
+
+        The key's prefix and name may be separate strings.
+        """
         if _COMMON_KEY.fullmatch(key) or _NEGATIVE.search(key) or re.search(r"/v\d", key):
             return False
         prefix, _, name = key.rpartition("/")
@@ -208,7 +218,10 @@ class Inputs:
 
     @cached_property
     def _markers(self) -> list[dict[str, str]]:
-        """The labels and annotations that may trigger the operator, as documented or "true"."""
+        """The labels and annotations that may trigger the operator, from its docs and source.
+
+        Each has the value that is found there, or else "true".
+        """
         repository = self.repository
         docs = sorted(repository.named(DOCS), key=lambda path: path.stem != "README")
         found: dict[str, str] = {}
@@ -227,7 +240,7 @@ class Inputs:
         return [*filter(None, filters), *named][:_MARKERS_MAX]
 
     def _rank(self, candidate: Input) -> tuple[int, ...]:
-        """Return a sort key that puts the most suitable sample first."""
+        """Return a sort key that puts first the sample most likely to make the operator work."""
         path, obj = candidate.sample.path, candidate.main
         path_text = path.as_posix().lower()
         listed = self.repository.text(path.parent / "kustomization.yaml")
@@ -284,7 +297,7 @@ def _installs(sample: Sample) -> bool:
 
 
 def _varied(ranked: Sequence[Input]) -> list[Input]:
-    """Interleave samples by kind, so that a kind with many samples does not use up the attempts."""
+    """Interleave samples by kind, so that one kind does not use up all the trial attempts."""
     counts: Counter[tuple[str, bool]] = Counter()
 
     def turn(candidate: Input) -> int:
@@ -295,9 +308,9 @@ def _varied(ranked: Sequence[Input]) -> list[Input]:
 
 
 def fitted(main: Object, objects: Sequence[Object], sample: Sample, seen: Observation) -> Input:
-    """Give a sample the namespace, labels and name that the operator watches.
+    """Adapt a sample object to the namespace, labels and name that the operator watches.
 
-    Objects of kinds that are not served are left out.
+    Objects of kinds that the API does not serve are left out.
     """
     kind = seen.kind_of(main)
     watches = seen.watches_of(kind) if kind else []
@@ -338,7 +351,7 @@ def _on_existing_node(obj: Object) -> Object:
 
 
 def _selected(labels: dict[str, str], selector: str) -> dict[str, str]:
-    """Change labels so that a label selector matches them."""
+    """Return a copy of ``labels``, changed so that the label ``selector`` matches it."""
     labels = dict(labels)
     with suppress(StatusError):
         for term in parse_label_selector(selector).requirements:

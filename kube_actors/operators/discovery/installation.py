@@ -26,7 +26,9 @@ Reader = Callable[[Sequence[Choice]], Deployment]
 def find_installations(
     repository: Repository, read: Reader, passed_over: Callable[[str], None]
 ) -> Iterator[list[Choice]]:
-    """Yield the options for each set of manifests that installs the operator; without RBAC last.
+    """Yield the test options for each set of manifests that installs the operator.
+
+    Sets without RBAC roles come last.
 
     ``passed_over`` gets the error of each set that cannot be rendered.
     """
@@ -65,7 +67,7 @@ def find_installations(
 
 
 def _own_image(repository: Repository) -> str:
-    """Return a regular expression for image names that are named after the project."""
+    """Return a regular expression for the container images that are named after the project."""
     modules = re.findall(r"(?m)^module \S*?([\w.-]+)(?:/v\d+)?$", repository.text(Path("go.mod")))
     names = "|".join(map(re.escape, [Path.cwd().name, *modules]))
     return rf"(\S*/)?(?i:{names})\b"
@@ -106,7 +108,11 @@ def missing_access(deployment: Deployment, *, is_example: bool) -> list[Object]:
 def _renderable(
     repository: Repository, choices: list[Choice], read: Reader
 ) -> Iterator[list[Choice]]:
-    """Yield ``choices`` plus any values that a chart requires, once per possible workload."""
+    """Yield the options ``choices``, completed so that the operator's manifests render.
+
+    Values that a Helm chart requires are added. If several workloads may be the operator, one list
+    is yielded for each.
+    """
     try:
         read(choices)
     except AmbiguousWorkload as error:
@@ -172,7 +178,7 @@ def _candidates(repository: Repository) -> Iterator[list[Path]]:
 
 
 def _with_neighbours(repository: Repository, workload: Path) -> list[Path]:
-    """Add the files next to a workload's manifest that hold only RBAC or similar objects."""
+    """Return a workload's manifest file, plus nearby files with only RBAC or similar objects."""
 
     def names(path: Path) -> set[tuple[str, str]]:
         return {(obj["kind"], obj["metadata"]["name"]) for obj in repository.objects(path)}
@@ -227,7 +233,7 @@ def _crd_switches(repository: Repository, source: Path) -> Iterator[Choice]:
 
 
 def find_definitions(repository: Repository) -> Iterator[tuple[Path, list[Object], bool]]:
-    """Yield each file or chart with CRDs, its CRDs, and whether it holds nothing else.
+    """Yield each file or chart that has CRDs, with those CRDs and whether it holds only CRDs.
 
     Each CRD comes once. CRDs are extracted from mixed manifests only if no file holds just CRDs.
     """

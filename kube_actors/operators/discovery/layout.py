@@ -10,7 +10,10 @@ from kube_actors.operators.discovery.repository import Choice, Repository
 
 
 class Layout:
-    """Maps the paths of an image to the repository. ``context`` is its Dockerfile's directory."""
+    """Maps file paths in the operator's image to the repository's files.
+
+    ``context`` is the directory of the image's Dockerfile.
+    """
 
     def __init__(self, repository: Repository, image: Stage, context: Path) -> None:
         self.repository = repository
@@ -73,7 +76,10 @@ class Layout:
 
 
 def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:
-    """Yield ``--copy`` options for the image's files that the source or ``mentions`` refer to."""
+    """Yield ``--copy`` options for the files that the operator expects to find in its image.
+
+    These are the absolute paths in the operator's source or in the strings ``mentions``.
+    """
     repository = layout.repository
     texts = [
         repository.source,

@@ -56,9 +56,9 @@ def minimal(api_version: str, kind: str, metadata: Object, keys: Iterable[str] =
 
 
 def related(kinds: Mapping[str, str], metadata: Object) -> list[Object]:
-    """Return an object of each given kind, but at most one object that runs pods.
+    """Generate an object of each of the ``kinds``, but at most one workload.
 
-    The object that runs pods comes first, and reads the ConfigMap and the Secret.
+    The workload comes first, and its pods read the generated ConfigMap and Secret.
     """
     chosen = [kind for kind in WORKLOADS if kind in kinds][:1]
     chosen += [kind for kind in KINDS if kind in kinds and kind not in WORKLOADS]
@@ -90,9 +90,9 @@ def value_for(name: str) -> str:
 
 
 def from_schema(api_version: str, kind: str, crd: Object) -> Iterator[Object]:
-    """Yield custom resources with the required fields, with all plain fields, and with all fields.
+    """Generate custom resources from a CRD: with required fields, all plain fields, or all fields.
 
-    Variants with past dates come first, since no run lasts until a future date is due.
+    Resources with past dates come first, since a test run would end before a future date.
     """
     schema = schema_of(api_version, crd)
     spec = (schema.get("properties") or {}).get("spec") or {}
@@ -134,7 +134,10 @@ def _plausible(value: Any, year: str) -> Any:
 
 
 def mended(value: Any, schema: Object, path: Sequence[str]) -> Any:
-    """Set a field to a value from its schema, or remove a field that the schema lacks."""
+    """Return ``value`` with the field at ``path`` made valid for ``schema``.
+
+    The field gets a generated value, or is removed if the schema has no such field.
+    """
     name, *rest = path
     if isinstance(value, list) and rest:
         return [mended(item, schema.get("items") or {}, rest) for item in value]
@@ -149,7 +152,7 @@ def mended(value: Any, schema: Object, path: Sequence[str]) -> Any:
 
 
 def consumer(claim: Object) -> Object:
-    """Return a pod that mounts a PersistentVolumeClaim, which may stay unbound until then."""
+    """Return a pod that mounts a PersistentVolumeClaim, which may not bind until a pod uses it."""
     metadata = claim["metadata"]
     pod = minimal("v1", "Pod", {key: metadata[key] for key in metadata.keys() & {"namespace"}})
     volume = {"name": "data", "persistentVolumeClaim": {"claimName": metadata["name"]}}

@@ -78,18 +78,18 @@ class Observation:
     """True if it only lists, and waiting costs little."""
 
     def kind_of(self, obj: Object) -> Served | None:
-        """Return the kind of an object, if it is served."""
+        """Return the kind of an object, if the API serves that kind."""
         pair = obj["apiVersion"], obj["kind"]
         return next((kind for kind in self.kinds if kind[:2] == pair), None)
 
     def watches_of(self, kind: Served) -> list[Watch]:
-        """Return the watches of a kind, the widest first."""
+        """Return the operator's watches of a kind, the least restricted first."""
         watches = (watch for watch in self.watches if watch[:2] == (kind.group, kind.plural))
         return sorted(watches, key=lambda watch: sum(map(bool, watch[2:])))
 
 
 def served_kinds(objects: Sequence[Object]) -> list[Served]:
-    """List the built-in kinds and the kinds that ``objects`` define, except bookkeeping kinds."""
+    """List the built-in kinds and those of the CRDs in ``objects``, except bookkeeping kinds."""
     kinds = [Served(k.api_version, k.kind, k.plural, k.namespaced) for k in BUILTIN.all()]
     kinds += (
         Served(
@@ -102,7 +102,10 @@ def served_kinds(objects: Sequence[Object]) -> list[Served]:
 
 
 class Grade(IntEnum):
-    """How well an operator reacted to sample objects; from ``UNFINISHED`` up, they suit a test."""
+    """How well an operator reacted to sample objects.
+
+    Objects that earn ``UNFINISHED`` or a higher grade are good enough for a test.
+    """
 
     REJECTED = 0
     IDLE = 1
@@ -131,13 +134,16 @@ class Reaction(NamedTuple):
 
 
 def work_in(record: Record) -> list[Work]:
-    """Return the operator's effects, except bookkeeping and its own installation; statuses last."""
+    """Return the operator's effects in a run, with status updates sorted last.
+
+    Its framework's bookkeeping, and the writes by which it installs itself, are left out.
+    """
     work = (w for w in real_work(record.moments) if not _INSTALLATION.fullmatch(w.key.resource))
     return sorted(work, key=lambda each: each.is_status)
 
 
 def denied_requests(record: Record) -> list[Traced]:
-    """Return the requests that got a 403, except on Events, Leases or to discover CRDs."""
+    """Return the operator's requests that got a 403, except for Events, Leases or CRD discovery."""
     denied = (line for line in record.lines if line.code == 403 and line.resource not in NOISE)
     return [line for line in denied if not _PROBE.fullmatch(line.about)]
 
@@ -173,7 +179,10 @@ def assess(record: Record) -> Reaction:
 
 
 def _is_stuck(unmet: Unmet) -> bool:
-    """Check for unfinished work that better sample objects may fix, without any external server."""
+    """Check whether the operator's unfinished work may be due to inadequate sample objects.
+
+    Work that needs an external server does not count.
+    """
     is_claim = unmet.key is not None and unmet.key.resource == "persistentvolumeclaims"
     return unmet.sign in _STUCK or is_claim or "not found" in unmet.message
 

@@ -1,4 +1,4 @@
-"""Works out the command that the operator's container runs, and the options that run it here."""
+"""Finds the command of the operator's container, and the test options that run it locally."""
 
 import re
 import shlex
@@ -88,7 +88,10 @@ class _Finder:
         )
 
     def in_image(self) -> Iterator[list[Choice]]:
-        """Yield the options for the likeliest image's program; other images may be node agents."""
+        """Yield the test options that run the program of the operator's image locally.
+
+        The likeliest image is used, as the repository's other images may be node agents.
+        """
         is_go = _GO_OPERATOR.search(self._repository.source) or not _PYTHON_OPERATOR.search(
             self._repository.source
         )
@@ -132,7 +135,7 @@ class _Finder:
             yield [*options, last._replace(value=line), *parts, *self._variables(layout)]
 
     def _without_pod_arguments(self, arguments: list[str]) -> list[str] | None:
-        """Remove the pod's ``args`` from the end of ``arguments``; None if they are not there."""
+        """Strip the container's ``args`` from the end of ``arguments``; None if they are absent."""
         count = len(arguments) - len(self._pod_arguments)
         return arguments[:count] if arguments[count:] == self._pod_arguments else None
 
@@ -151,7 +154,7 @@ class _Finder:
 
 
 def watched_namespace(program: Sequence[Choice], deployment: Deployment | None) -> str:
-    """Return the single namespace that the operator watches, if not its own; otherwise ""."""
+    """Return the only namespace that the operator watches; "" if all, several, or its own."""
     container = deployment.pod["spec"]["containers"][0] if deployment and deployment.pod else {}
     own_namespace = deployment.namespace if deployment else "default"
     env = _known_variables(container, own_namespace)

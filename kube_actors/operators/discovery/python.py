@@ -46,7 +46,10 @@ def translate(layout: Layout, program: Sequence[str]) -> list[str] | None:
 
 
 def guess_programs(repository: Repository) -> Iterator[tuple[list[str], str]]:
-    """Find main packages, console scripts and plain controllers; yield each with the reason."""
+    """Yield each Python program that may be the operator, with the reason for the guess.
+
+    The programs are main packages, console scripts and plain controller files.
+    """
     sources = {path: repository.text(path) for path in repository.sources(".py")}
     # A home directory may have any script somewhere below it, which must not be run.
     if not any(map(os.path.exists, (".git", "pyproject.toml", "setup.py", "requirements.txt"))):
@@ -102,7 +105,7 @@ def _importable(path: Path) -> list[str]:
 def python_options(
     layout: Layout, program: Sequence[str], arguments: Sequence[str], reason: str
 ) -> Iterator[Choice]:
-    """Yield the options that run a program with its image's directories and import path."""
+    """Yield the test options that run a Python program with its image's workdir and import path."""
     workdir = layout.copied(".") or Path()
     files = [Path(word) for word in program if word.endswith(".py")]
     # kopf opens its files after the change of directory.
@@ -170,12 +173,18 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
 
 
 def _is_needed(copy: str) -> bool:
-    """Return False for a ``--copy`` of the whole repository to a path that no source names."""
+    """Check whether a ``--copy`` option is needed.
+
+    A copy of the whole repository is needed only if the operator's source names the target path.
+    """
     return not copy.startswith(".:") or copy[2:] in Repository().source
 
 
 def _only_registers_handlers(program: str, arguments: Sequence[str]) -> bool:
-    """Check for a file or module that needs ``kopf run``, which ``--python`` implies."""
+    """Check whether a file or module only registers kopf handlers, and so needs ``kopf run``.
+
+    The option ``--python`` runs such a program under kopf implicitly.
+    """
     repository = Repository()
     name = f"{arguments[0].replace('.', '/')}.py" if program == "-m" else program
     texts = (repository.text(path) for path in repository.files if path.match(name))
@@ -183,7 +192,7 @@ def _only_registers_handlers(program: str, arguments: Sequence[str]) -> bool:
 
 
 def find_environments(repository: Repository) -> list[list[Choice]]:
-    """List the options for the repository's virtual environments, or for the active environment."""
+    """List an ``--interpreter`` option for the repository's virtualenvs, or else the active one."""
     projects = repository.named(rf"{_PROJECT}|requirements\.txt")
     folders = dict.fromkeys([Path(), *(path.parent for path in projects)])
     markers = [path for folder in folders for path in sorted(folder.glob("*/pyvenv.cfg"))]

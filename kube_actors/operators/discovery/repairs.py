@@ -1,4 +1,4 @@
-"""Supplies what the operator lacked in a trial run: objects, CRDs, files, variables, modules."""
+"""Supplies what the operator missed in a trial run: objects, CRDs, files, variables, modules."""
 
 import os
 import re
@@ -65,7 +65,10 @@ _NO_DEPENDENCY = re.compile(
 def repair_input(
     tried: Input, reaction: Reaction, seen: Observation, inputs: Inputs, defects: Defects
 ) -> Input | None:
-    """Return the ``tried`` objects plus the objects or fields that they lacked; None if unknown."""
+    """Return the sample objects ``tried``, plus the objects or fields that the operator missed.
+
+    Returns None if the operator's ``reaction`` does not show what was missing.
+    """
     main = tried.main
     if reaction.grade is Grade.REJECTED and not has_custom_group(main):
         # Docs often show only the metadata, or a version that is no longer served.
@@ -111,7 +114,7 @@ def repair_input(
 
 
 def _with_missing_key(tried: Input, log: str) -> Input | None:
-    """Add a data key that the operator logs as missing to our supplied ConfigMaps and Secrets."""
+    """Add keys that the operator logs as missing to the ConfigMaps and Secrets that we added."""
     keys = ["".join(groups) for groups in _NO_KEY.findall(log)]
     objects = [
         obj | {"data": made_up.minimal("v1", obj["kind"], {}, keys)["data"] | obj["data"]}
@@ -126,7 +129,7 @@ def _with_missing_key(tried: Input, log: str) -> Input | None:
 
 
 def _mended(obj: Object, error: str, seen: Observation) -> Object:
-    """Replace the fields of a custom resource that the API's error names."""
+    """Regenerate the fields of a custom resource that the API's validation ``error`` names."""
     if (kind := seen.kind_of(obj)) and kind.definition:
         schema = made_up.schema_of(kind.api_version, kind.definition)
         for path in re.findall(r'\b(spec(?:\.\w+|\[\d+\])*)[:"]', error):
@@ -158,7 +161,10 @@ def _placed(obj: Object, namespace: str) -> Object:
 def _supply(
     missing: Missing, namespace: str, keys: Sequence[str], inputs: Inputs
 ) -> Iterator[Object]:
-    """Yield a sample with the ``missing`` object's name, or else a similar or generated object."""
+    """Yield an object to create for the ``missing`` one that the operator did not find.
+
+    A sample with that name is preferred to a similar sample or a generated object.
+    """
     kind = missing.kind
     samples = [
         obj
@@ -204,7 +210,7 @@ def _referenced(main: Object, seen: Observation, inputs: Inputs) -> Iterator[Obj
 def repair_start(
     failure: str, record: Record, test: OperatorTest, inputs: Inputs
 ) -> Iterator[Choice]:
-    """Yield the options that may let an operator start, after a ``failure``."""
+    """Yield further test options that may help an operator that failed to start."""
     repository = inputs.repository
     output = "\n".join([*record.log.splitlines()[-60:], failure])
     pod = test.deployment.pod if test.deployment else None
@@ -332,7 +338,10 @@ def missing_definitions(record: Record, repository: Repository) -> Iterator[Choi
 
 
 def _selected_kinds(selector: dict[str, str], repository: Repository) -> list[tuple[str, str]]:
-    """Return the version and kind of a kopf selector, spelled as in a sample or the source."""
+    """Return the API version and kind that a kopf resource selector names.
+
+    The kind is spelled as in a sample object or in the operator's source.
+    """
     group, version = selector.pop("group", ""), selector.pop("version", "v1")
     if not (name := next(iter(selector.values()), "")):
         return []

@@ -48,7 +48,7 @@ def is_tool(name: str) -> bool:
 
 
 def objects_in(text: str) -> list[Object]:
-    """Return the objects of a manifest file; none for a template or any other file."""
+    """Return the objects in a manifest file; none if the file is a template or not a manifest."""
     try:
         values = [document.value for document in parse_documents(text, allow_duplicates=True)]
     except InputError:
@@ -66,7 +66,7 @@ def objects_in(text: str) -> list[Object]:
 
 
 class Repository:
-    """An index of a repository's files: product before tests and examples, and shallow paths first.
+    """An index of a repository's files, sorted with tests, examples and deep paths last.
 
     ``text`` and ``objects`` read a file once, and return nothing for a file that cannot be read.
     Directories in ``others`` are indexed too, even outside the working directory.
@@ -106,7 +106,10 @@ class Repository:
 
     @cached_property
     def source(self) -> str:
-        """The non-test source as one string; only Go and Python if they use a Kubernetes client."""
+        """The repository's source code as one string, without tests.
+
+        If the Go or Python files use a Kubernetes client, other languages are left out.
+        """
         text = "\n".join(map(self.text, (*self.sources(".go"), *self.sources(".py"))))
         if re.search(r"k8s\.io/|(import|from) (kopf|kr8s|\w*kube)", text):
             return text

@@ -28,7 +28,10 @@ _FIELD = re.compile(r"(?m)^([ -]*([\w./-]+): +)(.+)$")
 
 
 class Sample(NamedTuple):
-    """Objects that belong together. ``is_file`` means that ``path`` holds only these objects."""
+    """Example objects from one place in a repository.
+
+    ``is_file`` means that the file ``path`` holds only these objects.
+    """
 
     path: Path
     objects: list[Object]

@@ -49,7 +49,10 @@ _ISOLATION = Choice(
 
 
 class NothingWorks(NotDiscovered):
-    """The operator did no real work, however it was run. ``choices`` are the closest options."""
+    """The operator did no real work, however it was run.
+
+    ``choices`` are the test options that came closest to working.
+    """
 
     def __init__(self, message: str, choices: Sequence[Choice]) -> None:
         super().__init__(message)
@@ -165,7 +168,11 @@ class Selection:
         return [*process.choices, *best.inputs] if process else None
 
     def _best(self) -> _Result:
-        """Return the best usable result; else the first that got sample objects, or started."""
+        """Return the result of the best candidate for running the operator.
+
+        If no result is usable, prefer a candidate that was given sample objects, then any that
+        started.
+        """
         return max(
             self._results, key=lambda r: (_merit(r.grade), bool(r.inputs), r.grade is not None)
         )
@@ -173,8 +180,8 @@ class Selection:
     def _is_promising(self, candidate: Candidate) -> bool:
         """Check whether a candidate is still worth running, given the earlier candidates' results.
 
-        It is not if the operator has already reacted, or its manifests were wrong. After a missing
-        dependency, only the same program in another environment is tried.
+        A candidate is skipped if the operator has already reacted, or its manifests were wrong.
+        After a missing dependency, only the same program in another environment is tried.
         """
         if candidate.is_image and self._results:
             return False
@@ -215,7 +222,7 @@ class Selection:
         return evolve(candidate, installation=[_ISOLATION])
 
     def _try(self, candidate: Candidate) -> _Result:
-        """Run a candidate, and rerun it with more options as long as something proves missing."""
+        """Try a candidate way to run the operator, adding options for whatever proves missing."""
         self._show(f"trying {candidate}")
         search = _InputSearch(self._candidates, candidate, self._show)
         for _ in range(_REPAIRS_MAX):
@@ -247,7 +254,7 @@ class Selection:
         return _Result(None, failure, candidate) if failure else result
 
     def _run(self, search: "_InputSearch") -> str:
-        """Run the operator once with ``search``'s options; return why it did not start, or ""."""
+        """Start the operator in one trial run; return why it did not start, or "" if it did."""
         self._runs += 1
         test, record = None, Record(0)
         try:
@@ -327,7 +334,10 @@ class _InputSearch:
         self._start: Reaction | None = None
 
     def propose(self, choices: Iterator[Choice], record: Record) -> None:
-        """Add options for the next run, unless they override the user's or hide a manifest bug."""
+        """Add test options for the next trial run.
+
+        Options that would override the user's own, or hide an error in the manifests, are left out.
+        """
         given = self._candidates.given.get("env", ())
         variables = tuple(f"{text.partition('=')[0]}=" for text in given)
         for choice in choices:
@@ -350,7 +360,11 @@ class _InputSearch:
         self.propose(repairs.missing_definitions(record, self._candidates.repository), record)
 
     def note_denials(self, record: Record, namespaces: Sequence[str] = ()) -> bool:
-        """Record 403s, optionally only in ``namespaces``, as RBAC errors; True if any is new."""
+        """Record a run's 403 responses as errors in the operator's RBAC roles.
+
+        With ``namespaces``, only requests in those namespaces count. Returns True if an error is
+        new.
+        """
         count = len(self.defects.found)
         for line in denied_requests(record) if self.candidate.has_roles else ():
             if not namespaces or line.namespace in namespaces:
@@ -360,7 +374,7 @@ class _InputSearch:
         return len(self.defects.found) > count
 
     def next_input(self, seen: Observation, record: Record) -> Input | None:
-        """Return the likeliest untried sample objects, unless none can get a better reaction."""
+        """Return the most promising untried sample objects; None if more tries would not help."""
         self._seen = seen
         if self._start is None:
             self._start = assess(record)
@@ -447,7 +461,7 @@ class _InputSearch:
 
 
 def _closeness(tried: Input, reaction: Reaction) -> tuple[int, ...]:
-    """Rank how near sample objects came to making the operator work; generated ones rank lower."""
+    """Rank how close sample objects came to making the operator work; generated ones rank lower."""
     return (
         _merit(reaction.grade),
         bool(reaction.grade),

@@ -44,7 +44,7 @@ _IDLE_S, _POLL_S = 6.0, 65.0
 
 
 class Chooser(Protocol):
-    """Decides which sample objects a trial run applies for the operator to act on."""
+    """Decides which sample objects to apply in a trial run, to see whether the operator reacts."""
 
     def next_input(self, seen: Observation, record: Record) -> Input | None:
         """Return the sample objects to apply next, given the run so far; None ends the run."""
@@ -84,10 +84,10 @@ class Trial(OperatorRun):
             await self._try(candidate)
 
     async def recover(self) -> None:
-        """Do nothing, since a trial checks no final state."""
+        """Do nothing, since a trial run does not wait for or check a final state."""
 
     def outcome(self) -> Record:
-        """Return the record; if the run ended early, grade the reaction to its last sample."""
+        """Return the trial's record, first grading the reaction to any sample still applied."""
         if self._current:
             self._report(assess(self._recent()))
         return super().outcome()
@@ -163,7 +163,7 @@ class Trial(OperatorRun):
     async def _await_idle(
         self, is_done: Callable[[], bool], idle_s: float, is_over: Callable[[], bool] = bool
     ) -> None:
-        """Wait until the operator has worked and is quiet, or has done nothing for ``idle_s``."""
+        """Wait until the operator has done work and gone quiet, or has idled for ``idle_s``."""
         observer, pace, quiet_s = self._observer, self._test.operator.pace, self._test.quiet_s
         observer.last_activity_s = anyio.current_time()
         deadline_s = anyio.current_time() + (START_S + idle_s) * pace
@@ -214,7 +214,7 @@ class Trial(OperatorRun):
         return self._since(self._first_moment, self._first_byte)
 
     def _since(self, moment: int, byte: int) -> Record:
-        """Return the record's events and output from the given positions on."""
+        """Return the run's record from event number ``moment`` and output offset ``byte`` on."""
         output = self._output.getvalue()[byte:]
         writes = [
             (offset - byte, at_s, position - moment)

@@ -37,12 +37,15 @@ _Field = tuple[Key, str]
 
 
 def is_redundant(path: str) -> bool:
-    """Check for a retry counter, or a stored copy of the object that repeats its fields."""
+    """Check whether a field is a retry counter, or a tool's stored copy of the whole object."""
     return bool(_COPY.fullmatch(path) or _TRANSIENT.fullmatch(path))
 
 
 def is_bookkeeping(path: str, *values: object) -> bool:
-    """Check for a kopf or kubectl field; one with a custom prefix is recognized by ``values``."""
+    """Check whether a field is bookkeeping of kopf or kubectl.
+
+    If kopf uses a custom annotation prefix, its fields are recognized by their ``values``.
+    """
     is_progress = is_annotation(path) and any(_PROGRESS.match(str(value)) for value in values)
     return is_progress or is_redundant(path) or bool(_KOPF.match(path))
 
@@ -157,7 +160,7 @@ def _follows_restart(field: _Field, one: _Handled, other: _Handled) -> bool:
 
 
 def _scenario(record: Record) -> list[object]:
-    """Return a run's events up to the test's final restart of the operator, or its clean-up."""
+    """Return a run's events before the test finally restarts the operator or starts cleaning up."""
     events = (moment.what for moment in record.moments)
     return [
         *takewhile(lambda event: not isinstance(event, RestartRequested | CleanUpStarted), events)
@@ -165,7 +168,7 @@ def _scenario(record: Record) -> list[object]:
 
 
 def _changed_in_status(change: Change) -> Iterator[str]:
-    """Yield the top-level status fields that changed, and that may hold a kopf handler's result."""
+    """Yield the changed top-level status fields that may hold the result of a kopf handler."""
     statuses = ((obj or {}).get("status") for obj in (change.before, change.after))
     before, after = (status if isinstance(status, dict) else {} for status in statuses)
     for name in before | after:
@@ -184,7 +187,7 @@ def _version(state: dict[str, object]) -> str:
 
 
 def _names(states: tuple[dict[str, object], ...], handler: str) -> bool:
-    """Check whether kopf's state names a handler, as it does if kopf calls several handlers."""
+    """Check whether kopf's stored progress names ``handler``, as when several handlers run."""
     return any(
         path.endswith(f"/{handler}") or path.startswith(f".status.kopf.progress.{handler}.")
         for state in states

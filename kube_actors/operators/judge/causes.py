@@ -76,7 +76,7 @@ class Cause:
 
     @property
     def id(self) -> str:
-        """The finding's ID, which users store; no seed, fault timing, step or value affects it."""
+        """The finding's ID, which users store. Seeds, timing, steps and values do not affect it."""
         situations = sorted({self._situation(point) for point in self.faults})
         text = "\n".join((self.symptom, *situations))
         return f"{self.invariant}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
@@ -87,11 +87,11 @@ class Cause:
         return " and ".join(dict.fromkeys(map(self._situation, self.faults)))
 
     def same_symptom(self, other: "Cause") -> bool:
-        """Check whether two causes violate the same invariant in the same way."""
+        """Check whether two causes violate the same invariant with the same symptom."""
         return (self.invariant, self.symptom) == (other.invariant, other.symptom)
 
     def explains(self, other: "Cause") -> bool:
-        """Check whether another failed run, which may have more faults, has this cause."""
+        """Check whether this cause also explains another failed run, which may have more faults."""
         if self.secrets & other.secrets or (self.abandoned and self.abandoned == other.abandoned):
             return True
         if self.exception and other.exception:
@@ -161,7 +161,11 @@ def cause_of(
 
 
 def _abandoned_write(record: Record, resource: str, errors: Sequence[LoggedError]) -> str:
-    """Describe the last write to ``resource``, if it failed and klog gives the error's line."""
+    """Describe the operator's last write to ``resource``, if that write failed.
+
+    The text includes the source line that logged the last error. It is "" unless klog gives that
+    line.
+    """
     writes = [line for line in record.lines if is_write(line) and line.resource == resource]
     source = _KLOG_SOURCE.match(errors[-1].text) if errors else None
     if source and writes and writes[-1].code >= 400:
@@ -176,7 +180,10 @@ def first_fault_s(record: Record) -> float:
 
 
 def _final_exception(errors: Sequence[LoggedError]) -> str:
-    """Return the last error's signature, if the error recurs or is in the operator's code."""
+    """Return the signature of the operator's last logged error, if that can identify a cause.
+
+    It can if the error was logged before, or has a stack frame in the operator's own code.
+    """
     if not errors:
         return ""
     *earlier, last = errors
@@ -185,7 +192,10 @@ def _final_exception(errors: Sequence[LoggedError]) -> str:
 
 
 def _interrupted(record: Record, point: InjectionPoint) -> str:
-    """Describe the last successful write before the fault ``point``, if in the same test step."""
+    """Describe the operator's last successful write before the fault at ``point``.
+
+    Returns "" if that write was in an earlier test step.
+    """
     if point.fault in _UNACKNOWLEDGED:
         return " ".join(_request(point))
     last_write = ""

@@ -95,7 +95,11 @@ class Mask:
         return mask.hide(mask.variations(records), records)
 
     def learn_volatile(self, records: Sequence[Record]) -> "Mask":
-        """Mask generated names, map keys and values, and the fields that a timer keeps changing."""
+        """Return a mask that also hides the values which are volatile in these runs.
+
+        These are generated names, generated map keys and values, and fields that a timer keeps
+        changing.
+        """
         mask = evolve(self, names=self.names.learn([record.objects for record in records]))
         mask = mask.hide([field for record in records for field in mask._periodic_fields(record)])
         if len(records) == 1:
@@ -106,7 +110,7 @@ class Mask:
         return mask.hide(_generated_keys(mask.variations(records)))
 
     def learn_standing(self, record: Record) -> "Mask":
-        """Return a mask that also lists the objects the operator created before the first step."""
+        """Return a mask that also lists the objects the operator created before the user acted."""
         aliases = self.names.aliases(record.objects)
         startup_changes = (
             moment.what
@@ -117,7 +121,7 @@ class Mask:
         return evolve(self, standing=self.standing.union(created))
 
     def may_remain(self, key: Key, state: State) -> bool:
-        """Check whether an object also outlives the user's objects in the fault-free runs."""
+        """Check whether an object may remain after the clean-up, as it does in fault-free runs."""
         return key.resource in self.leaks or self.names.aliases(state, [key])[key] in self.standing
 
     def hide(self, fields: Collection[tuple[Key, str]], records: Sequence[Record] = ()) -> "Mask":
@@ -181,7 +185,7 @@ class Mask:
     def between(
         self, record: Record, expected: Record, resources: Collection[str]
     ) -> list[Difference]:
-        """List how two runs' final ``resources`` differ, except where a rule excuses it."""
+        """List how ``resources`` differ at the end of two runs, omitting tolerated differences."""
         return Comparison(self, (record, expected), resources).differences(RULES)
 
     def compare(self, record: Record, expected: Record) -> list[Difference]:
@@ -198,7 +202,11 @@ class Mask:
         return differences + [each for each in inconsistent if each[:2] not in fields]
 
     def inconsistencies(self, record: Record, expected: Record) -> Iterator[Difference]:
-        """Yield errors in masked fields: unequal copies, duplicates, blanks, missed rollouts."""
+        """Yield the errors in a run's masked fields, which the final-state comparison cannot see.
+
+        The errors are unequal copies of a generated value, repeated list entries, emptied values
+        and missed rollouts.
+        """
         yield from diverged_copies(self.copies, record, expected, self.names, self.ignored)
         yield from self.lists.repeats(
             record, expected, self.names, self.given, self.ignored, self.learned | self.reported
@@ -213,7 +221,7 @@ class Mask:
                 yield difference
 
     def difference(self, state: State, wanted: State, resources: Collection[str]) -> str:
-        """Describe the first of the ``differences``; "" if there is none."""
+        """Describe the first difference between two final states; "" if there is none."""
         return next(map(str, self.differences(state, wanted, resources)), "")
 
     def matters(self, change: Change) -> bool:
@@ -284,7 +292,10 @@ class Mask:
 
 
 def _goes_on(times_s: Sequence[float], end_s: float) -> bool:
-    """Check whether changes at these times are periodic, and so may continue after ``end_s``."""
+    """Check whether a field that changed at ``times_s`` is still changing at ``end_s``.
+
+    It is if the changes are periodic, allowing for exponential back-off.
+    """
     if len(times_s) < 3:
         return False
     # The factors allow for exponential back-off, but not for a burst and one late write.
@@ -295,7 +306,7 @@ def _goes_on(times_s: Sequence[float], end_s: float) -> bool:
 def exempted_differences(
     mask: Mask, record: Record, expected: Record, resources: Collection[str]
 ) -> Iterator[Exempted]:
-    """Yield each difference between two runs that the mask hides, with the first rule that does."""
+    """Yield each difference between two runs that the mask hides, with the reason for hiding it."""
     comparison = Comparison(mask, (record, expected), resources)
     remaining = {
         f"{key} {path}" for key, path, *_ in comparison.differences(()) if not _IDENTITY.match(path)
@@ -309,13 +320,13 @@ def exempted_differences(
 
 
 def is_checked(mask: Mask, change: Change, objects: State) -> bool:
-    """Check whether a change alters anything that the mask leaves to be compared between runs."""
+    """Check whether a change of an object alters any field that the mask does not hide."""
     alias = mask.names.aliases(objects, [change.key])[change.key]
     return f"{alias} {COUNT}" not in mask.learned | mask.reported and mask.matters(change)
 
 
 def _generated_keys(variations: Mapping[tuple[Key, str], list[str]]) -> list[tuple[Key, str]]:
-    """Find the maps in which every run has a key that no other run has."""
+    """Find the map fields with generated keys: every run has a key that no other run has."""
     runs_by_map: dict[tuple[Key, str], set[int]] = defaultdict(set)
     run_count = 0
     for (key, path), values in variations.items():

@@ -28,7 +28,10 @@ _ALL = sys.maxsize
 
 
 class ConstantWords(NamedTuple):
-    """The ``words`` that a line has in every run; ``head`` begin the line, and ``tail`` end it."""
+    """The words of a line of text that are the same in every run.
+
+    ``head`` counts those that begin the line, and ``tail`` those that end it.
+    """
 
     head: int
     tail: int
@@ -40,9 +43,10 @@ VaryingLines = Mapping[str, Lines]
 
 
 def constant_values(records: Sequence[Record]) -> set[str]:
-    """Return the times and UUIDs that runs of different seeds all write; these are not masked.
+    """Return the times and UUIDs that the operator writes in every run, whatever the seed.
 
-    The operator derives these from its input, since neither the clock nor chance would repeat them.
+    Neither the clock nor chance would repeat these values, so they come from the operator's input,
+    and are not masked.
     """
     if len({record.seed for record in records}) < 2:
         return set()
@@ -78,7 +82,11 @@ def lines_of(value: Any, secret_lines: Mapping[str, Sequence[str]]) -> Sequence[
 def varying_lines(
     values: Sequence[Sequence[str]], *, by_word: bool, known: Lines | None = None
 ) -> Lines:
-    """Return the parts of each line that are equal in all ``values``, and constant in ``known``."""
+    """Return the constant words of each line of a text that varies between runs.
+
+    ``values`` has the text's lines in each run. With ``known``, a word must also be constant in
+    that earlier result.
+    """
     if len({len(lines) for lines in values}) != 1:
         return ()
     columns = list(zip(*values, strict=True))
@@ -102,12 +110,12 @@ def _common(new: ConstantWords, old: ConstantWords) -> ConstantWords:
 
 
 def _agreeing(words: Sequence[Sequence[str]]) -> int:
-    """Count the leading words that are equal in all lists."""
+    """Count the leading words that are equal in all the word lists."""
     return len(list(takewhile(lambda column: len(set(column)) == 1, zip(*words, strict=False))))
 
 
 def constant_parts(value: Any, constant: Lines, secret_lines: Mapping[str, Sequence[str]]) -> str:
-    """Return a value with ``*`` for its varying parts. A Secret's value stays a single hash."""
+    """Return a text with ``*`` for the parts that vary between runs; a hash if it is a Secret's."""
     lines = list(lines_of(value, secret_lines))
     if len(lines) != len(constant):
         return f"({len(lines)} lines)"

@@ -65,7 +65,10 @@ def find_copies(records: Sequence[Record], names: Names) -> Copies:
 def diverged_copies(
     copies: Copies, record: Record, expected: Record, names: Names, ignored: Collection[str]
 ) -> Iterator[Difference]:
-    """Yield the copies that agree at the end of ``expected``, but end unequal in ``record``."""
+    """Yield the copies of a generated value that end unequal in ``record``.
+
+    Only copies that agree at the end of the run ``expected`` are checked.
+    """
     keys = {key for group in copies for key, _ in group}
     values, usual = (_End(run, names, keys).values if keys else {} for run in (record, expected))
     for group in sorted(copies):
@@ -111,7 +114,10 @@ def _is_generated(field: Field, ends: Sequence["_End"]) -> bool:
 
 
 class _End:
-    """The final string fields of the objects that the operator wrote, or that ``keys`` names."""
+    """The final values of the string fields that may hold copies of a generated value.
+
+    The fields are those of the objects ``keys``, or else of the resources that the operator wrote.
+    """
 
     def __init__(self, record: Record, names: Names, keys: Collection[Key] = ()) -> None:
         self._objects = record.objects
@@ -129,7 +135,7 @@ class _End:
                             self.values[alias, f"{path}{_NTH_WORD}{index}"] = word
 
     def is_issued(self, value: _Value) -> bool:
-        """Check whether a value is, or mentions, a UID, a generated name or an address."""
+        """Check whether a value contains a UID, name or address that the cluster generated."""
         if value.text is None:
             return any(digest(word.encode()) == value.hash for word in self._issued)
         return any(word in value.text for word in self._issued if len(word) >= _LENGTH_MIN)
@@ -148,7 +154,10 @@ class _End:
 
 
 def _may_be_copy(key: Key, path: str) -> bool:
-    """Check whether a field may hold a shared value, unlike a history or a reconcile ID."""
+    """Check whether a field may hold a generated value that is copied to other objects.
+
+    Annotations and lists in a status do not, as they hold histories or IDs of single reconciles.
+    """
     if path.startswith(".status."):
         return is_custom(key) and "[" not in path and not is_annotation(path)
     if path.startswith(".metadata."):

@@ -1,4 +1,4 @@
-"""Checks ``drift``: the operator must repair its objects if someone deletes or edits them. Pure."""
+"""Checks the ``drift`` invariant: the operator repairs objects that others edit or delete. Pure."""
 
 from typing import Any, NamedTuple
 
@@ -13,14 +13,17 @@ DRIFT = "drift"
 
 
 class Drift(NamedTuple):
-    """A deliberate edit of the field ``path`` of the operator's object ``key``, or its deletion."""
+    """Damage that the test does to ``key``, an object that the operator manages.
+
+    The test edits the field ``path``, or deletes the object.
+    """
 
     key: Key
     path: tuple[str, ...] = ()
     value: Any = None
 
     def shows_in(self, obj: Object) -> bool:
-        """Check whether an object still shows this drift: it is terminating, or has the edit."""
+        """Check whether an object is still damaged: it is terminating, or has the test's edit."""
         found: Any = obj
         for name in self.path:
             found = found.get(name) if isinstance(found, dict) else None
@@ -36,7 +39,10 @@ def is_repaired(record: Record, drift: Drift, step: int, by_step: int) -> bool:
 
 
 def judge_repair(record: Record, drift: Drift, step: int, waited_s: float) -> Ruling:
-    """Judge whether the operator undid the drift of ``step`` after a wait, a restart, or never."""
+    """Judge whether the operator repaired drift after a long wait, only after a restart, or never.
+
+    The test edited or deleted one of the operator's objects in ``step``.
+    """
     symptom = Symptom(DRIFT, Flaw.ONLY_RESTART_REPAIRS, ".".join(drift.path), key=drift.key)
     symptom = evolve(symptom, count=round(waited_s))
     if is_repaired(record, drift, step, step + 1):

@@ -32,7 +32,9 @@ def _invariant_name(name: str) -> str:
 
 
 class Trigger(NamedTuple):
-    """A further failed run with the same cause as a finding.
+    """An additional failed run that has the same cause as an existing finding.
+
+    ``symptom`` is empty if the run also failed in the same way as the finding.
 
     ``symptom`` is empty if the run also failed in the same way as the finding.
     """
@@ -86,7 +88,7 @@ class Failure:
 
     @property
     def symptom(self) -> Symptom:
-        """The violation as typed fields."""
+        """The violation as structured data rather than text."""
         return symptom_of(self.record.violations[self.invariant])
 
     @cached_property
@@ -106,7 +108,7 @@ class Failure:
 
     @cached_property
     def causes(self) -> list[Cause]:
-        """The cause of this finding, and the causes of its other runs with at most one fault.
+        """The causes of this finding's main run, and of its other runs that had at most one fault.
 
         A logged exception is part of a cause only if the passing run ``reference`` lacks it.
         """
@@ -124,7 +126,7 @@ class Failure:
         return alike and any(known.explains(cause) for known in self.causes)
 
     def including(self, other: "Failure") -> Self:
-        """Return this finding with another failed run of the same cause."""
+        """Return a copy of this finding that also lists another failed run with the same cause."""
         scenario = [f"scenario {other.scenario}"] if other.scenario else []
         description = "; ".join((*scenario, *other.record.injected))
         symptom = "" if self.cause.same_symptom(other.cause) else other.text
@@ -133,7 +135,11 @@ class Failure:
 
     @property
     def error(self) -> LoggedError | None:
-        """The operator's last logged exception; with faults, the last that a fault caused."""
+        """The operator's last logged exception in the failed run.
+
+        In a run with faults, exceptions from before the first fault, or that the reference run also
+        has, are ignored.
+        """
         usual = error_signatures(self.reference.output) if self.faults and self.reference else ()
         errors = reversed(logged_errors(self.record.output, first_fault_s(self.record)))
         unusual = (error for error in errors if error.signature not in usual)
@@ -141,14 +147,14 @@ class Failure:
 
     @property
     def unready_pods(self) -> list[Unmet]:
-        """If ready replicas differ, the pods that are not ready in one of the two runs, and why."""
+        """The pods that are not ready, and why, if the compared runs differ in ready replicas."""
         if not any(_READINESS.search(difference.path) for difference in self.differences):
             return []
         return unready_pods(self.record) or unready_pods(self.reference or self.record)
 
     @property
     def rows(self) -> list[Difference]:
-        """The ``differences``, with a single row for each subtree that is missing or extra."""
+        """The ``differences`` as report rows; a missing or extra subtree takes a single row."""
         expected = self.reference.end if self.reference else {}
         return collapse(self.differences, self.record.end, expected)
 
@@ -157,7 +163,7 @@ _F = TypeVar("_F", bound=Failure)
 
 
 def index_of_cause(findings: Sequence[Failure], finding: Failure) -> int | None:
-    """Return the index of the finding with the same cause."""
+    """Return the index in ``findings`` of an entry with the same cause as ``finding``, or None."""
     for index, known in enumerate(findings):
         if finding.invariant == known.invariant == ORACLE:
             exception = finding.causes[0].exception
@@ -179,7 +185,10 @@ def _follows_from_stuck_deletion(known: Failure, finding: Failure) -> bool:
 
 
 def _subject(finding: Failure) -> tuple[object, ...]:
-    """Return the key that groups findings in which updating and creating a spec end differently."""
+    """Return the key by which ``path-independence`` findings are grouped.
+
+    In such a finding, updating to a spec and creating that spec directly end in different states.
+    """
     if not finding.differences:
         return (finding.cause.symptom,)
     key, _, actual, expected = finding.differences[0]

@@ -40,7 +40,7 @@ _WORKLOADS = ("ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "Cr
 
 
 class Comparison:
-    """Compares the final states of several runs, tolerating what the given ``RULES`` excuse."""
+    """Compares the final states of several runs, tolerating the differences that ``RULES`` list."""
 
     def __init__(
         self, mask: Masking, records: Sequence[Record], resources: Collection[str]
@@ -78,7 +78,7 @@ class Comparison:
         return VARIES in rules and f"{alias} {COUNT}" in self._mask.learned
 
     def differences(self, rules: Collection[Exemption]) -> list[Difference]:
-        """List how the first of two runs differs from the second, the likeliest causes first."""
+        """List how the first run's final state differs from the second's, likely causes first."""
         actual, expected = states = self.final_states(rules)
         ranked = []
         for key in sorted(actual | expected):
@@ -104,7 +104,10 @@ class Comparison:
         other: int,
         rules: Collection[Exemption],
     ) -> Iterator[Difference]:
-        """Pair up two runs' objects whose names match ``key``, and yield the fields that differ."""
+        """Yield the fields in which two runs' objects with the alias ``key`` differ.
+
+        An alias is an object's key with ``*`` for the generated part of its name.
+        """
         issued, given, ignored = self._issued, self._mask.given, self._mask.ignored
         for fields, expected in _match_objects(states[run][key], states[other][key]):
             ends = (fields, self._records[run]), (expected, self._records[other])
@@ -156,7 +159,10 @@ def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> b
 
 
 def _match_objects(actual: list[Fields], expected: list[Fields]) -> Iterator[tuple[Fields, Fields]]:
-    """Pair up two runs' objects with generated names: by equality, then owner, then similarity."""
+    """Pair up two runs' objects that have generated names.
+
+    Equal objects are paired first, then objects with the same owner, then similar objects.
+    """
     candidates = list(expected)
     unmatched = []
     for fields in actual:

@@ -62,7 +62,7 @@ _BURST_S = 0.5
 
 
 class Sign(Enum):
-    """A kind of evidence that an operator has not finished its work."""
+    """A kind of evidence, such as a failing handler, that an operator has not finished its work."""
 
     FAILING_HANDLER = auto()
     UNSCHEDULABLE = auto()
@@ -83,7 +83,7 @@ class Sign(Enum):
 
 
 class Unmet(NamedTuple):
-    """One sign of unfinished work.
+    """One piece of evidence that the operator has not finished its work.
 
     Attributes:
         key: The object that shows the sign, if any.
@@ -99,7 +99,10 @@ class Unmet(NamedTuple):
 
     @property
     def is_from_log(self) -> bool:
-        """True if the sign is only in the operator's log, so too weak to excuse a difference."""
+        """True if only the operator's log shows this sign of unfinished work.
+
+        Such a sign is too weak to explain a difference between two runs.
+        """
         return self.sign in (Sign.LOGGED_GIVING_UP, Sign.LOGGED_LAST, Sign.LOGGED_REPEATEDLY)
 
 
@@ -128,7 +131,7 @@ def unmet_goals(record: Record, steps: int) -> list[Unmet]:
 
 
 def obstacles(record: Record, steps: int) -> list[Unmet]:
-    """List the signs of unfinished work that are strong enough to excuse a different final state.
+    """List the signs of unfinished work that can explain why two runs end in different states.
 
     A log line that merely speaks of giving up does not count. A logged error counts only if it came
     in the last step, and the operator's work ended there.
@@ -157,9 +160,9 @@ def without_probes(lines: Sequence[LogLine]) -> list[LogLine]:
 def unfinished_work(record: Record, steps: int) -> list[Unmet]:
     """List the signs that the operator did not finish, such as unready pods or endless retries.
 
-    They also include ``unmet_goals`` and writes denied at the start. Retries do not count if all
-    goals are met and every custom object says that it is ready: the failing request is then taken
-    to be optional.
+    The list includes the result of ``unmet_goals``, and writes that were denied while the operator
+    started. Retries do not count if all goals are met and every custom object says that it is
+    ready: the failing request is then taken to be optional.
     """
     problems = unmet_goals(record, steps)
     problems += _unready_real_pods(record, {unmet.key for unmet in problems})
@@ -200,7 +203,10 @@ def _collected_children(record: Record) -> Iterator[Unmet]:
 
 
 def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
-    """Yield the denied or failing requests of a fault-free run that still reached its goal."""
+    """Exempt from findings the denied or failing requests that the operator can do without.
+
+    A request counts as optional if the fault-free run reached its goal regardless.
+    """
     denied = {line.about for line in record.lines if line.code == 403}
     if _all_ready(record) and not (unmet_goals(record, steps) or _unready_real_pods(record, ())):
         denied |= {unmet.subject or unmet.message for unmet in endless_retries(record, steps)}
@@ -211,9 +217,10 @@ def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
 
 
 def _unready_real_pods(record: Record, known: Collection[Key | None]) -> list[Unmet]:
-    """List the real pods that run but are not ready, except the pods in ``known``.
+    """List the pods with real containers that run but are not ready, except those in ``known``.
 
-    Such pods are kept out of ``unmet_goals``, where they could excuse a difference.
+    Such pods are kept out of ``unmet_goals``, where they could make a difference between two runs
+    be tolerated.
     """
     if record.images is None:
         return []
@@ -275,7 +282,10 @@ def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
 
 
 def _blocking_denials(record: Record) -> set[str]:
-    """Name the requests that got a 403 only in test steps where the operator achieved nothing."""
+    """Name the operator's requests whose 403 may have blocked its work.
+
+    Such a request was denied only in test steps in which the operator achieved nothing.
+    """
     blocking: set[str] = set()
     harmless: set[str] = set()
     for step, group in groupby(record.moments, lambda moment: moment.step):
@@ -289,7 +299,7 @@ def _blocking_denials(record: Record) -> set[str]:
 
 
 def forbidden_at_start(record: Record) -> list[str]:
-    """Name the writes that were denied at the start, and that the operator then did not need.
+    """Name the writes that got a 403 while the operator started, and that it did not need later.
 
     An operator for one namespace may try to register a webhook, and continue if that is denied.
     """
@@ -311,7 +321,7 @@ def _is_ready(status: Any) -> bool:
 
 
 def wrote_recently(record: Record, steps: int) -> bool:
-    """Check whether the operator tried a write in the second half of the last of its ``steps``."""
+    """Check whether the operator tried a write in the second half of the test's last step."""
     began_s = next((moment.at_s for moment in record.moments if moment.step == steps), 0.0)
     ended_s = next(
         (moment.at_s for moment in record.moments if moment.step > steps), record.lasted_s
@@ -330,7 +340,11 @@ def outside_calls(record: Record) -> set[str]:
 
 
 def _bystanders(record: Record) -> set[Key]:
-    """Return the set-up's built-in objects that the operator never wrote, and what they own."""
+    """Return the objects that are unrelated to the operator, so their readiness does not matter.
+
+    These are the built-in objects from the test's set-up that the operator never wrote, and their
+    dependents.
+    """
     created_after_setup = {change.key for change in record.changes if change.before is None}
     by_uid = {obj["metadata"].get("uid"): key for key, obj in record.end.items()}
 
@@ -412,7 +426,7 @@ def _failing_requests(record: Record, steps: int) -> Iterator[Unmet]:
 
 
 def endless_retries(record: Record, steps: int) -> list[Unmet]:
-    """List the failures that still recur at the end of the last step.
+    """List the operator's failures that still recur at the end of the test's last step.
 
     Only a long wait distinguishes an endless retry from a late success. Retries may be rarer than
     that wait, so a failure also counts if it comes again after a restart.
@@ -444,7 +458,10 @@ def endless_retries(record: Record, steps: int) -> list[Unmet]:
 
 
 def _is_still_retried(times_s: list[float], end_s: float) -> bool:
-    """Check that the next attempt is not overdue, even with exponential back-off."""
+    """Check whether a failure seen at ``times_s`` is still being retried at ``end_s``.
+
+    It is if the next attempt is not yet overdue, allowing for exponential back-off.
+    """
     gaps_s = [later - earlier for earlier, later in pairwise(times_s[-3:])]
     if not gaps_s:
         return False
@@ -461,7 +478,10 @@ def _failed_connections(record: Record) -> Iterator[tuple[float, Unmet]]:
 
 
 def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, Unmet]]:
-    """Yield the requests that still fail. A read's 404 counts only if a spec names the object."""
+    """Yield the operator's requests that never succeeded in the end, each with its time.
+
+    A read that got a 404 counts only if a custom resource's spec names the missing object.
+    """
     named_in_specs = {
         value
         for key, obj in record.end.items()

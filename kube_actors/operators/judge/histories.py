@@ -1,9 +1,9 @@
 """Recognizes the histories that an operator keeps in objects, by the way they grow. Pure.
 
-A history records how a state was reached, which faults do change. So only its newest entry is
-compared. A history gains entries at one end and keeps its older entries. A list of members may grow
-like that too, so the entries must also have times, or follow another field such as
-``status.state``.
+A history is a list that records how a state was reached. Faults legitimately change such a list, so
+only its newest entry is compared between runs. A history gains entries at one end and keeps its
+older entries. A list of members may grow like that too, so the entries must also have times, or
+follow another field such as ``status.state``.
 """
 
 import re
@@ -21,7 +21,10 @@ _LEADING_TIME = re.compile(r"(\w+=)?([^a-z]|(?<=[A-Z])[a-z]{2}\b)*\d\d:\d\d:\d\d
 
 
 class History(NamedTuple):
-    """How to compare a history list: its newest entry's index, and that entry's fields to skip."""
+    """How to compare a history list between runs.
+
+    It has the index of the list's newest entry, and the fields of that entry to ignore.
+    """
 
     newest: int
     relative: frozenset[str] = frozenset()
@@ -48,7 +51,7 @@ class _Version(NamedTuple):
 def find_histories(
     records: Iterable[Record], resources: Collection[str], given: Collection[str]
 ) -> Histories:
-    """Find the list fields that grew like a history in some run, and were rewritten in no run."""
+    """Find the list fields that are histories: they grew at one end, and no run rewrote them."""
     histories: dict[tuple[str, str], History] = {}
     rewritten = set()
     for record in records:
@@ -71,7 +74,7 @@ def find_histories(
 
 
 def is_log(value: Any, path: str, given: Collection[str]) -> bool:
-    """Check for a list of lines with timestamps, which is treated as a history.
+    """Check whether a list holds timestamped log lines, and so is compared as a history.
 
     Each line begins with its time. In a status, a date from the clock may be anywhere in the line.
     """
@@ -87,7 +90,7 @@ def is_log(value: Any, path: str, given: Collection[str]) -> bool:
 
 
 def entries_in(value: Any) -> list[Any]:
-    """Read a list, or a string that holds a JSON list or one entry on each line."""
+    """Return the entries of a list, or of a string with a JSON list or one entry per line."""
     if not isinstance(value, str):
         return value if isinstance(value, list) else []
     with suppress(ValueError):
@@ -113,7 +116,10 @@ def _changed_lists(
 
 
 def _growing_end(old: list[Any], new: list[Any]) -> int | None:
-    """Return -1 if entries were appended, 0 if prepended. A full history drops old entries."""
+    """Return the end at which a list grew: -1 for appended entries, 0 for prepended, else None.
+
+    Entries may have been dropped at the other end, as in a history of limited length.
+    """
     for dropped in range(len(old)):
         overlap = len(old) - dropped
         if len(new) > overlap and len(new) >= len(old):
@@ -168,7 +174,10 @@ def _mirrored_fields(version: _Version, end: int) -> set[str]:
 
 
 def _relative_fields(previous: Any, entry: Any) -> frozenset[str]:
-    """Name the fields that number a history's entries, or that repeat the previous state."""
+    """Name the fields of a history's entry that depend on the previous entry.
+
+    These are sequence numbers, and fields that repeat the previous state.
+    """
     if not (isinstance(previous, dict) and isinstance(entry, dict)):
         return frozenset()
     return frozenset(

@@ -96,7 +96,7 @@ def signature(symptom: Symptom) -> str:
 
 
 def field_signature(difference: Difference) -> str:
-    """Return the signature of a finding whose first difference is in this field."""
+    """Return the string from which a finding's ID is hashed, given its first ``difference``."""
     key, path, actual, expected = difference
     if path == COUNT:
         path = "extra" if actual > expected else "missing"

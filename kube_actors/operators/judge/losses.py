@@ -13,7 +13,10 @@ from kube_actors.operators.record import (
 
 
 class Loss(NamedTuple):
-    """An object that was recreated ``times`` times with faults, but ``allowed`` times without."""
+    """An object that the operator deleted and recreated more often under faults than without.
+
+    ``times`` is the count in the run with faults, and ``allowed`` the count in the fault-free run.
+    """
 
     key: Key
     times: int

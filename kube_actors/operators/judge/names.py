@@ -57,7 +57,7 @@ class Names:
         return {key: alias(key) for key in (objects if keys is None else keys)}
 
     def learn(self, runs: Sequence[State]) -> "Names":
-        """Add patterns for the names that occur in only one of the ``runs``."""
+        """Return a copy with glob patterns for the object names that occur in only one run."""
         names = self
         # Owners come first, because their aliases may already explain their dependents' names.
         for _ in range(_OWNER_DEPTH_MAX):
@@ -109,7 +109,7 @@ def _without_hash(name: str, metadata: dict[str, dict[str, str]]) -> str:
 
 
 def _patterns(unique: Sequence[dict[Key, Key | None]]) -> Iterator[tuple[str, str]]:
-    """Derive name patterns by pairing each name with the most similar name in another run."""
+    """Derive patterns of generated names, by pairing each name with the closest in another run."""
     for run in unique:
         for key, owner in run.items():
             candidates = [

@@ -13,14 +13,14 @@ _SECRETS, _EMPTY = ("", "secrets"), ("", digest(b""))
 
 
 class Replacement(NamedTuple):
-    """A password that changed after the step that created it, so users may have the old value."""
+    """A password that the operator changed in a later step, when clients may have the old one."""
 
     difference: Difference
     is_after_restart: bool
 
     @property
     def field(self) -> str:
-        """The Secret's key and the field's path as one string, as in ``Mask.learned``."""
+        """The Secret and the password's field path as one string, as ``Mask.learned`` has them."""
         return f"{self.difference.key} {self.difference.path}"
 
 
@@ -47,7 +47,7 @@ def replaced_passwords(record: Record, names: Names) -> Iterator[Replacement]:
 
 
 def lost_values(record: Record, expected: Record, names: Names) -> Iterator[Difference]:
-    """Yield the Secret and ConfigMap keys that are missing or empty, unlike in ``expected``."""
+    """Yield the Secret and ConfigMap keys that end empty or missing, but not in ``expected``."""
     actual, usual = (_data(run, names) for run in (record, expected))
     for key in sorted(actual.keys() & usual.keys()):
         for name, value in usual[key].items():

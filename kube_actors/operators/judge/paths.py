@@ -64,7 +64,7 @@ def compare_paths(changed: Record, direct: Record, mask: Mask) -> Comparison:
 
 
 def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exempted]:
-    """Yield the tolerated differences between updating to a spec and creating it directly."""
+    """Yield the tolerated differences between updating to a spec and creating that spec."""
     yield from exempted_differences(mask, changed, direct, written(changed) | written(direct))
     for (key, path, *_), exemption, _ in _classify(changed, direct, mask):
         if exemption:
@@ -74,11 +74,12 @@ def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exem
 def judge_path_dependence(
     record: Record, fault_free: Record, direct: Record, mask: Mask
 ) -> tuple[Ruling, Mask]:
-    """Judge whether the fault-free run, not the faulty run ``record``, ended in a wrong state.
+    """Judge whether the wrong final state is the fault-free run's, rather than that of ``record``.
 
-    It did in the fields where ``record`` agrees with ``direct``, a run that created the final spec
-    at once. A fault can hide a step from the operator, which must then reach the same state without
-    the step. The returned mask marks those fields as reported.
+    ``record`` is a run with faults, and ``direct`` created the final spec at once. The fault-free
+    run is wrong in the fields where these two agree. A fault can hide a step from the operator,
+    which must then reach the same state without the step. The returned mask marks the wrong fields
+    as reported.
     """
     if not (fields := _agreed_fields(record, fault_free, direct, mask)):
         return Ruling(), mask
@@ -128,7 +129,10 @@ def dependent_fields(
 def _classify(
     changed: Record, direct: Record, mask: Mask
 ) -> Iterator[tuple[Difference, Exemption | None, bool]]:
-    """Yield each difference, the reason to tolerate it or None, and whether to warn of it."""
+    """Classify each difference between updating to a spec and creating that spec directly.
+
+    Yields the difference, the reason to tolerate it or None, and whether to warn of it.
+    """
     # No operator can bring back what the user supplied, nor whatever it derives from that.
     consumed = has_consumed(changed, direct)
     # A stuck deletion is reported by ``finalizers``, and explains whatever follows.
@@ -169,14 +173,14 @@ def cannot_satisfy(record: Record, steps: int, example: Record, example_steps: i
 
 
 def _work_done(record: Record, steps: int) -> Counter[tuple[str, bool]]:
-    """Count by resource the objects and statuses that the operator wrote in the first ``steps``."""
+    """Count, by resource, the objects and statuses that the operator wrote up to step ``steps``."""
     moments = [moment for moment in record.moments if moment.step <= steps]
     done = {(work.key, work.is_status) for work in real_work(moments)}
     return Counter((key.resource, is_status) for key, is_status in done)
 
 
 def has_consumed(changed: Record, direct: Record) -> bool:
-    """Check whether the user's deletion of an object also removed another user-made object."""
+    """Check whether deleting one of the user's objects also removed another that the user made."""
     delete_steps = {
         step
         for _, step, event in changed.moments
@@ -188,7 +192,7 @@ def has_consumed(changed: Record, direct: Record) -> bool:
 
 
 def _is_time_or_counter(difference: Difference, record: Record) -> bool:
-    """Check for a time or a counter in an annotation or label, such as the time of a restart."""
+    """Check whether an annotation or label holds a time or a counter, such as a restart time."""
     path = difference.path
     if not is_annotation(path) and ".labels." not in path:
         return False
@@ -197,7 +201,7 @@ def _is_time_or_counter(difference: Difference, record: Record) -> bool:
 
 
 def _is_advanced_counter(difference: Difference, record: Record) -> bool:
-    """Check whether a field is a counter that passed the expected value in steps of 1."""
+    """Check whether a differing field is a counter that passed the expected value in steps of 1."""
     key, path, actual, expected = difference
     past = list(dict.fromkeys(value for _, value in past_values(record, key.resource, path)))
     numbers = [value for value in past if value is not None]

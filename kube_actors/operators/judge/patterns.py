@@ -24,7 +24,7 @@ def is_insisted_on(key: Key, path: str, patterns: Collection[str]) -> bool:
 
 
 def matched_patterns(test: OperatorTest, record: Record, known: Collection[str] = ()) -> set[str]:
-    """Return the ``ignore`` patterns that match a field or file of a run, except ``known`` ones."""
+    """Return the ``ignore`` patterns that match a field or file in a run, except ``known`` ones."""
     return {
         pattern
         for pattern in _patterns(test)
@@ -50,7 +50,10 @@ def _patterns(test: OperatorTest) -> list[str]:
 
 
 def _subjects(record: Record, pattern: str) -> Iterator[str]:
-    """Yield the files, or the fields that a resource ever had, as ``pattern`` would name them."""
+    """Yield the names in a run that an ignore ``pattern`` could match.
+
+    These are file paths, or all fields that the pattern's resource ever had.
+    """
     if pattern.startswith(f"{VOLUME_FILES}/"):
         yield from (VOLUME_FILES + path for path in record.files)
         return
@@ -64,7 +67,10 @@ def _subjects(record: Record, pattern: str) -> Iterator[str]:
 
 
 def _near_miss(pattern: str, subjects: list[str]) -> str:
-    """Find a pattern that matches by fixing a common mistake: no wildcard, brackets, or a typo."""
+    """Suggest a correction for an ignore pattern that matches nothing.
+
+    The mistakes tried are a missing wildcard, brackets and a typo.
+    """
     if pattern.startswith("!"):
         return (similar := _near_miss(pattern[1:], subjects)) and f"!{similar}"
     for stem in (pattern, pattern.replace("[", "[[]")):

@@ -58,7 +58,7 @@ def _is_allocated(key: Key, path: str) -> bool:
 
 
 def past_values(record: Record, resource: str, path: str) -> Iterator[tuple[int, Any]]:
-    """Yield the revision and a field's value, or None, for each write to ``resource``."""
+    """Yield the revision of each write to ``resource``, with the value at ``path`` or None."""
 
     # The lists of a status are sorted for comparison, so their indexes mean nothing.
     def normalize(field_path: str) -> str:
@@ -112,7 +112,10 @@ class Issued:
     def _without_deadlines(
         self, other: "Issued", texts: list[str], given: Collection[str]
     ) -> list[str]:
-        """Replace two runs' times with ``*`` if close, absolutely or relative to their clocks."""
+        """Replace with ``*`` the timestamps that nearly agree in two runs' ``texts``.
+
+        Timestamps may agree as absolute times, or relative to each run's clock.
+        """
         parts, other_parts = (re.split(f"({TIME})", text) for text in texts)
         for index in range(1, min(len(parts), len(other_parts)), 2):
             numbers = parts[index], other_parts[index]
@@ -139,7 +142,10 @@ class Issued:
 
     @cached_property
     def _assigned(self) -> Mapping[str, set[Hashable]]:
-        """Map each assigned value, such as a pod IP, to its uses; past and current uses differ."""
+        """Map each value that the cluster assigned, such as a pod IP, to what it identifies.
+
+        A past assignment and a current assignment count as different.
+        """
         current = set(_assignments(self._record.end.items()))
         past = _assignments((change.key, change.before or {}) for change in self._record.changes)
         purposes: dict[str, set[Hashable]] = defaultdict(set)
@@ -152,7 +158,10 @@ class Issued:
         return self._names.aliases(self._record.objects)
 
     def _keys_with_revision(self, number: str) -> set[Key]:
-        """Return the objects and lists that have this revision, among the operator's resources."""
+        """Return the objects and lists that had resourceVersion ``number``.
+
+        Only resources that the operator requested are considered.
+        """
         lines = self._record.lines
         keys = {key_of(line) for line in lines if line.version and str(line.version) == number}
         key = self._record.revisions.get(number)
@@ -161,7 +170,10 @@ class Issued:
         return {self._aliases.get(key, key) for key in keys}
 
     def _keys_with_generation(self, key: Key, path: str, parts: list[str], index: int) -> set[Key]:
-        """Return the objects whose latest spec has the generation number ``parts[index]``."""
+        """Return the objects whose ``metadata.generation`` may be the number ``parts[index]``.
+
+        ``parts`` is the value of the field ``path`` of the object ``key``, split at its numbers.
+        """
         end, changes = self._record.end, self._record.changes
         versions = [
             (change.revision, change.key, change.after) for change in changes if change.after
@@ -195,7 +207,7 @@ class Issued:
 
 
 def _assignments(objects: Iterable[tuple[Key, Object]]) -> Iterator[tuple[str, str]]:
-    """Yield each value that the cluster assigned, such as a UID or an address, with its purpose."""
+    """Yield each value that the cluster assigned, such as a UID, with what the value identifies."""
     for key, obj in objects:
         if uid := obj.get("metadata", {}).get("uid"):
             for spelling in (uid[:8], uid.replace("-", "")):

@@ -46,7 +46,7 @@ class Lists:
     vocabularies: frozenset[tuple[Field, frozenset[str]]] = frozenset()
 
     def learn(self, records: Sequence[Record], names: Names, given: Collection[str]) -> "Lists":
-        """Learn how the histories vary between several fault-free runs of one scenario."""
+        """Learn how history lists vary between several fault-free runs of one scenario."""
         ends = _Ledgers(records, names, given, ()).ends
         uneven, vocabularies = set(self.uneven), dict(self.vocabularies)
         for field in {field for end in ends for field in end}:
@@ -68,10 +68,13 @@ class Lists:
         ignored: Collection[str],
         learned: Collection[str],
     ) -> Iterator[Difference]:
-        """Yield for each history the first entry that is more frequent in ``record`` than expected.
+        """Yield for each history list the first entry that ``record`` repeats too often.
 
-        An entry that the operator adds as it starts is expected again after a restart. A list among
-        the ``learned`` fields counts only if it varies in nothing but generated words.
+        The run ``expected`` sets the allowed number.
+
+        An entry that the operator adds as it starts is expected again after a restart. ``learned``
+        has the fields that vary without faults. Such a list is checked only if nothing but its
+        generated words varies.
         """
         ledgers = _Ledgers((record, expected), names, given, ignored)
         actual, usual = ledgers.ends
@@ -96,7 +99,7 @@ def _only(words: Collection[str] | None, entries: list[str]) -> list[str]:
 
 
 def _uninterrupted_counts(entries: Sequence[str], known: Collection[str]) -> Counter[str]:
-    """Count how often each ``known`` entry occurs without an unknown entry in between.
+    """Count how often each ``known`` entry is repeated in a list with no unknown entry in between.
 
     If only ``up`` is known, ``up, down, up`` counts once, and so is not a repeat.
     """
@@ -112,7 +115,10 @@ def _uninterrupted_counts(entries: Sequence[str], known: Collection[str]) -> Cou
 
 
 class _Ledgers:
-    """Several runs' final history lists outside ``status``, without times and generated words."""
+    """The history lists outside ``status`` at the end of several runs, prepared for comparison.
+
+    Times and generated words are removed from their entries.
+    """
 
     def __init__(
         self,
@@ -127,7 +133,7 @@ class _Ledgers:
         self.ends = [self._read(record, list(record.end.items())) for record in records]
 
     def at_start(self, record: Record, field: Field) -> list[str]:
-        """Return the entries that a list had before the user's first step."""
+        """Return the entries that a history list had before the user's first step."""
         changes = (moment.what for moment in record.moments if moment.step == 0)
         latest = {each.key: each.after for each in changes if isinstance(each, Change)}
         objects = [(key, obj) for key, obj in latest.items() if obj]

@@ -20,13 +20,16 @@ def may_be_slow(record: Record) -> bool:
 
 
 def exempted_by_rerun(record: Record, rerun: Record) -> Iterator[Exempted]:
-    """Excuse as slowness each violation that disappears in a rerun with a longer wait."""
+    """Exempt from findings, as mere slowness, each violation that a longer ``rerun`` lacks."""
     for invariant in sorted(failures(record) - rerun.violations.keys()):
         yield symptom_of(record.violations[invariant]).exempted_as(SLOW)
 
 
 def exempted_by_later_restart(first: Record, later: Record) -> list[Exempted]:
-    """Exempt a change seen after a restart, if a later restart shows that a timer caused it."""
+    """Exempt from findings the changes that followed an operator restart, if a timer made them.
+
+    That is assumed if the run ``later``, which restarts the operator later, shows no such change.
+    """
     if "idempotent" in later.violations or failures(later):
         return []
     differences = symptom_of(first.violations["idempotent"]).differences
@@ -34,7 +37,10 @@ def exempted_by_later_restart(first: Record, later: Record) -> list[Exempted]:
 
 
 def recovery_s(record: Record, rerun: Record, steps: int, *, real_time: bool) -> float:
-    """Return the operator's recovery time in a passing rerun; 0 unless it needed the extra time."""
+    """Return the seconds that the operator took to recover in ``rerun``, which waited longer.
+
+    Returns 0 if the rerun failed too, or did not need the extra time.
+    """
     if rerun.violations or (real_time and rerun.lasted_s <= record.lasted_s):
         return 0.0
     began_s = ended_s = 0.0
@@ -51,7 +57,8 @@ def judge_unrepeated(
 ) -> tuple[list[_F], list[_F], list[Exempted]]:
     """Sort the failures that a rerun did not reproduce into findings, warnings and exemptions.
 
-    A violation of safety needs no repetition, unless coarse jumps of the clock may have caused it.
+    A safety violation is a finding even if it does not recur, unless large jumps of the clock over
+    idle time may have caused it.
     """
     findings, warnings, exempted = [], [], []
     for failure in (evolve(each, repeats=False) for each in unrepeated):

@@ -1,4 +1,4 @@
-"""Lists the anomalies that a run was excused for, and checks that anything was compared. Pure."""
+"""Lists the anomalies that were tolerated in runs, and checks that a pass means something. Pure."""
 
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto
@@ -33,7 +33,7 @@ _REASON_MAX = 60
 
 
 def exempted_in(record: Record, mask: Mask) -> Iterator[Exempted]:
-    """Yield the exemption for each tolerated exit, logged Secret value or leftover object."""
+    """Yield a report entry for each tolerated exit, logged Secret value or leftover object."""
     if "alive" not in record.violations:
         exits = (remark for remark in record.remarks if isinstance(remark, Exited))
         yield from (Exempted(RESTARTED, truncated(each.reason, _REASON_MAX)) for each in exits)
@@ -46,7 +46,7 @@ def exempted_in(record: Record, mask: Mask) -> Iterator[Exempted]:
 def exempted_against(
     record: Record, fault_free: Record, mask: Mask, test: OperatorTest
 ) -> Iterator[Exempted]:
-    """Yield an exemption for each tolerated difference between a run and the fault-free run."""
+    """Yield a report entry for each tolerated difference between a run and the fault-free run."""
     yield from exempted_in(record, mask)
     resources = written(record) | written(fault_free)
     yield from exempted_differences(mask, record, fault_free, resources)
@@ -61,7 +61,10 @@ def exempted_against(
 
 
 def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> Iterator[Exempted]:
-    """Yield the files whose bytes differ between runs, although their compared summaries agree."""
+    """Yield a report entry for each volume file whose bytes differ between two runs harmlessly.
+
+    Either the user ignores the file, or the summaries by which it is compared are equal.
+    """
     for path in sorted({path for path, _ in record.files.items() ^ other.files.items()}):
         key = Key("", VOLUME_FILES, "", path)
         summary, other_summary = (run.end.get(key, {}).get("content") for run in (record, other))
@@ -73,12 +76,15 @@ def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> It
 
 
 def exempted_as_late(record: Record, fault_free: Record, mask: Mask) -> Iterator[Exempted]:
-    """Excuse a run's differences, because a fault-free run that waited longer ended the same."""
+    """Exempt from findings a run's differences from the fault-free run.
+
+    This is for a run that ends in the same state as a fault-free run that waited longer.
+    """
     return (Exempted(VARIES, f"{key} {path}") for key, path, *_ in mask.compare(record, fault_free))
 
 
 def exempted_by_mask(mask: Mask, fault_free: Record) -> Iterator[Exempted]:
-    """Yield the fields and names that differ between the fault-free runs."""
+    """Yield a report entry for each field and name that is masked for varying without faults."""
     yield from (Exempted(VARIES, field) for field in mask.learned - mask.reported)
     compared = written(fault_free)
     for resource, pattern in mask.names.patterns:
@@ -87,7 +93,7 @@ def exempted_by_mask(mask: Mask, fault_free: Record) -> Iterator[Exempted]:
 
 
 def hides_all_work(mask: Mask, fault_free: Record, steps: int) -> bool:
-    """Check whether the mask hides every change that the operator made in the ``steps``."""
+    """Check whether the mask hides every change that the operator made in the test's steps."""
     moments = [moment for moment in fault_free.moments if 0 < moment.step <= steps]
     changes = [work.change for work in real_work(moments)]
     objects = fault_free.objects

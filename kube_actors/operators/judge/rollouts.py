@@ -1,4 +1,8 @@
-"""Finds the rollouts of workloads, whose trigger is often a masked time or checksum. Pure."""
+"""Finds the rollouts of workloads in a run. Pure.
+
+Comparing final states often misses a rollout, since the time or checksum that triggers it is
+masked.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
@@ -29,7 +33,7 @@ class Rollout(NamedTuple):
 
 
 def rollouts(moments: Sequence[Moment]) -> Iterator[Rollout]:
-    """Yield the rollouts in a part of a run."""
+    """Yield the workload rollouts in a sequence of recorded events."""
     for at_s, _, change in moments:
         if not (isinstance(change, Change) and change.key[:2] in _WORKLOADS):
             continue
@@ -47,9 +51,10 @@ def _template(workload: Object | None) -> Fields:
 def missed_rollouts(
     record: Record, expected: Record, matters: Callable[[Change], bool]
 ) -> Iterator[Difference]:
-    """Yield the workloads whose pods keep an old configuration, unlike in ``expected``.
+    """Yield the workloads that got new configuration but no rollout, although ``expected`` has one.
 
-    Rollouts that change a compared field (``matters``) are left to the final-state check.
+    ``matters`` says whether a change alters a field that is compared between runs. Rollouts that do
+    so are left to the final-state check.
     """
     usual = [each for each in rollouts(expected.moments) if each.change.key in record.end]
     for key, (_, last, (_, path, *_)) in {each.change.key: each for each in usual}.items():

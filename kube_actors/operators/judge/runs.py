@@ -1,4 +1,4 @@
-"""Judges one run: which of its incidents violate an invariant, and when it may stop. Pure."""
+"""Judges one run: which incidents violate an invariant, and when the run may stop. Pure."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -65,7 +65,7 @@ class Expectations:
     def of(
         cls, test: OperatorTest, fault_free: Record | None = None, mask: Mask | None = None
     ) -> "Expectations":
-        """Return a test's pass criteria; by default only its ``ignore`` fields are masked."""
+        """Return a test's pass criteria. Without a mask, only its ``ignore`` fields are masked."""
         mask = mask or Mask(test.uncompared, given=test.given)
         real_time = test.operator.real_time
         return cls(fault_free, mask, len(test.steps), test.without, real_time, test.logged_keys)
@@ -75,7 +75,7 @@ class Expectations:
         return self.mask.matters(change)
 
     def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
-        """Check whether the state that ``wait`` is for has been reached, so the run can go on."""
+        """Check whether the run has reached the state that ``wait`` names, and so can go on."""
         return all(each.invariant in self.without for each in self._pending(record, wait))
 
     def may_stop_run(self, record: Record) -> bool:
@@ -98,7 +98,7 @@ class Expectations:
                 yield symptom, incident
 
     def leaks(self, record: Record, remaining: tuple[Key, ...]) -> list[Key]:
-        """Return the ``remaining`` objects that should have been deleted with their owners."""
+        """Return the objects, of those ``remaining`` after the clean-up, that count as leaked."""
         objects = record.objects if remaining else {}
         return [key for key in remaining if not self.mask.may_remain(key, objects)]
 
@@ -168,8 +168,8 @@ class Expectations:
     def _replaced_under_faults(self, record: Record, fault_free: Record) -> Iterator[Symptom]:
         """Find a password that changes under a fault, and never does without faults.
 
-        Unless a restart preceded the change, only masked passwords are reported here. The
-        ``final-state`` check compares the others.
+        A password is reported if an operator restart preceded the change, or if its field is
+        masked. The ``final-state`` check covers the other passwords.
         """
         mask = self.mask
         for replacement in replaced_passwords(record, mask.names):

@@ -24,7 +24,7 @@ Variations = dict[tuple[Key, str], list[str]]
 
 
 def learn_variations(mask: Mask, runs: Sequence[Record]) -> tuple[Mask, Variations]:
-    """Split the fields that vary between passing runs into a mask and possible races."""
+    """Split the fields that vary between passing runs into those to mask, and possible races."""
     mask = mask.learn_volatile(runs)
     varying = mask.variations(runs)
     racy = {field: values for field, values in varying.items() if _has_few_outcomes(field, values)}
@@ -49,7 +49,7 @@ def _has_few_outcomes(field: tuple[Key, str], values: list[str]) -> bool:
 
 
 def race_between(record: Record, expected: Record, mask: Mask, racy: Variations) -> Symptom | None:
-    """Return the race, if two fault-free runs differ in one of the ``racy`` fields."""
+    """Return a race symptom if two fault-free runs differ in one of the ``racy`` fields."""
     differences = tuple(each for each in mask.compare(record, expected) if each[:2] in racy)
     if not differences:
         return None
@@ -61,39 +61,45 @@ def race_between(record: Record, expected: Record, mask: Mask, racy: Variations)
 def difference_from(
     record: Record, fault_free: Record, mask: Mask, *, has_faults: bool = True
 ) -> Symptom | None:
-    """Report a final state unlike the fault-free run's; as a race if the run had no faults."""
+    """Return a symptom if a run's final state differs from that of the fault-free run.
+
+    If the run had no faults either, the symptom is a race.
+    """
     differences = tuple(mask.compare(record, fault_free))
     invariant = "final-state" if has_faults else "race"
     return Symptom(invariant, Flaw.DIFFERENCE, differences=differences) if differences else None
 
 
 def fault_free_symptoms(record: Record, *, is_first: bool) -> Iterator[Symptom]:
-    """Yield a fault-free run's symptoms; they count as races if the first such run passed."""
+    """Yield the symptoms of a fault-free run.
+
+    In any run but the first, a failure counts as a race, since the first run passed.
+    """
     for name, violation in record.violations.items():
         yield evolve(symptom_of(violation), is_race=not is_first and name not in WARNINGS)
 
 
 def exempted_as_rotation(symptom: Symptom, long_run: Record, mask: Mask) -> list[Exempted]:
-    """Exempt a replaced password, if an equally long fault-free run also replaces the password."""
+    """Exempt a replaced password from findings, if an equally long fault-free run replaces it."""
     fields = {each.difference[:2] for each in replaced_passwords(long_run, mask.names)}
     return [symptom.exempted_as(VARIES)] if symptom.differences[0][:2] in fields else []
 
 
 def doubted_images(record: Record, without: Collection[str]) -> Iterator[Symptom]:
-    """Yield a symptom for each image of a run of which Docker or Podman may have a newer build."""
+    """Yield a symptom for each image of a run that may be older than Docker's or Podman's build."""
     if "current-image" not in without:
         for image, doubt in record.image_doubts.items():
             yield Symptom("current-image", Flaw.STALE_IMAGE, image, doubt)
 
 
 def unreached_goal(first: Record, steps: int) -> Symptom | None:
-    """Return the signs, if any, that the operator never finished its work in the first run."""
+    """Return a symptom if the operator never finished its work in the first fault-free run."""
     goals = tuple(unfinished_work(first, steps))
     return Symptom("goal", Flaw.UNMET_GOALS, goals=goals) if goals else None
 
 
 def missed_work(record: Record, first: Record, steps: int) -> Symptom | None:
-    """Report the resources that the operator wrote in the ``first`` run, but not in ``record``."""
+    """Return a symptom if the operator wrote resources in run ``first`` but not in ``record``."""
     moments = [moment for moment in first.moments if moment.step <= steps]
     missed = {work.key.resource for work in real_work(moments) if not work.is_status}
     missed &= written(first) - written(record)
@@ -103,7 +109,7 @@ def missed_work(record: Record, first: Record, steps: int) -> Symptom | None:
 
 
 def has_fewer_objects(record: Record, first: Record) -> bool:
-    """Check whether a passing run ended with fewer created objects than the first run."""
+    """Check whether a passing run ends with fewer operator-made objects than the ``first`` run."""
     made = {work.key for work in real_work(first.moments) if not work.is_status}
     resources = {key.resource for key in made & first.end.keys()}
     expected, actual = (

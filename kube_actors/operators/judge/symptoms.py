@@ -1,4 +1,4 @@
-"""The typed description of a violated invariant, from which its wording and its id follow. Pure."""
+"""Describes how a run violated an invariant, as data for a finding's message and ID. Pure."""
 
 from enum import Enum, auto
 from typing import NamedTuple
@@ -20,7 +20,10 @@ from kube_actors.operators.record import (
 
 
 class Flaw(Enum):
-    """The kinds of symptom found by analysing a run; others are named by their ``IncidentType``."""
+    """The kinds of symptom that are found by analysing a run's record.
+
+    Symptoms that are observed during the run are named by their ``IncidentType``.
+    """
 
     STATED = auto()
     """A program has described the violation in its own words, with ``Record.violate``."""
@@ -86,13 +89,13 @@ class Symptom:
         return self.invariant in WARNINGS and self.kind is not Flaw.REPLACED_PASSWORD
 
     def exempted_as(self, exemption: Exemption) -> Exempted:
-        """Return an entry for the report, saying that ``exemption`` excused this symptom."""
+        """Return a report entry saying that this symptom is tolerated, due to ``exemption``."""
         place = self.differences[0][:2] if self.differences else filter(None, [self.key])
         return Exempted(exemption, " ".join(map(str, (self.invariant, *place))))
 
 
 class Ruling(NamedTuple):
-    """The result of judging runs: a finding, a warning or neither, and the exemptions used."""
+    """The outcome of judging runs: a finding, a warning or neither, and what was tolerated."""
 
     symptom: Symptom | None = None
     is_warning: bool = False

@@ -59,19 +59,22 @@ class Obstacle(Enum):
 
 
 class Unmeasured(NamedTuple):
-    """A scenario whose updates could not be compared with creating its final spec, in two tries."""
+    """A scenario for which updating to a spec could not be compared with creating it directly.
+
+    The comparison was tried twice; ``obstacle`` says why it failed.
+    """
 
     obstacle: Obstacle
     scenario: str
 
     @property
     def exempted(self) -> list[Exempted]:
-        """The exemption to report for the skipped comparison, if the operator wrote anything."""
+        """The report entry for the skipped comparison; empty if the operator did no work at all."""
         return [] if self.obstacle is Obstacle.NO_WORK else [Exempted(OTHER_INPUT, self.scenario)]
 
 
 def scenario_failures(record: Record) -> list[str]:
-    """Return the invariants that a generated scenario violates, and that are more than warnings."""
+    """Return the invariants that a generated scenario's run violates, except mere warnings."""
     # A spec may well give the operator nothing to do.
     idle = "progress" in record.violations and all(line.code != 403 for line in record.lines)
     harmless = (*WARNINGS, "progress") if idle else WARNINGS
@@ -92,7 +95,7 @@ def judge_failure(record: Record, example: Record, example_steps: int) -> Ruling
 
 
 def _is_in_use(key: Key, record: Record) -> bool:
-    """Check whether the spec of another live custom object of the user refers to ``key``."""
+    """Check whether the spec of another of the user's live custom resources names ``key``."""
     others = (
         record.end[other] for other in record.supplied & record.end.keys() if is_custom(other)
     )
@@ -101,7 +104,7 @@ def _is_in_use(key: Key, record: Record) -> bool:
 
 
 def judge_long_run(first: Symptom, long_run: Record) -> Ruling:
-    """Judge a rerun with a longer wait, in which the symptom ``first`` has disappeared."""
+    """Judge a rerun with a longer wait, in which the original run's symptom ``first`` is gone."""
     exempted = frozenset([first.exempted_as(SLOW)])
     if not (failed := scenario_failures(long_run)):
         return Ruling(exempted=exempted)
@@ -116,12 +119,16 @@ def doubted(symptom: Symptom, doubt: Doubt, servers: Iterable[str] = ()) -> Ruli
 
 
 def is_offline(example: Record, steps: int) -> bool:
-    """Check whether the operator cannot finish even the user's example, for lack of a server."""
+    """Check whether the operator cannot finish the user's example, lacking an external server."""
     return bool(obstacles(example, steps) and outside_calls(example))
 
 
 def has_reacted(record: Record, steps: Sequence[Step], creation_step: int, mask: Mask) -> bool:
-    """Check whether the operator changed other objects, or got a 403, after ``creation_step``."""
+    """Check whether the operator reacted to the updates that follow ``creation_step``.
+
+    A reaction is a change to an object other than the user's custom resources, or a request that
+    got a 403.
+    """
     user_objects = final_specs(record, steps)
     moments = [moment for moment in record.moments if creation_step < moment.step <= len(steps)]
     if any(isinstance(event, Traced) and event.code == 403 for *_, event in moments):
@@ -131,15 +138,17 @@ def has_reacted(record: Record, steps: Sequence[Step], creation_step: int, mask:
 
 
 def ignores_updates(reacted: Iterable[bool], count: int) -> bool:
-    """Check whether the operator reacts to at most 1 of ``count`` updates of different fields.
+    """Check whether the operator ignores updates, given whether it ``reacted`` to each one.
 
-    Such an operator only creates, or waits for another signal, such as a new value of a label.
+    The ``count`` updates change different fields, and reacting to at most one counts as ignoring
+    them. Such an operator only creates objects, or waits for another signal, such as a new value of
+    a label.
     """
     return not any(total >= min(2, count / 2) for total in accumulate(reacted))
 
 
 def final_specs(record: Record, steps: Sequence[Step]) -> dict[Key, Object | None]:
-    """Return the specs with which the custom objects of the ``steps`` end in a run."""
+    """Return the final spec in a run of each custom resource that the ``steps`` apply."""
     applied = (obj for step in steps for obj in step.applied)
     names = {(obj["kind"], (obj.get("metadata") or {}).get("name")) for obj in applied}
     return {
@@ -151,7 +160,7 @@ def final_specs(record: Record, steps: Sequence[Step]) -> dict[Key, Object | Non
 
 @frozen
 class TwoWays:
-    """A run that reached a spec through ``steps``, and a run that created the spec directly."""
+    """Two runs to compare: one updated to a spec in ``steps``, the other created it directly."""
 
     changed: Record
     steps: Sequence[Step]
@@ -160,7 +169,7 @@ class TwoWays:
 
     @property
     def obstacle(self) -> Obstacle | None:
-        """The reason why the two runs cannot be compared, or None if they can."""
+        """Why the updating run and the directly creating run are not comparable, or None."""
         specs = [final_specs(run, self.direct_steps) for run in (self.changed, self.direct)]
         if specs[0] != specs[1] and specs[0].keys() == specs[1].keys():
             return Obstacle.OTHER_SPEC  # A webhook or the operator has added or dropped fields.
@@ -168,9 +177,10 @@ class TwoWays:
         return None if has_work else Obstacle.NO_WORK
 
     def steps_to_same_spec(self) -> list[Step]:
-        """Return steps that create the specs with which ``changed`` ends, and apply them again.
+        """Return steps that directly create the specs with which the updating run ends.
 
-        The second step restores the fields that an operator drops when it adds its finalizer.
+        The last step is applied twice, to restore the fields that an operator drops when it adds
+        its finalizer.
         """
         specs = final_specs(self.changed, self.direct_steps)
         by_name = {(self.changed.end[key]["kind"], key.name): spec for key, spec in specs.items()}
@@ -196,7 +206,7 @@ class TwoWays:
         return Ruling(differs if doubtful else self._regenerated(mask), True, exempted)
 
     def _regenerated(self, mask: Mask) -> Symptom | None:
-        """Find a generated value of a Secret that an update has generated again."""
+        """Return a symptom if updating the spec made the operator regenerate a Secret's value."""
         if any(step.deleted for step in self.steps):
             return None
         for replacement in replaced_passwords(self.changed, mask.names):
@@ -207,7 +217,11 @@ class TwoWays:
         return None
 
     def doubt(self, symptom: Symptom) -> Ruling | None:
-        """Make a symptom a mere warning if the update needs a server or kopf stopped retrying."""
+        """Downgrade a symptom to a warning, if it may not be the operator's bug; else return None.
+
+        That applies if the update needs an unreachable server, or if kopf stopped retrying a
+        handler.
+        """
         if calls := outside_calls(self.changed) - outside_calls(self.direct):
             has_real_pods = self.changed.images is not None
             return doubted(

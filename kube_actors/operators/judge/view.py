@@ -58,7 +58,7 @@ class Masking(Protocol):
 
     @property
     def varying_lines(self) -> VaryingLines:
-        """The constant parts of the ``learned`` texts that have any."""
+        """The constant parts of the texts that vary between fault-free runs."""
 
     @property
     def reported(self) -> frozenset[str]:
@@ -78,9 +78,10 @@ class Masking(Protocol):
 
 
 class View:
-    """One run's objects, without the names and fields that a ``Mask`` ignores.
+    """One run's objects as they are compared: without the names and fields that a ``Mask`` hides.
 
-    With the run's ``record``, distant times and the constant parts of varying texts are kept.
+    With the run's ``record``, times far from the run's clock are kept, and so are the constant
+    parts of texts that vary between runs.
     """
 
     def __init__(
@@ -187,6 +188,9 @@ def _sort_key(item: Any) -> tuple[str, str]:
 
 
 def is_compared(key: Key, resources: Collection[str]) -> bool:
-    """Check whether an object is of a kind in ``resources``, and is not the cluster's own CA."""
+    """Check whether an object is compared between runs.
+
+    It is if its resource is in ``resources``, unless it holds the cluster's own CA.
+    """
     is_authority = key.resource == "configmaps" and key.name in _AUTHORITIES
     return key.resource in resources and not is_authority

@@ -24,7 +24,9 @@ from kube_actors.operators.record import (
 
 
 class Work(NamedTuple):
-    """One effect of the operator. ``is_status`` marks a change of nothing but a status.
+    """One effect that the operator had, such as creating an object.
+
+    ``is_status`` means that only a status changed.
 
     ``change`` is the stored change; a deletion or a call has none.
     """
@@ -100,7 +102,7 @@ def _status(obj: Object) -> Any:
 
 
 def _without_empty(fields: Object) -> Object:
-    """Drop empty fields, which a typed client adds when it updates an object for its finalizer."""
+    """Drop an object's empty fields, which a typed client may add in any update."""
     pruned = {
         name: _without_empty(value) if isinstance(value, dict) else value
         for name, value in fields.items()

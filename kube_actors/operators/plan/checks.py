@@ -19,7 +19,7 @@ def failure(checks: Sequence[Check], state: State, *, skip_unknown: bool = False
 def first_failing(
     checks: Sequence[Check], state: State, *, skip_unknown: bool = False
 ) -> int | None:
-    """Return the index of the first failing check."""
+    """Return the index of the first of the user's checks that fails in ``state``, or None."""
     for index, check in enumerate(checks):
         if failure([check], state, skip_unknown=skip_unknown):
             return index

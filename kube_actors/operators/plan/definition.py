@@ -161,7 +161,7 @@ class OperatorTest:
 
     @property
     def uncompared(self) -> tuple[str, ...]:
-        """The patterns of ``ignore``, plus patterns for the fields that vary in any real pod."""
+        """The patterns of fields not to compare: ``ignore``, and those that vary in real pods."""
         return (*self.ignore, *(VARYING_FIELDS if self.runtime else ()))
 
     def _plan(self, installed: list[Object], setup: Any, steps: Any, example: Any) -> None:
@@ -235,7 +235,10 @@ def _as_iterable(value: Any) -> Iterable[Any]:
 
 
 def _select_names(name: str, value: Iterable[str], known: Collection[str]) -> frozenset[str]:
-    """Validate the names given for the argument ``name``; ``X`` also selects every ``X:…``."""
+    """Validate the fault or invariant names in ``value``, given for the argument ``name``.
+
+    A name such as ``X`` also selects every known name ``X:…``.
+    """
     words = {current_word(known, item) for item in _as_iterable(value)}
     variants = {name for name in known if name.partition(":")[0] in words}
     expanded = {name.partition(":")[0] for name in variants}

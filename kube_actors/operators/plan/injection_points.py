@@ -112,7 +112,7 @@ class InjectionPoint:
     told = OldAttribute()
 
     def __str__(self) -> str:
-        """Return the form that ``parse_point`` reads."""
+        """Return the injection point as text that ``parse_point`` can read."""
         values = ((name, getattr(self, name)) for name in _FIELDS)
         settings = [f"{name}={value}" for name, value in values if value or name == "step"]
         return ",".join([self.fault, *settings])

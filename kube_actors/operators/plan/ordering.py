@@ -54,10 +54,10 @@ Faults = tuple[InjectionPoint, ...]
 
 
 class Plan(NamedTuple):
-    """A run to make: its seed, its faults, and the command-line options that replay it.
+    """A planned run: its seed, its faults, and the command-line options that replay it.
 
-    ``is_repetition`` says that such a run has failed before. ``origin`` says who chose the faults:
-    the user, the exploration of each point, or the seed.
+    ``is_repetition`` says that such a run has failed before. ``origin`` says how the faults were
+    chosen: by the user, as one of the injection points tried in turn, or randomly from the seed.
     """
 
     seed: int
@@ -70,11 +70,12 @@ class Plan(NamedTuple):
 class Site(NamedTuple):
     """An injection point, and the name of the object that it hits in the fault-free run.
 
-    With ``spans_recreation``, the operator is down or sent back in time across the deletion and
-    recreation of an object. The operator may then confuse the old and the new object, as in Sieve's
-    stale-state bugs. With ``repeats_deletion``, the operator is sent back to the step in which it
-    deleted that object. With ``splits_creations``, the operator crashes between creating two
-    objects with related names. Its code may check only whether the first object exists.
+    The flags mark known bug patterns. With ``spans_recreation``, the operator is down, or reads
+    from a stale API server, across the deletion and recreation of an object. The operator may then
+    confuse the old and the new object, as in Sieve's stale-state bugs. With ``repeats_deletion``,
+    the stale server takes the operator back to the step in which it deleted that object. With
+    ``splits_creations``, the operator crashes between creating two objects with related names. Its
+    code may check only whether the first object exists.
     """
 
     point: InjectionPoint
@@ -136,12 +137,12 @@ def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
 
 
 def kind_of(point: InjectionPoint) -> tuple[str, str]:
-    """Return the (fault, verb) pair by which injection points are grouped to estimate success."""
+    """Return an injection point's (fault, verb) pair, by which the chance of a bug is estimated."""
     return point.fault, _VERBS.get(point.verb, point.verb)
 
 
 class Yields:
-    """One search's estimates of how likely each kind of injection is to find a bug."""
+    """The estimates, during one search, of how likely each kind of fault is to reveal a bug."""
 
     def __init__(self) -> None:
         self._tried: Counter[Hashable] = Counter()
@@ -170,7 +171,7 @@ class Yields:
         self._tried.update(_groups(site))
 
     def observe(self, record: Record, point: InjectionPoint | None = None, found: int = 0) -> None:
-        """Update the estimates after a fault at ``point`` gave ``found`` new findings."""
+        """Update the estimates from a run whose fault at ``point`` gave ``found`` new findings."""
         new = set(_behaviour(record)) - self._seen
         self._seen |= new
         if point and (found or new):
@@ -211,7 +212,8 @@ def name_of(plan: Plan) -> str:
 class PlanQueue:
     """The pending runs: single faults, the likeliest to find a bug first, then random faults.
 
-    ``turn`` takes precedence: it says how often earlier searches made a run; fewest go first.
+    ``turn`` returns how often earlier searches made a run. Runs with a lower count go before all
+    others.
     """
 
     def __init__(
@@ -244,7 +246,7 @@ class PlanQueue:
         return plan
 
     def observe(self, plan: Plan, record: Record, found: int) -> None:
-        """Update the order after a run that gave ``found`` new findings."""
+        """Reprioritize the pending runs after a run that gave ``found`` new findings."""
         if plan in self._sites:
             self._yields.observe(record, plan.faults[0], found)
 

@@ -38,7 +38,7 @@ def check_runtime(
 
 
 def unscheduled(obj: Object, own_pod: Object | None) -> Object:
-    """Make the pod that stands for the local operator unschedulable; keep any other object."""
+    """Return ``obj``, made unschedulable if it is the Pod of the locally running operator."""
     if own_pod and obj["kind"] == "Pod" and obj["metadata"] == own_pod["metadata"]:
         return obj | {"spec": obj["spec"] | {"schedulerName": NO_SCHEDULER}}
     return obj

@@ -142,7 +142,7 @@ def _read_date(document: Document) -> float:
 
 
 def _parse_step(value: Any) -> Step:
-    """Convert a function or a ``delete`` or ``wait`` command to a step; apply anything else."""
+    """Convert a function, a ``delete`` or ``wait`` command, or else a manifest, to a test step."""
     if isinstance(value, Step):
         return value
     if isinstance(value, dict) and set(value) in ({"delete"}, {"wait"}):
@@ -186,7 +186,10 @@ def apply_step(value: Any) -> Step:
 
 
 def example_step(value: Any) -> Step:
-    """Return the step that applies an example. A ``generateName`` becomes a name, for updates."""
+    """Return the step that applies the user's example manifest.
+
+    A ``generateName`` is turned into a fixed name, so that later steps can update the object.
+    """
 
     def named(obj: Object) -> Object:
         metadata = obj.get("metadata") or {}

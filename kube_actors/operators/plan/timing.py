@@ -19,7 +19,7 @@ READS = ("get", "list")
 
 
 def initial_timing(test: OperatorTest) -> Timing:
-    """Return the timing of the first run, which waits long after each step to see late writes."""
+    """Return the timeouts of the first run, which waits long after each step to see late writes."""
     return Timing(test.settle_s, linger_s=max(test.operator.linger_s, test.settle_s / 3))
 
 
@@ -56,7 +56,10 @@ def learn_timing(test: OperatorTest, record: Record, matters: Callable[[Change],
 
 
 def with_recorded_steps(test: OperatorTest, timing: Timing, record: Record) -> Timing:
-    """Make each step last as long as in the recorded run, since a timer may span two steps."""
+    """Return a timing in which each step lasts as long as it did in a recorded run.
+
+    The operator may have a timer that spans two steps.
+    """
     began_s = {moment.step: moment.at_s for moment in reversed(record.moments)}
     starts_s = [began_s.get(step, record.lasted_s) for step in range(1, len(test.steps) + 2)]
     steps_s = ((end_s - start_s) / test.operator.pace for start_s, end_s in pairwise(starts_s))
@@ -64,7 +67,7 @@ def with_recorded_steps(test: OperatorTest, timing: Timing, record: Record) -> T
 
 
 def _dialling_s(record: Record, steps: int) -> Iterator[float]:
-    """Yield for each step the seconds from its start to its last failed connection.
+    """Yield for each test step the seconds from its start to the operator's last failed connection.
 
     An operator's worker handles no event while it is trying to connect.
     """
@@ -106,7 +109,7 @@ def _poll_periods(moments: list[Moment]) -> Iterator[tuple[str, float]]:
 
 
 def _backoffs(moments: list[Moment]) -> Iterator[float]:
-    """Yield for each request the time since it last failed, or 0 if it is not a retry."""
+    """Yield for each of the operator's requests the time since it last failed; 0 if no retry."""
     failed_s: dict[tuple[int, str], float] = {}
     for at_s, step, event in moments:
         if isinstance(event, Traced) and event.code and event.resource not in NOISE:

@@ -41,7 +41,7 @@ def is_annotation(path: str) -> bool:
 
 
 def field_rank(path: str) -> int:
-    """Rank a field for sorting differences: 0 for spec, status etc., 1 metadata, 2 annotations."""
+    """Rank a field for sorting differences: 2 if an annotation, 1 if other metadata, else 0."""
     if is_annotation(path):
         return 2
     return 1 if path.startswith(".metadata.") else 0
@@ -82,7 +82,7 @@ def truncated(text: str, length: int = _VALUE_MAX) -> str:
 
 @frozen(repr=False)
 class Subtree:
-    """A placeholder in a ``Difference`` for all the fields below a path."""
+    """A value in a ``Difference`` that stands for all the fields below a path."""
 
     fields: int
 
@@ -92,7 +92,7 @@ class Subtree:
 
 @frozen(repr=False)
 class Copy:
-    """The expected value in a ``Difference``: the same as the field ``path`` of object ``key``."""
+    """An expected value in a ``Difference``: a copy of the field ``path`` of the object ``key``."""
 
     value: str
     key: Key
@@ -104,7 +104,10 @@ class Copy:
 
 @frozen(repr=False)
 class Renewed:
-    """The expected value in a ``Difference``: any new value, since the object ``key`` changed."""
+    """An expected value in a ``Difference``: any new value, as after a rollout.
+
+    ``key`` is the ConfigMap or Secret whose change should have caused the new value.
+    """
 
     key: Key
 

@@ -1,4 +1,4 @@
-"""Events of a test run other than requests and changes, such as an exit or the end of a wait."""
+"""Incidents: things noticed in a test run, such as an operator's exit or the end of a wait."""
 
 from enum import StrEnum, auto
 from typing import NamedTuple
@@ -22,7 +22,10 @@ class SecretValue(NamedTuple):
 
 
 class IncidentType(StrEnum):
-    """The kinds of ``Incident``. Names that end in ``AWAITED`` mark the end of a run's wait."""
+    """The kinds of ``Incident``.
+
+    A name that ends in ``AWAITED`` means that the run has stopped waiting for something.
+    """
 
     HOT_LOOP = auto()
     NO_QUIESCENCE = auto()

@@ -41,6 +41,6 @@ def instant_of(time: str) -> int | None:
 
 
 def clock_of(objects: State) -> int | None:
-    """Estimate a run's clock from the creation time of its youngest object."""
+    """Estimate the cluster's current Unix time from the creation time of its youngest object."""
     times = (obj.get("metadata", {}).get("creationTimestamp") or "" for obj in objects.values())
     return instant_of(max(times, default=""))

@@ -180,7 +180,10 @@ def _pop_first(fields: dict[str, Any], names: Sequence[str]) -> str:
 
 
 def _pop_level(fields: dict[str, Any]) -> str:
-    """Remove and return the level. In klog's JSON an error has neither level nor verbosity."""
+    """Remove and return the level of a structured log line.
+
+    klog's JSON has no level field; there, an entry with ``err`` and no verbosity is an error.
+    """
     implied = "ERROR" if "err" in fields and "v" not in fields else ""
     return _pop_first(fields, _LEVEL_KEYS).upper() or implied
 
@@ -191,12 +194,12 @@ def logged_errors(lines: Sequence[LogLine], since_s: float = 0.0) -> list[Logged
 
 
 def last_error(lines: Sequence[LogLine], since_s: float = 0.0) -> LoggedError | None:
-    """Return the last of the ``logged_errors``."""
+    """Return the last traceback, panic or error in the operator's log, if any."""
     return next(reversed(logged_errors(lines, since_s)), None)
 
 
 def error_signatures(lines: Sequence[LogLine]) -> set[str]:
-    """Return the signatures of all tracebacks and of all logged errors."""
+    """Return a signature, without the varying parts, for each traceback and error in a log."""
     return {error.signature for error in (*_tracebacks(lines, 0), *_error_lines(lines, 0))}
 
 

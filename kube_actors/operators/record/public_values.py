@@ -22,9 +22,10 @@ _SERVICE_HOST = re.compile(
 
 
 def public_values(values: list[str], objects: State) -> set[str]:
-    """Return the Secret values that are public keys, or names of something among the ``objects``.
+    """Return the Secret ``values`` that are no credentials: public keys, or names in ``objects``.
 
-    A copy in any other field does not count, since the copy may itself be a leak.
+    A value is not public merely because some other field of an object repeats it, since the copy
+    may itself be a leak.
     """
     if not values:
         return set()

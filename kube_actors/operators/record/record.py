@@ -92,13 +92,19 @@ def mask_volatile(
 
 
 def given_forms(text: str) -> set[str]:
-    """Return the times and UIDs in a user's string, and each time also as ``@UNIX_SECONDS``."""
+    """Return the times and UIDs in a string from the user's manifests.
+
+    Each time is also returned as ``@UNIX_SECONDS``, so that it is recognized in other formats.
+    """
     found = find_volatile(text) | set(_UUID.findall(text.lower()))
     return found | {f"@{instant}" for instant in map(instant_of, found) if instant is not None}
 
 
 def is_given(value: str, given: Collection[str]) -> bool:
-    """Check whether a value, or the same time in another format, is among the user's ``given``."""
+    """Check whether a value is in ``given``, the values of the user's manifests.
+
+    A time matches in any format.
+    """
     return bool(given) and (value in given or f"@{instant_of(value)}" in given)
 
 
@@ -108,7 +114,7 @@ def find_volatile(text: str) -> set[str]:
 
 
 def has_time(text: str, given: Collection[str]) -> bool:
-    """Check whether a string contains a time other than the user's own ``given`` times."""
+    """Check whether a string contains a time other than those ``given`` in the user's manifests."""
     return any(not is_given(match[0], given) for match in re.finditer(TIME, text))
 
 
@@ -142,7 +148,10 @@ def redact_secret(
 
 
 def line_digests(value: bytes, given: Collection[str]) -> tuple[str, ...]:
-    """Return the lines of a Secret's value with each word hashed; none for one word, or PEM."""
+    """Return the lines of a Secret's value with each word hashed.
+
+    The result is empty for a single word, PEM text or binary data.
+    """
     text = _without_times(value, given).decode(errors="replace")
     if WORD.fullmatch(text) or "-----BEGIN " in text or "\ufffd" in text:
         return ()
@@ -217,7 +226,7 @@ class OperatorViolation(Violation):
 
 
 def facts_of(violation: Violation) -> Facts:
-    """Return a violation's structured details, which are empty if it was given none."""
+    """Return a violation's structured details; empty ``Facts`` if it has none."""
     return violation.facts if isinstance(violation, OperatorViolation) else NO_FACTS
 
 
@@ -302,7 +311,7 @@ class Record:
 
     @property
     def lines(self) -> list[Traced]:
-        """The operator's API requests and watch events, and the faults injected into them."""
+        """The operator's API requests and watch events, with the faults that hit them."""
         return [moment.what for moment in self.moments if isinstance(moment.what, Traced)]
 
     @property
@@ -329,7 +338,10 @@ class Record:
 
     @property
     def wrote(self) -> bool:
-        """True if the operator wrote successfully, to the API or, after a step, outside the API."""
+        """True if the operator wrote anything successfully.
+
+        Writes outside the API, such as new files, count only from the user's first step on.
+        """
         if any(map(is_successful_write, self.lines)):
             return True
         return any(
@@ -345,12 +357,12 @@ class Record:
 
     @property
     def digest(self) -> str:
-        """A hash of all recorded entries; on virtual time, the same seed gives the same hash."""
+        """A hash of the whole record; on virtual time, the same seed gives the same hash."""
         return hashlib.sha256(orjson.dumps(list(map(repr, self.moments)))).hexdigest()
 
 
 def reactions(moments: Sequence[Moment], matters: Callable[[Change], bool]) -> Iterator[Moment]:
-    """Yield the operator's changes of objects and files for which ``matters`` is true."""
+    """Yield the changes that the operator made to objects and files, filtered by ``matters``."""
     writes = [
         moment.what
         for moment in moments
@@ -374,5 +386,5 @@ def written(record: Record) -> set[str]:
 
 
 def failures(record: Record) -> set[str]:
-    """Return the violated invariants that are more than warnings."""
+    """Return the invariants that a run violated, except those that are only warnings."""
     return record.violations.keys() - set(WARNINGS)

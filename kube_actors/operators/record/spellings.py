@@ -34,7 +34,7 @@ _LINE_BREAK = re.compile(r"\n|\\n")
 
 
 def with_spellings(values: Mapping[str, _T], text: str) -> dict[str, _T]:
-    """Return the ``values``, each followed by the escaped or encoded forms that ``text`` has.
+    """Return the ``values``, each followed by its escaped or encoded forms that occur in ``text``.
 
     A short value is left out, unless it looks like a password and ``text`` has it as a word.
     """
@@ -67,7 +67,7 @@ class _Unwrapped:
         self._text = text
 
     def find(self, value: str) -> Iterator[str]:
-        """Yield the passages that equal the value, apart from line breaks and indentation."""
+        """Yield the passages that equal a value, ignoring line breaks and indentation."""
         bare = _LAYOUT.sub("", value)
         start = self._bare.find(bare) if len(bare) >= _WRAPPED_MIN else -1
         while start >= 0:
@@ -96,7 +96,7 @@ class _Unwrapped:
 
 
 def _quoted(value: str, text: str) -> list[str]:
-    """Find a value in which any characters may be escaped, since encoders escape different sets."""
+    """Find a value in a text in which any of its characters may be escaped, as encoders differ."""
     if _WORD.fullmatch(value) or not all(word in text for word in _WORD.findall(value)):
         return []
     pattern = "".join(
@@ -111,7 +111,7 @@ def _backslashes(count: int) -> str:
 
 
 def _character(character: str) -> str:
-    """Return a pattern for a character in a URL, a form, JSON, HTML, or a repr of Python or Go."""
+    """Return a regex for a character, plain or escaped as in URLs, JSON, HTML, Python or Go."""
     code, data = ord(character), character.encode()
     units = character.encode("utf-16-be").hex(" ", 2).split()
     numeric = (

@@ -29,7 +29,7 @@ _AFTER_RESTART = ("idempotent", "finalizers", "no-leak", "alive", "quiescence")
 @accepts_old_fields
 @frozen
 class Diagnosis(Failure):
-    """A ``Failure`` with its wording: one cause of failed runs, and the records that show it."""
+    """A finding as the user reads it: a ``Failure`` (one cause of failed runs) plus its wording."""
 
     again = OldAttribute()
     mishaps = OldAttribute()
@@ -127,7 +127,7 @@ def judged(record: Record, expectations: Expectations) -> Record:
 
 
 def diagnose(symptom: Symptom, record: Record, **details: Any) -> Diagnosis:
-    """Return the finding of a symptom in a run. ``details`` are further fields of the finding."""
+    """Return the finding for a symptom in a run; ``details`` set the finding's other fields."""
     violation = _violation(symptom, record)
     if earlier := record.violations.get(symptom.invariant):
         violation = evolve(violation, time_s=earlier.time_s, step=earlier.step)
@@ -139,7 +139,7 @@ def diagnose(symptom: Symptom, record: Record, **details: Any) -> Diagnosis:
 
 
 def _violation(symptom: Symptom, record: Record) -> JudgedViolation:
-    """Return the violation, with its text, for a symptom that shows at the end of a record."""
+    """Return the violation, with its message, for a symptom seen at the end of a record."""
     at_s, step = record.moments[-1][:2] if record.moments else (0.0, 0)
     text, faults = describe(symptom), tuple(record.injected)
     return JudgedViolation(symptom.invariant, text, at_s, step, faults=faults, symptom=symptom)

@@ -1,4 +1,4 @@
-"""The files of a verdict: an HTML summary without scripts, each run's timeline, and JUnit XML."""
+"""Writes a search's report files: a static HTML summary, each run's timeline, and JUnit XML."""
 
 from collections.abc import Iterator, Sequence
 from itertools import groupby, pairwise
@@ -107,7 +107,11 @@ def _exemptions(verdict: Verdict) -> Block:
 
 
 def _log_kind(trace: Path) -> FileKind:
-    """Return what a log may overwrite: any file if we wrote ``trace``, else only an empty file."""
+    """Return which existing file a run's log may overwrite.
+
+    If the ``trace`` file beside it is from an earlier report, any file; otherwise only an empty
+    file.
+    """
     try:
         check_output(trace, output_kinds.PERFETTO)
     except FileExistsError:
@@ -141,7 +145,7 @@ def junit_xml(verdict: Verdict, title: str = "operator") -> str:
 
 
 def _cases(verdict: Verdict) -> list[junit.Case]:
-    """Return a JUnit case for each run, and for each finding that no run's case reports."""
+    """Return a JUnit test case for each run, and for each finding that those cases do not cover."""
     findings = verdict.findings
     warnings = [line for warning in verdict.warnings for line in ("warning:", *warning.lines())]
     summary = [*warnings, *verdict.coverage]
@@ -226,7 +230,7 @@ def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]
 
 
 def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
-    """List a run's events for the page, collapsing those far from a fault, difference or error."""
+    """List a run's events for the HTML report, folding those far from any fault or failure."""
     entries = entries_of(finding.record)
     output = finding.record.output
     error = finding.error
@@ -260,7 +264,10 @@ def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
 
 
 def _last_relevant(entries: Sequence[Entry], finding: Diagnosis) -> int:
-    """Return the entry to show first on a fault-free run's page: a logged secret or last step."""
+    """Return the index of the timeline entry to focus on, for a finding that needed no fault.
+
+    That is the line that logged a secret, or the user's last step, or else an entry near the end.
+    """
     for number, (_, _, event, _) in reversed(list(enumerate(entries))):
         if (
             isinstance(event, LogLine)

@@ -1,4 +1,4 @@
-"""The sentences that say how a search was made, and what it left out. Pure."""
+"""The notes in a report that say how the fault search was made, and what it left out. Pure."""
 
 import re
 from collections import Counter
@@ -28,13 +28,13 @@ _OBSTACLES = {
 
 
 def abbreviate(items: Sequence[str], separator: str) -> str:
-    """Join the first few items, and count the others."""
+    """Join the first few items with ``separator``, and append "and N more" for the rest."""
     more = len(items) - LISTED_MAX
     return separator.join(items[:LISTED_MAX]) + (f" and {more} more" if more > 0 else "")
 
 
 def tolerated(failed: Collection[str], unchecked: Collection[str]) -> str:
-    """Name the invariants that fail without faults, and the invariants turned off as a result."""
+    """Return a note on the invariants that fail even without faults, and those left unchecked."""
     note = (
         "the runs with faults tolerate the checks that already fail without faults "
         f"({', '.join(sorted(failed))})"
@@ -48,7 +48,7 @@ def stopped_early(limit: Limit) -> str:
 
 
 def new_symptom(number: int, cause: Cause) -> str:
-    """Say that a finding fails the test despite its accepted ID, as its symptom or fault is new."""
+    """Return a note that an accepted finding fails the test, as it has a new symptom or fault."""
     return f"finding {number} is accepted, but has a new symptom or fault: {cause.id}"
 
 
@@ -58,7 +58,7 @@ def unseen(accepted_ids: Collection[str]) -> str:
 
 
 def scenarios(total: int, run: Mapping[str, int], rejected: Mapping[str, str]) -> Iterator[str]:
-    """Count the scenarios that were ``run`` by their kind, and name those that were invalid."""
+    """Return a note that counts by kind the scenarios that were ``run``, and names invalid ones."""
     yield f"scenarios: {sum(run.values())} of {total} ({_counts(run)})"
     if rejected:
         yield f"skipped, as the API rejects them: {abbreviate([*rejected], ', ')}"
@@ -66,7 +66,7 @@ def scenarios(total: int, run: Mapping[str, int], rejected: Mapping[str, str]) -
 
 
 def scenario_points(runs: int, total: int, faults: Iterable[str], novel: int) -> str:
-    """Count the injection points of the generated scenarios."""
+    """Return a note that counts the injection points of the generated scenarios."""
     tried = (
         f"injection points tried in the scenarios: {runs} of {total} ({_counts(Counter(faults))})"
     )
@@ -76,7 +76,10 @@ def scenario_points(runs: int, total: int, faults: Iterable[str], novel: int) ->
 def not_measured(
     unmeasured: Sequence[updates.Unmeasured], comparisons: Mapping[str, int]
 ) -> Iterator[str]:
-    """Name the scenarios that could not be compared, and the checks that no scenario made."""
+    """Yield notes on the scenarios and invariants for which a comparison of runs was not possible.
+
+    Each scenario that updates a spec should have been compared with creating that spec directly.
+    """
     for obstacle, reason in _OBSTACLES.items():
         if names := [each.scenario for each in unmeasured if each.obstacle is obstacle]:
             yield f"not measured: path-independence in {abbreviate(names, ', ')}: {reason}"
@@ -95,7 +98,7 @@ def learned_fields(mask: Mask) -> list[str]:
 
 
 def learned(mask: Mask) -> str:
-    """List the fields masked for varying without faults, and say how to compare them anyway."""
+    """Return a note on the fields masked for varying without faults, and how to compare them."""
     if not (fields := learned_fields(mask)):
         return ""
     override = f"if a field must not vary, say so as in --ignore '!{fields[0]}'"
@@ -103,7 +106,7 @@ def learned(mask: Mask) -> str:
 
 
 def unmatched(pattern: str, similar: str) -> str:
-    """Warn of a pattern that ignores nothing; ``similar`` is a pattern that would match, or ""."""
+    """Warn of an ``--ignore`` pattern that matched nothing; suggest ``similar`` unless it is ""."""
     advice = f": did you mean {similar!r}?" if similar else ""
     return f"warning: --ignore {pattern!r} matched nothing in these runs{advice}"
 

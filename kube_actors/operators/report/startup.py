@@ -79,7 +79,7 @@ def describe_start_failure(record: Record, test: OperatorTest) -> str:
 
 
 def _useless_options(test: OperatorTest) -> set[str]:
-    """Return the options not to suggest: those already set, or not for this kind of operator."""
+    """Return the options that would not help a failed start: already set, or not applicable."""
     operator, deployment = as_given(test.operator), test.deployment
     is_useless = {
         "--from": deployment,

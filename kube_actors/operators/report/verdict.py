@@ -117,7 +117,7 @@ class Verdict:
     faultless = OldAttribute()
 
     def count_run(self, record: Record, findings: Sequence[Diagnosis]) -> None:
-        """Count a judged run with faults; a run that was interrupted is never counted."""
+        """Add a finished run with faults to the counts; an interrupted run is never counted."""
         self.runs += 1
         self.missed += not record.happened
         self.broken += any(finding.faults for finding in findings)
@@ -131,7 +131,7 @@ class Verdict:
             self.matched_patterns |= matched_patterns(self.test, record, self.matched_patterns)
 
     def doubt_images(self, record: Record) -> None:
-        """Add one warning for each image in a run that Docker or Podman may have rebuilt."""
+        """Warn once of each image in a run that may be older than its build in Docker or Podman."""
         for symptom in schedules.doubted_images(record, self.test.without if self.test else ()):
             warning = diagnose(symptom, record)
             if all(known.id != warning.id for known in self.warnings):
@@ -139,7 +139,7 @@ class Verdict:
 
     @property
     def passed(self) -> bool:
-        """True if nothing was found, by a search that could have found something."""
+        """True if there are no findings, and the search tested enough to have found a bug."""
         return not (self.findings or self.gap)
 
     @property
@@ -149,7 +149,7 @@ class Verdict:
 
     @property
     def not_measured(self) -> list[str]:
-        """Describe, line by line, the comparisons that were skipped or that compared nothing."""
+        """Lines that name the comparisons of runs that were skipped, or had nothing to compare."""
         return list(notes.not_measured(self.unmeasured, {} if self.findings else self.comparisons))
 
     @property
@@ -183,7 +183,10 @@ class Verdict:
 
     @property
     def _lacks_main_job(self) -> bool:
-        """True if the operator only edited the user's objects, and the test has no ``expect``."""
+        """True if the operator only wrote statuses or the user's own resources.
+
+        A test with ``expect`` checks always gives False.
+        """
         if not self.test or self.test.expect:
             return False
         return not has_done_main_job(self.fault_free, len(self.test.steps))
@@ -215,7 +218,7 @@ class Verdict:
 
     @property
     def evidence(self) -> Evidence:
-        """The faults that reached their injection points, and the invariants that applied."""
+        """The faults that were actually injected, and the invariants that were checked."""
         evidence = Evidence()
         for run in self.results:
             evidence.withheld += len(run.faults) - len(run.happened)
@@ -237,7 +240,10 @@ class Verdict:
         return evidence
 
     def _describe_scenario(self, test: OperatorTest) -> list[str]:
-        """Return the coverage lines on steps, fault-free runs and waits; some may be empty."""
+        """Return the report's lines on the test's steps, its fault-free runs and its wait times.
+
+        Some lines may be empty.
+        """
         timing = self.fault_free.timing
         compared = ", ".join(sorted(written(self.fault_free)))
         unmatched = unmatched_patterns(test, self.fault_free, self.matched_patterns)
@@ -251,7 +257,7 @@ class Verdict:
         ]
 
     def _describe_points(self) -> str:
-        """Say how many injection points were reached, in all and by fault; "" if there are none."""
+        """Say how many injection points were reached, in total and per fault; "" if none exist."""
         possible = Counter(point.fault for point in self.possible)
         injected = Counter(point.fault for point in self.covered.intersection(self.possible))
         kinds = ", ".join(
@@ -279,7 +285,7 @@ class Verdict:
         return "\n".join((self.headline, *self.details, *map(printable, self.coverage)))
 
     def same_symptom(self, finding: Diagnosis) -> list[int]:
-        """Return the numbers, counted from 1, of the other findings that have the same symptom."""
+        """Return the 1-based numbers of the other findings with the same symptom as ``finding``."""
         return [
             number
             for number, other in enumerate(self.findings, 1)
@@ -296,7 +302,7 @@ class OperatorBroken(AssertionError):
 
 
 def _describe_scratch_files(record: Record) -> str:
-    """Name the files in the operator's volumes, if it wrote nothing that counts as work."""
+    """Return a note listing the operator's volume files, if none of its writes count as work."""
     if record.wrote or not record.files:
         return ""
     files = notes.abbreviate([*record.files], ", ")

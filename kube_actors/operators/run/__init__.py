@@ -1,7 +1,7 @@
 """Executes one run: drives a fresh cluster, the operator and its faults, and records events.
 
-A run does not know how runs are compared. It gets a ``Judge`` from the search, and asks the judge
-only whether to stop waiting.
+A run does not know how runs are compared. The search gives it a ``Judge``, which the run asks only
+whether to stop waiting for the operator.
 """
 
 from typing import TYPE_CHECKING

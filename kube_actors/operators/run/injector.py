@@ -26,7 +26,11 @@ _RULES: Mapping[str, tuple[FaultRule, ...]] = {
 
 
 class Injector:
-    """Injects the faults of one run. Call ``begin``, ``taken`` and ``end`` for each user step."""
+    """Injects the faults of one run.
+
+    For each step of the user, call ``begin`` before it, ``taken`` once the API has acknowledged it,
+    and ``end`` after the operator has reacted.
+    """
 
     def __init__(
         self,
@@ -64,7 +68,7 @@ class Injector:
         return ""
 
     def on_request(self, line: Traced) -> None:
-        """Record and complete a fault whose API rule has matched a request or watch event.
+        """Record a fault that has hit a request or watch event, and carry out its side effects.
 
         A crash fault kills the operator here, before the operator can see the response.
         """
@@ -77,7 +81,10 @@ class Injector:
                 self._tasks.start_soon(self._touch, line)
 
     async def _touch(self, line: Traced) -> None:
-        """Modify an object after an injected conflict: the operator may await its watch event."""
+        """Modify an object after an injected 409 Conflict, as a real competing writer would.
+
+        The operator may wait for that write's watch event before it retries.
+        """
         group, resource, namespace, name = key_of(line)
         with suppress(ActorError, StatusError):
             for value in ("touched", None):
@@ -134,7 +141,7 @@ class Injector:
         return changed
 
     def release(self, step: float) -> bool:
-        """End the faults that last no longer than ``step``; return True if there were any."""
+        """Heal the faults that are due to end by test step ``step``; True if there were any."""
         due = [heal for until, heal in self._pending_heals if until <= step]
         self._pending_heals = [(until, heal) for until, heal in self._pending_heals if until > step]
         for heal in due:

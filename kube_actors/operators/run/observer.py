@@ -97,11 +97,11 @@ class Observer:
         return anyio.current_time() - self._began_s
 
     def clock(self) -> float:
-        """Return ``elapsed_s``, also outside of a task."""
+        """Return the seconds since the run began; this also works outside an async task."""
         return self._clock() - self._began_s
 
     def set_elapsed(self, elapsed_s: float) -> None:
-        """Set the run's elapsed time, to leave out the time its cluster was paused for forking."""
+        """Set the run's elapsed time, to leave out the time spent paused at a checkpoint."""
         self._began_s = self._clock() - elapsed_s
 
     def next_change(self, *resources: str) -> anyio.Event:
@@ -109,7 +109,7 @@ class Observer:
         return self._next_changes.setdefault(resources, anyio.Event())
 
     def next_moment(self) -> anyio.Event:
-        """Return an event that is set at the next entry of the record."""
+        """Return an event that is set when the next entry is added to the run's record."""
         self._next_moment = self._next_moment or anyio.Event()
         return self._next_moment
 
@@ -120,7 +120,10 @@ class Observer:
             self.scenario.cancel()
 
     def remark(self, remark: Remark) -> None:
-        """Record an event outside the API, such as a restart; all but notes count as activity."""
+        """Record an event outside the API, such as a restart of the operator.
+
+        Any such event but a note counts as activity, which delays quiescence.
+        """
         self._add_moment(remark, is_activity=remark.who != "note")
 
     def note(self, text: str) -> None:
@@ -312,7 +315,7 @@ class TimedOutput(Output):
         self.writes: list[tuple[int, float, int]] = []
 
     def write(self, data: Any) -> int:
-        """Append ``data``, and note its time."""
+        """Append ``data`` to the operator's output, and note when it was written."""
         offset = self.tell()
         count = super().write(data)
         if self.tell() > offset:

@@ -71,7 +71,7 @@ _LATENCIES = ((0.05, 0.15), (0.15, 0.0), (0.03, 0.0), (0.0, 0.15))
 
 
 class Judge(Protocol):
-    """The interface through which a run asks whether it may stop waiting."""
+    """The interface through which a run asks whether it may stop waiting for the operator."""
 
     @property
     def fault_free(self) -> Record | None:
@@ -81,10 +81,10 @@ class Judge(Protocol):
         """Check whether a change of an object alters any field that is compared between runs."""
 
     def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
-        """Check whether the state that ``wait`` is for has been reached, so the run can go on."""
+        """Check whether the run has reached the state that ``wait`` names, and so can go on."""
 
     def may_stop_run(self, record: Record) -> bool:
-        """Check whether the run's latest incident makes the rest of the scenario useless."""
+        """Check whether the run's latest incident is a failure, which ends the run early."""
 
 
 class Variant(NamedTuple):
@@ -96,7 +96,7 @@ class Variant(NamedTuple):
 
 
 def _latency_rules(schedule: int, quiet_s: float) -> list[FaultRule]:
-    """Return rules whose short delays reorder concurrent requests and events."""
+    """Return API fault rules that add short delays, to reorder concurrent requests and events."""
     requests, events = _LATENCIES[schedule % len(_LATENCIES)]
     return [
         FaultRule(kind, delay_s=quiet_s / 1000, jitter_s=quiet_s * share, seed=schedule)
@@ -133,7 +133,7 @@ class OperatorRun(ClusterRun[Record]):
         self._fork_directory = ""
 
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
-        """Run ``main`` on the clock that the operator needs. Raises as ``run_once`` does."""
+        """Run ``main`` on real or virtual time, as the operator needs. Raises like ``run_once``."""
         parent = runs_directory(self._test.operator)
         if self._test.runtime:
             images.wake_podman()
@@ -183,7 +183,7 @@ class OperatorRun(ClusterRun[Record]):
     def _before_step(self, step: int) -> None:
         """Let other runs be forked from this run before a step, each with its own faults.
 
-        That is sound because nothing so far has depended on the faults from this step on.
+        Forking is sound because faults that are armed at this step or later have had no effect yet.
         """
         if request := self.checkpoint(step):
             self._adopt(request)
@@ -202,7 +202,7 @@ class OperatorRun(ClusterRun[Record]):
         return not self._timing.learned and self._judge.fault_free is None
 
     def make_cluster(self) -> Cluster:
-        """Start the record's clock, and return the cluster."""
+        """Start the clock of the run's record, and return the cluster for the run."""
         test = self._test
         operator = self._test.operator
         self._observer = Observer(test, self.record)
@@ -306,7 +306,7 @@ class OperatorRun(ClusterRun[Record]):
 
     @contextmanager
     def observing(self) -> Iterator[None]:
-        """End the scenario at its first failure, and record the cluster's state at that moment."""
+        """Inside the block, end the scenario at its first failure; then record the final state."""
         with self._observer.scenario:
             yield
         self.cluster.app.faults.listeners.clear()
@@ -389,7 +389,7 @@ class OperatorRun(ClusterRun[Record]):
     async def _await_reaction(self, waited_s: float) -> None:
         """Wait for the operator to go quiet, and at least as long as the step took without faults.
 
-        ``waited_s`` of that time has passed already.
+        ``waited_s`` seconds of that minimum have already passed.
         """
         waiter = self._waiter
         step = self._observer.step
@@ -469,7 +469,10 @@ class OperatorRun(ClusterRun[Record]):
         )
 
     def _wait_of(self, kind: IncidentType) -> Incident:
-        """Build the incident for the end of a wait, naming any object stuck in deletion."""
+        """Build the incident that marks the end of a wait for the operator.
+
+        The incident names any object that is stuck in deletion, and its finalizers.
+        """
         stuck = self._stuck_deletion()
         finalizers = self._observer.state[stuck]["metadata"].get("finalizers", ()) if stuck else ()
         return Incident(kind, stuck=stuck, names=tuple(finalizers))

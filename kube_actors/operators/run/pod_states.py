@@ -39,8 +39,8 @@ def transition(pod: Object) -> str:
 def open_questions(pod: Object) -> Iterator[tuple[str, float]]:
     """Yield each reason to keep waiting for a pod to become stable, with its timeout.
 
-    Restart counts are not compared, so a restarted container must outlast its previous run: a
-    slow crash loop would otherwise pass for a healthy pod.
+    A restarted container must stay up longer than it did before. Restart counts are not compared
+    between runs, so a slow crash loop would otherwise pass for a healthy pod.
     """
     if name := transition(pod):
         yield name, _TRANSITION_S

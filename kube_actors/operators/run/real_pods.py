@@ -1,4 +1,4 @@
-"""The real pods of one run: the operator's route to them, their images, and their quiescence."""
+"""Watches a run's pods that have real containers, and lets the operator connect to them."""
 
 import math
 import re
@@ -40,7 +40,7 @@ _DOMAIN: Final = "cluster.local"
 
 
 def pod_network_of(test: OperatorTest) -> PreferPrivate:
-    """Return the cluster's ``pod_network``, given the addresses that the test names."""
+    """Return the cluster's ``pod_network`` setting, chosen to suit the IP addresses in the test."""
     steps = (test.setup, *test.steps)
     objects = [obj for step in steps for obj in (*step.applied, *step.patched)]
     waits = [(step.awaited, step.done) for step in steps]
@@ -103,7 +103,7 @@ class RealPods:
         return ()
 
     def script_exec(self, stand_ins: StandIns) -> None:
-        """Answer ``exec`` calls from the test's scripted rules first, and else in the container."""
+        """Answer ``exec`` calls from the test's script; unmatched calls run in the container."""
         from kube_actors.node.runtimes import ProcessRuntime  # It needs Linux.
 
         for machine in self._cluster.faults.machines.values():
@@ -123,7 +123,10 @@ class RealPods:
         return self._is_pulling or now_s < max(self._deadlines_s.values(), default=-math.inf)
 
     async def follow(self) -> None:
-        """Watch the pods' images, and skip no time during a pull. Raises ImageUnusable."""
+        """Record the pods' image IDs until cancelled. Raises ImageUnusable.
+
+        While an image is being pulled, the clock does not skip idle time.
+        """
         observer = self._observer
         one_user = ""
         if not has_other_ids():
@@ -148,7 +151,7 @@ class RealPods:
                 await changed.wait()
 
     def _check_images(self, pod: Object, one_user: str) -> None:
-        """Raise ImageUnusable for a bad image, unless an injected fault may be the cause.
+        """Raise ImageUnusable if a pod's image cannot be used, unless a fault may be the cause.
 
         After such a fault, the pod is judged like a simulated pod.
         """

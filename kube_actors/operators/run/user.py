@@ -65,11 +65,11 @@ class User:
 
     @property
     def changed(self) -> set[str]:
-        """The resources that the steps have changed so far."""
+        """The resources that the user's steps have changed so far."""
         return {key.resource for key in (*self.applied, *self._patched, *self.deleted)}
 
     async def prepare(self, *, tries_pod: bool) -> tuple[str, str]:
-        """Apply the setup; return the operator's namespace and token. Raises InvalidTest."""
+        """Apply the test's setup; return the operator's namespace and token. Raises InvalidTest."""
         test = self._test
         # The operator's pod is tried before the final webhooks, which need the operator.
         objects = list(dropwhile(is_webhook, reversed(test.setup.applied)))[::-1]
@@ -124,7 +124,7 @@ class User:
     async def _wait_for(
         self, text: str, target: str, condition: str, namespace: str | None
     ) -> None:
-        """Perform the step ``text``, which awaits a condition, and record a timeout."""
+        """Perform a step that waits for a condition, and record an incident if it times out."""
         # A fault that lasts until the next step would keep the condition from coming true.
         self._observer.heal_faults()
         timeout_s = _WAIT_SETTLES * self._test.settle_s * self._test.operator.pace
@@ -168,7 +168,7 @@ class User:
         return [key for _, _, key in ranked]
 
     async def _patch(self, patch: Object, subresource: str) -> None:
-        """Apply a merge patch. In a run with faults, first wait for the object to be created."""
+        """Apply a merge patch. In a run with faults, first wait until the patched object exists."""
         kind, metadata = await self._client.kind_of(patch), dict(patch["metadata"])
         key = _key(kind, metadata.pop("name"), metadata.pop("namespace", self._test.namespace))
         if self._faults and not self._matching(key):
@@ -239,7 +239,7 @@ class User:
         self.deleted.add(key)
 
     async def _retrying(self, request: Callable[[], Awaitable[_T]]) -> _T:
-        """Retry a request while a webhook is down, and heal the faults that may keep it down."""
+        """Retry a request while a webhook is down, healing any faults that may keep it down."""
         pace = self._test.operator.pace
         deadline_s = anyio.current_time() + (_START_S + self._test.settle_s) * pace
         while True:

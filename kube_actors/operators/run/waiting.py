@@ -77,7 +77,7 @@ class PendingWork:
         self._step_s = at_s
 
     def add(self, moment: Moment) -> None:
-        """Update the inferred state with the next entry of the run's record."""
+        """Update what the operator is presumed to wait for, from the next event of the run."""
         at_s, _, event = moment
         if isinstance(event, Change):
             self._changes.append((at_s, event))
@@ -120,16 +120,16 @@ class PendingWork:
             self._lease_ends_s = at_s + 2 * duration_s * self._pace
 
     def awaits_lease(self, now_s: float) -> bool:
-        """Check whether the operator found its lease taken, and may still acquire it."""
+        """Check whether the operator found its leader lease taken, and may still acquire it."""
         return not self._leading and now_s < self._lease_ends_s
 
     def awaits_retry(self, now_s: float) -> bool:
-        """Check whether an injected error may still be followed by a retry."""
+        """Check whether the operator may still retry a request that got an injected error."""
         limit_s = max(self._timing.linger_s, 2 * self._timing.backoff_s) * self._pace
         return any(now_s < at_s + limit_s for at_s in self._failed_s.values())
 
     def awaits_poll(self, now_s: float, resources: Collection[str]) -> bool:
-        """Check whether the operator polls any of ``resources``, and has not seen every change."""
+        """Check whether the operator has yet to see a change by polling one of ``resources``."""
         timing = self._timing
         for resource in (self._read_s.keys() & resources) - self._watched - self._not_polled:
             if timing.learned:
@@ -216,7 +216,7 @@ class Waiter:
                     await self._doze()
 
     async def retries(self) -> None:
-        """Wait until the operator has retried requests that a fault failed; a retry may do harm."""
+        """Wait until the operator retries the requests that faults failed; a retry may do harm."""
         while self._update_pending().awaits_retry(self._observer.elapsed_s):
             await (self._doze() if self._skips_idle else self.sleep(self._test.quiet_s))
 
@@ -233,7 +233,7 @@ class Waiter:
         await self.quiescence()
 
     async def quiescence(self, at_least_s: float = 0.0) -> None:
-        """Wait until the operator has been quiet, and awaits no lease, poll or real pod."""
+        """Wait until the operator is quiet, and no lease, poll or real pod is still pending."""
         observer = self._observer
         supervisor = self._supervisor
         pace = self._pace

@@ -24,7 +24,7 @@ _PROGRESS = "progress"
 
 
 def default_cache() -> Path:
-    """Return the directory in which the command keeps its cache."""
+    """Return the directory in which the ``kube-actors`` command caches runs."""
     home = os.environ.get("XDG_CACHE_HOME", "")
     home = home if os.path.isabs(home) else os.path.expanduser("~/.cache")
     return Path(home, "kube-actors", "operator-tests")
@@ -67,7 +67,11 @@ class Cache:
         return cls(directory)
 
     def slot(self, *settings: object) -> str:
-        """Return the cache key for the next fault-free run; each repetition gets its own key."""
+        """Return the cache key for the next fault-free run with these ``settings``.
+
+        Each call with the same settings returns a further key, so that repeated runs are stored
+        separately.
+        """
         name = hashlib.sha256(ascii(settings).encode()).hexdigest()[:32]
         self._slot_uses[name] += 1
         return f"{name}-{self._slot_uses[name]}"
@@ -102,11 +106,11 @@ class Cache:
         self.reused = 0
 
     def turn(self, run: str) -> int:
-        """Return how often earlier searches made a run, or -1 if it revealed a finding."""
+        """Return how often earlier searches made the named run; -1 if it revealed a finding."""
         return self._earlier_progress.get(run, 0)
 
     def add(self, run: str, *, revealed: bool) -> None:
-        """Note that a run was made, and whether it ``revealed`` a finding."""
+        """Save in the cache that a run was made, and whether it ``revealed`` a finding."""
         self._new_progress[run] = -1 if revealed else max(self.turn(run), 0) + 1
         self.save(_PROGRESS, self._earlier_progress | self._new_progress)
 

@@ -1,6 +1,6 @@
 """A hash of everything that the runs of an operator test are known to depend on.
 
-In doubt an input is included, since a needless cache miss only costs a few runs.
+A doubtful input is included, since a needless cache miss only costs a few runs.
 """
 
 import hashlib
@@ -111,7 +111,7 @@ def _strings(value: Any) -> Iterator[str]:
 
 
 class _Files:
-    """Collects a stamp for each file; a stamp changes when its file changes."""
+    """Collects a stamp (hash or metadata) of each file that a test uses, to detect changes."""
 
     def __init__(self, outputs: Iterable[Path], env: Mapping[str, str], *, sandbox: bool) -> None:
         self._prefix = process.sandbox_prefix() if sandbox else []
@@ -123,7 +123,7 @@ class _Files:
         }
 
     def add_named(self, text: str, directory: Path) -> None:
-        """Add the files, directories and programs that an argument or a script names."""
+        """Stamp the files, directories and programs that an argument or a script names."""
         text = re.sub(r"\$\{?(\w+)\}?", lambda match: self._env.get(match[1], " "), text)
         quoted = re.findall(r"[\"']([^\"'\n]+)[\"']", text)
         for word in dict.fromkeys((text, *quoted, *_WORD.findall(text.removeprefix("#!")))):
@@ -139,7 +139,7 @@ class _Files:
                     self._follow(Path(os.path.abspath(path)))
 
     def _follow(self, path: Path) -> None:
-        """Add a path and, if it is a script or an interpreter, the files that it uses."""
+        """Stamp a path and, if it is a script or an interpreter, the files that it uses."""
         real_path = os.path.realpath(path)
         if path in self._followed or _SYSTEM.fullmatch(str(path)):
             return
@@ -156,7 +156,7 @@ class _Files:
                 self._add_script(Path(real_path))
 
     def _add_script(self, path: Path) -> None:
-        """Add the files that a script may use: its source tree, and the paths that it names."""
+        """Stamp the files that a script may use: its source tree, and the paths that it names."""
         content = os.fsdecode(path.read_bytes())
         if path.suffix in _SCRIPTS:
             root = path.parent
@@ -173,7 +173,7 @@ class _Files:
             self.add_named(content, path.parent)
 
     def add_python(self, interpreter: Path) -> None:
-        """Add all files that an interpreter can import, including editable installations."""
+        """Stamp all files that an interpreter can import, including editable installations."""
         command = [*self._prefix, str(interpreter), "-c", _PRINT_PATH]
         done = run_child(command, env=self._env, timeout_s=60)
         done.check_returncode()
@@ -189,7 +189,7 @@ class _Files:
                         self.add_tree(Path(unquote(urlsplit(origin["url"]).path)))
 
     def add_tree(self, root: Path, without: str = "") -> None:
-        """Add a file, or every file below a directory except under the name ``without``."""
+        """Stamp a file, or every file below a directory, skipping entries named ``without``."""
         paths = list(islice(self._walk(os.path.realpath(root), without), _FILES_MAX + 1))
         if len(paths) > _FILES_MAX:
             raise UnknownInputs(f"{root} has more than {_FILES_MAX:,} files")
@@ -220,7 +220,7 @@ class _Files:
 
 
 def _stamp(path: str, read_bytes_max: int) -> object:
-    """Return a file's stamp: its hash if the file is small, or else its metadata.
+    """Return a value that changes with a file: its hash if it is small, or else its metadata.
 
     Returns None for an unreadable file, or anything but a regular file.
     """

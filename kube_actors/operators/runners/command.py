@@ -104,7 +104,7 @@ class Command:
 
     @property
     def skips_idle(self) -> bool:
-        """True if runs are expected to skip their idle time, and so to keep a core busy."""
+        """True if the clock is expected to jump over idle periods, so a run keeps a core busy."""
         return self._wants_skipping and not skipping_obstacle()
 
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
@@ -120,7 +120,10 @@ class Command:
         self._notes.append(str(lack._replace(reason=text)) if lack else text)
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
-        """Return no ``Cluster`` options: with real sockets, keys must not come from the seed."""
+        """Return no extra ``Cluster`` options; in particular, no seed.
+
+        The cluster listens on real sockets, so its keys must not be predictable from a seed.
+        """
         return {}
 
     def life(self, stage: Stage) -> OperatorInstance:
@@ -166,7 +169,10 @@ def read_copies(copies: Mapping[str, str | Path]) -> dict[str, bytes]:
 
 
 class Process:
-    """An operator's process group. ``command`` is called once its namespaces are prepared."""
+    """The process group of one operator instance.
+
+    ``command`` is called for the command line once the Linux namespaces are prepared.
+    """
 
     def __init__(
         self,

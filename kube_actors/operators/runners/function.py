@@ -59,7 +59,7 @@ class FunctionInstance:
         self._exit_reason = "it has exited"
 
     async def run(self) -> str:
-        """Run the function, and return how it ended."""
+        """Run the operator's function, and return a description of how it ended."""
         config = self._stage.kubeconfig(f"http://{API_HOST}")
         # The address exists in the simulation only, so no proxy of the machine leads to it.
         env = {"KUBECONFIG": config, "NO_PROXY": API_HOST, "no_proxy": API_HOST}
@@ -88,7 +88,7 @@ class FunctionInstance:
         self._ended.set()
 
     def busy(self) -> bool:
-        """Return False: computing takes no virtual time."""
+        """Return False: on virtual time, the operator's computations take no time."""
         return False
 
 

@@ -1,4 +1,4 @@
-"""Event loops for a cluster whose operator is a process: a faster loop, and a forkable loop."""
+"""Event loops for a cluster whose operator is a process: with a faster clock, or forkable."""
 
 import asyncio
 import selectors
@@ -24,7 +24,7 @@ class ScaledTimeLoop(asyncio.SelectorEventLoop):
         super().__init__(selector)
 
     def time(self) -> float:
-        """Return the scaled time."""
+        """Return the loop's time, which runs ``pace`` times as fast as the machine's clock."""
         return super().time() * self._pace
 
 
@@ -36,11 +36,11 @@ class ForkableLoop(CoalescingLoop):
 
     @property
     def descriptor_count(self) -> int:
-        """The number of descriptors that the loop waits for; a fork would not get their events."""
+        """The number of file descriptors that the loop polls; a fork would miss their events."""
         return len(self._selector.get_map().keys() - {self._ssock.fileno()})
 
     def continue_in_fork(self) -> None:
-        """Replace the epoll and the wake-up socket, which are still shared with the parent."""
+        """In a forked child, replace the epoll and wake-up socket still shared with the parent."""
         self._selector.close()
         self._selector = selectors.DefaultSelector()
         self._close_self_pipe()  # type: ignore[attr-defined]

@@ -150,7 +150,10 @@ def _enter_root(overlay: str, root: str) -> None:
 
 
 def _merge(host: str, overlay: str, merged: str) -> None:
-    """Fill ``merged`` with the entries of both; the overlay wins, and directories are merged."""
+    """Fill the directory ``merged`` with bind mounts of the entries of ``host`` and ``overlay``.
+
+    Directories that both have are merged. In any other conflict, the overlay wins.
+    """
     os.chmod(merged, os.stat(host).st_mode | 0o700)
     # An entry knows its type. On skipped time, each ``stat`` would stop for the tracer.
     host_entries = {entry.name: entry for entry in os.scandir(host)}

@@ -1,4 +1,4 @@
-"""Gives a process the files and the network of a pod, through ``namespace_init.py``."""
+"""Gives the operator's process the files and network of a pod, through ``namespace_init.py``."""
 
 import os
 import socket
@@ -48,7 +48,10 @@ class Namespaces:
         self._lock = anyio.Lock()
 
     def command(self, words: Sequence[str], *, is_pod: bool = False) -> list[str]:
-        """Wrap ``words`` to run in the namespaces. With ``is_pod``, no root directory is set up."""
+        """Return a command that runs ``words`` in the operator's Linux namespaces.
+
+        ``is_pod`` is for a command that starts containers, and so builds its own root directories.
+        """
         if self._is_bare:
             return list(words)
         arguments = [str(self._stage.directory), str(self.api_port)]
@@ -97,7 +100,10 @@ class Namespaces:
             yield
 
     def _write_hosts(self) -> None:
-        """Write a hosts file with the API Service's names, unless the operator needs port 443."""
+        """Write a hosts file that resolves the names of the ``kubernetes`` Service.
+
+        The API would then take port 443, so no file is written if the operator needs that port.
+        """
         stage = self._stage
         (hosts := stage.directory / "hosts").unlink(missing_ok=True)
         if not (stage.uses_port_443 or b"ddress already in use" in stage.output.getvalue()):
@@ -139,7 +145,7 @@ class Namespaces:
             self._stage.tasks.start_soon(self._serve_connection, await _accept(listener))
 
     async def _dial(self, port: int) -> ByteStream:
-        """Connect to a port of the process. Raises OSError."""
+        """Connect to a port of the operator's process. Raises OSError."""
         if not self._private:
             return await connect_tcp(_LOOPBACK, port)
         passed: list[socket.socket] = []

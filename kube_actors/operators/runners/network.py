@@ -100,7 +100,7 @@ class OperatorNetwork(Fabric):
         return super().resolve(source, name)
 
     def route(self, source: Host, protocol: str, to: Endpoint) -> Endpoint | None:
-        """Route a connection to a mock server or a pod through a gateway port of its own."""
+        """Route a connection to a mock server or a pod, giving each its own gateway port."""
         if self._servers and protocol == "TCP" and to[0] not in source.network.hosts:
             name = next((name for name, ip in self._names.items() if ip == to[0]), to[0])
             if handler := self._servers.find(name, to[1]):
@@ -117,5 +117,5 @@ class OperatorNetwork(Fabric):
             stream.abort()
 
     def delay_s(self, source: Host, target: Host) -> float:
-        """Return a negligible delay, since each connection adds its own delay."""
+        """Return a negligible packet delay, since latency is simulated per connection instead."""
         return _PACKET_S

@@ -188,7 +188,10 @@ class Program:
 
 
 def at_date(operator: Operator, date_s: float | None) -> Operator:
-    """Return an operator whose runs start at a Unix time; only a ``Program`` supports that."""
+    """Return a copy of a ``Program`` whose runs start at the Unix time ``date_s``.
+
+    Any other operator is returned unchanged.
+    """
     if date_s is None or not isinstance(operator, Program):
         return operator
     dated = copy(operator)
@@ -200,13 +203,17 @@ def at_date(operator: Operator, date_s: float | None) -> Operator:
 def runs_directory(operator: object) -> str | None:
     """Return the parent directory for an operator's runs; None means any directory.
 
-    The sandbox of a ``Program`` outlives its runs, so it shares the parent of their directories.
+    One sandbox serves all runs of a ``Program``, so their directories must lie in the directory
+    that is shared with that sandbox.
     """
     return operator._shared if isinstance(operator, Program) else None
 
 
 def as_command(operator: Operator) -> Operator:
-    """Return an operator that can run beside real pods. Raises ValueError for a function."""
+    """Wrap a ``Program`` to run as an ordinary process, as real pods require.
+
+    Any other operator is returned unchanged. Raises ValueError if the program is a function.
+    """
     return (
         _ProgramAsCommand(operator, skip_idle=None) if isinstance(operator, Program) else operator
     )

@@ -60,7 +60,7 @@ class Ports:
 
     @contextmanager
     def served_by(self, dial: Callable[[int], Awaitable[ByteStream]]) -> Iterator[None]:
-        """Inside the block, open connections to the operator's ports by calling ``dial``."""
+        """Inside the block, make ``dial`` the way to connect to the operator's ports."""
         self.dial = dial
         try:
             yield
@@ -150,7 +150,7 @@ class Stage:
         return str(write_output(path, dump_yaml(self._config(server)), ANY_FILE, private=True))
 
     def _config(self, server: str) -> dict[str, Any]:
-        """Return a kubeconfig with the account's token and, for HTTPS, its certificate if any."""
+        """Return a kubeconfig with the operator's token and, for HTTPS, any client certificate."""
         return kubeconfig(
             server,
             self.cluster.keys.authority.certificate_pem,
@@ -184,7 +184,7 @@ def environment_without(prefixes: tuple[str, ...]) -> dict[str, str]:
 def given_arguments(
     cls: Callable[..., Any], values: dict[str, Any], skip: str = ""
 ) -> dict[str, Any]:
-    """Return the constructor ``values`` that differ from their defaults, to repeat the call."""
+    """Return the arguments in ``values`` that differ from the defaults in ``cls``'s signature."""
     parameters = inspect.signature(cls).parameters
     return {
         name: values[name]
@@ -211,7 +211,7 @@ class Resumable(OperatorInstance, Protocol):
     """An instance that can be ended before a run is forked, and rebuilt in each copy of the run."""
 
     def suspend(self) -> bool:
-        """End the operator's process unnoticed by the cluster; True if ``resume`` is possible."""
+        """End the operator's process, hidden from the cluster; True if ``resume`` is possible."""
 
     def resume(self, directory: Path) -> bool:
         """Rebuild the instance in ``directory``; return whether its state is restored."""

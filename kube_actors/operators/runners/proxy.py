@@ -49,7 +49,7 @@ def proxy_environment(stage: Stage, port: int) -> dict[str, str]:
 
 
 async def serve_proxy(stage: Stage, client: ByteStream) -> None:
-    """Serve one connection to the proxy: a tunnel, or a single plain request."""
+    """Serve one connection to the HTTP proxy: a CONNECT tunnel, or a single plain request."""
     with suppress(*STREAM_ERRORS, *_MALFORMED):
         async with AsyncExitStack() as stack:
             await _serve(stage, client, stack)

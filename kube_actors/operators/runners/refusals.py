@@ -42,7 +42,10 @@ async def watch_refusals(group: int, refused: Callable[[str], None], is_joined: 
 
 
 def _isolated_member(group: int) -> int | None:
-    """Find a process of the group in a private network namespace. The leader may be a tracer."""
+    """Return the PID of a member of a process group that is in a private network namespace.
+
+    The group's leader may not be such a member, as it may be a tracer.
+    """
     for pid in sorted(group_members(group)):
         with suppress(OSError):
             if not os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net"):

@@ -1,4 +1,4 @@
-"""Checks that the machine allows an operator's sandbox, and makes its shared directory."""
+"""Checks that this machine can sandbox an operator, and makes a directory to share with it."""
 
 import os
 import sys
@@ -12,7 +12,7 @@ from kube_actors.serialization import remove_tree
 
 
 def has_sandbox() -> bool:
-    """Check that this machine allows the sandbox; if not, warn once of the missing isolation."""
+    """Check that this machine can sandbox an operator; if it cannot, warn the user once."""
     if obstacle := process.sandbox_obstacle():
         _warn_once(obstacle)
     return not obstacle

@@ -40,7 +40,7 @@ class Servers:
         await serve_connection(self.stand_ins, stream)
 
     def addresses(self, name: str) -> list[str]:
-        """Return the addresses that the cluster's DNS has for a name."""
+        """Return the addresses that the cluster's DNS has for a host name."""
         with suppress(OSError):
             return self.operands.resolve(name) if self.operands else []
         return []
@@ -61,7 +61,7 @@ class Servers:
         return self.serve_script if self.stand_ins.answers_all else None
 
     def start(self, handler: Handler, stream: AnyByteStream) -> None:
-        """Serve a connection in the background."""
+        """Serve an operator's connection with ``handler``, in a background task."""
         with suppress(RuntimeError):  # It may arrive after the run's tasks have ended.
             self.tasks.start_soon(handler, stream)
 
@@ -74,7 +74,7 @@ async def _relay(source: Host, ip: str, port: int, client: AnyByteStream) -> Non
 
 
 async def splice(pod: ByteStream, client: AnyByteStream) -> None:
-    """Copy bytes both ways until the pod's side ends, and then close the pod's stream."""
+    """Copy bytes both ways between two streams until ``pod`` ends, and then close ``pod``."""
     with suppress(*STREAM_ERRORS):
         async with pod, anyio.create_task_group() as tasks:
             tasks.start_soon(_copy, client, pod)

@@ -67,7 +67,7 @@ def _tunnel(sock: socket.socket, host: str, port: int, proxy_port: int, header: 
 
 
 def install(proxy_port: int, authority: str) -> None:
-    """Send every otherwise refused TCP connection to the proxy, and trust the proxy's CA."""
+    """Patch this process to send refused TCP connections to the test's proxy, and trust its CA."""
 
     def connect_ex(sock: socket.socket, address: Any) -> int:
         if (sock.family, sock.type) != (socket.AF_INET, socket.SOCK_STREAM):

@@ -28,8 +28,8 @@ class Adoption:
     """An ASGI app in front of the API, which hands the ``installed`` objects over to a client.
 
     The first creation of such an object applies it, an apply takes its fields by force, and Helm
-    sees the object as part of the release being installed. Objects that map to True keep their
-    content.
+    sees the object as part of the release being installed. ``installed`` maps an object to True if
+    the client must not change its content.
     """
 
     def __init__(self, app: AsgiApp, installed: Mapping[Key, bool]) -> None:
@@ -39,7 +39,7 @@ class Adoption:
         self._release: tuple[str, str] | None = None
 
     async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
-        """Serve one request."""
+        """Serve one API request from the recorded client."""
         match = _PATH.fullmatch(scope["path"]) if scope["type"] == "http" else None
         if match is None:
             return await self._app(scope, receive, send)
@@ -104,7 +104,7 @@ class Adoption:
 
 
 def _decode(body: bytes, content_type: str) -> Object:
-    """Return the object in a request body; a nameless object if the body is malformed."""
+    """Return the object in a request body, or an object with empty metadata if it is malformed."""
     with suppress(ValueError, MalformedProtobuf):
         obj = decode(body) if content_type.startswith(MEDIA_TYPE) else orjson.loads(body)
         if isinstance(obj, dict) and isinstance(obj.get("metadata"), dict):
@@ -118,7 +118,7 @@ def _with_headers(scope: Any, headers: Mapping[bytes, bytes]) -> Any:
 
 
 def _in_release(send: Any, name: str, namespace: str) -> Any:
-    """Return a ``send`` that marks the object in a response as part of a Helm release."""
+    """Wrap an ASGI ``send`` to mark the object in the response as part of a Helm release."""
     messages: list[Any] = []
 
     async def send_marked(message: Any) -> None:

@@ -18,7 +18,7 @@ _STATE = re.compile(r"(phase|state|status|ready|succeeded|replicas)$", re.IGNORE
 
 
 def manifest_of(sent: Object, stored: Object) -> Object:
-    """Return the manifest with which a client created an object, without pruned fields."""
+    """Return the manifest with which a client created an object, minus fields the API pruned."""
     if sent.get("apiVersion", stored["apiVersion"]) == stored["apiVersion"]:
         sent = _within(sent, stored) | {key: sent[key] for key in sent.keys() & {"stringData"}}
     if sent.get("status") != stored.get("status") or not sent.get("status"):
@@ -53,7 +53,10 @@ def meets(obj: Object | None, condition: str) -> bool:
 
 
 def condition_of(before: Object | None, seen: Object | None, later: Object | None) -> str:
-    """Return the most specific condition that is true of ``seen`` and ``later``, not ``before``.
+    """Return the most specific condition that a client may have waited for on an object.
+
+    The condition is false of the version ``before``, and true of the versions ``seen`` and
+    ``later``.
 
     The result has the syntax of ``kubectl wait --for``, or is "".
     """
@@ -107,7 +110,7 @@ def _within(sent: Any, stored: Any) -> Any:
 
 
 def _portable(obj: Object) -> Object:
-    """Leave out the metadata that means something only in the recorded cluster."""
+    """Leave out the metadata that is meaningful only in the cluster that was recorded."""
     metadata = dict(obj.get("metadata") or {})
     metadata["annotations"] = _without(metadata.get("annotations") or {}, _LAST_APPLIED)
     owners = metadata.get("ownerReferences") or ()

@@ -112,7 +112,7 @@ class ClientRun(OperatorRun):
         return kubeconfig(url, authority, client=keys.admin)
 
     async def recover(self) -> None:
-        """Wait until the last changes are recorded."""
+        """Wait until the operator is quiet, so that its last changes are recorded."""
         await self._waiter.quiescence()
 
     async def _follow_store(self) -> None:
@@ -142,13 +142,19 @@ class ClientRun(OperatorRun):
 
 
 def _holds_trust(obj: Object) -> bool:
-    """Check for an object with the test's certificates, which the operator's webhooks need."""
+    """Check whether an object is a TLS Secret or a webhook configuration.
+
+    These hold the test's certificates, which the operator's webhooks need.
+    """
     is_certificate = obj["kind"] == "Secret" and "tls.key" in (obj.get("data") or ())
     return is_certificate or str(obj["kind"]).endswith("WebhookConfiguration")
 
 
 async def _run_client(command: Sequence[str], config: Path) -> int:
-    """Run a command on our terminal, with its output on stderr; then end its processes."""
+    """Run the client command on our terminal, with its output on stderr; return its exit code.
+
+    Any processes that the command leaves behind are ended.
+    """
     with ExitStack() as stack:
         prefix, env = await run_in_thread(confine_to, config, stack)
         process = _start([*prefix, *command], env, stack)

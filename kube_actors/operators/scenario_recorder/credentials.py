@@ -1,4 +1,4 @@
-"""Keeps a client that is being recorded off the user's clusters, even if it ignores $KUBECONFIG.
+"""Keeps a recorded client away from the user's real clusters, even if it ignores $KUBECONFIG.
 
 The client gets a substitute for ``~/.kube``, which lies inside the real directory. Afterwards only
 our own unchanged files are deleted. Other files are moved to ``~/.kube``, or kept.
@@ -79,7 +79,10 @@ def _note_if_changed(kubeconfig: Path, before: _Identity | None) -> None:
 
 
 def _substitute(original: Path, fill: Callable[[Path], None], stack: ExitStack) -> Path:
-    """Make a substitute directory for ``original``, on the same file system if possible."""
+    """Make a temporary directory that the recorded client sees instead of ``original``.
+
+    It is on the same file system if possible, and is dismantled when ``stack`` closes.
+    """
     for left in sorted(original.glob(f"{_PREFIX}*")):
         _say(f"note: {left} has the files of another recording's client; remove it when done")
     try:
@@ -112,7 +115,10 @@ def _identity(path: Path) -> _Identity | None:
 
 
 def _dissolve(directory: Path, original: Path, ours: Mapping[Path, _Identity | None]) -> None:
-    """Dismantle a substitute directory: delete our unchanged files, move others to ``original``."""
+    """Remove the temporary ``directory`` that the recorded client saw instead of ``original``.
+
+    The files that we put there are deleted if unchanged. All other files are moved to ``original``.
+    """
     for path, identity in reversed(list(ours.items())):  # A directory follows its entries.
         # Below a link that the client has made, the same name is not ours.
         is_inside = Path(os.path.realpath(path.parent)).is_relative_to(directory.resolve())
@@ -128,7 +134,7 @@ def _dissolve(directory: Path, original: Path, ours: Mapping[Path, _Identity | N
 
 
 def _merge(directory: Path, target: Path, caches: tuple[Path, ...]) -> None:
-    """Move a directory's entries into ``target``, and report each move outside ``caches``."""
+    """Move a directory's entries into ``target``, printing each move except those to ``caches``."""
     with suppress(OSError):
         for source in sorted(directory.iterdir()):
             wanted = target / source.name
@@ -141,7 +147,10 @@ def _merge(directory: Path, target: Path, caches: tuple[Path, ...]) -> None:
 
 
 def _move(source: Path, wanted: Path) -> Path | None:
-    """Rename an entry, adding a number if the name is taken; None if an equal entry is there."""
+    """Move ``source`` to ``wanted``, adding a number if the name is taken; return the new path.
+
+    If an identical file is already there, delete ``source`` and return None.
+    """
     numbered = (wanted.with_name(f"{wanted.name}.{number}") for number in count(2))
     path = wanted
     while os.path.lexists(path):

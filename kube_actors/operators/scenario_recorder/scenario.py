@@ -116,7 +116,10 @@ def render(entries: Sequence[Entry], date_s: float | None = None) -> str:
 
 
 def _leave_out_unmet_waits(test: OperatorTest, entries: Sequence[Entry]) -> None:
-    """Replay the steps, and drop wait steps that time out, as their state may be transient."""
+    """Replay the recorded steps, and drop the wait steps that time out.
+
+    The state that such a step waits for may have been transient.
+    """
     while any(map(_is_wait, kept := _kept(entries))):
         steps = [*test.steps, *(parse_entry(entry.step) for entry in kept)]
         try:

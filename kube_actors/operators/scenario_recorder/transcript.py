@@ -26,7 +26,7 @@ class Call(NamedTuple):
 
 @define
 class Transcript:
-    """The ``calls`` of a client that started at the store's revision ``began``.
+    """The API ``calls`` of a recorded client, which started at the store revision ``began``.
 
     ``versions`` has each object's states by revision, with None for a deletion. ``date_s`` is the
     Unix time of the start, and ``ended_s`` is the end on the clock of the calls.
@@ -49,7 +49,7 @@ class Transcript:
         return self.version(key, revision)[1]
 
     def last(self, key: Key) -> Object:
-        """Return the last state in which an object existed."""
+        """Return an object's last version before its deletion, or its latest if it still exists."""
         return next(obj for _, obj in reversed(self.versions[key]) if obj)
 
     def targets(self, call: Call) -> list[Key]:

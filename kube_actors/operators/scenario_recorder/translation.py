@@ -42,7 +42,7 @@ class Entry:
 
 
 def translate(transcript: Transcript, installed: Iterable[Object] = ()) -> list[Entry]:
-    """Return the client's steps, except the steps that install or remove the operator."""
+    """Return the scenario steps for a client's requests, except for (un)installing the operator."""
     translation = _Translation(transcript, installed)
     for call in transcript.calls:
         translation.add(call)
@@ -146,7 +146,9 @@ class _Translation:
             self._entries.append(Entry({"apply": [manifest]}))
 
     def _add_waits(self, until: int, until_s: float) -> None:
-        """Turn the client's reads into wait steps: per named object, and per list's last change.
+        """Turn the client's reads into wait steps: one per object read by name, and one per list.
+
+        A list's step waits for the last change that the list showed.
 
         The time from when the client saw these changes until ``until_s`` becomes a pause. The
         client may have slept, or waited for something that no condition describes.

@@ -62,7 +62,10 @@ _EARLY_RUNS = 6
 
 
 def list_scenarios(test: OperatorTest) -> list[Scenario]:
-    """Make one run of a test with an example, and return its scenarios. Raises InvalidTest."""
+    """Return the scenarios generated from a test's example object. Raises InvalidTest.
+
+    This runs the test once.
+    """
     _require_example(test)
     first = run_once(test, 1)
     check_start(test, first)
@@ -198,7 +201,7 @@ class _Campaign:
         self._notes = list(self._verdict.notes)
 
     def start(self, points: Sequence[str | InjectionPoint]) -> None:
-        """Replay the given injection points, or search the scenarios if there are none."""
+        """Replay the injection ``points``; if there are none, search all scenarios for bugs."""
         if points and (count := len(self._scenarios)) > 1:
             raise InvalidTest(f"inject needs exactly one scenario, but {count} are selected")
         if points:
@@ -255,7 +258,9 @@ class _Campaign:
             verdict.notes.append(notes.stopped_early(self._limits.reached))
 
     def _start_early(self) -> None:
-        """Inject the most promising faults into the user's scenario before all fault-free runs end.
+        """Start the most promising runs with faults before all fault-free runs are complete.
+
+        The faults are injected into the user's own scenario.
 
         A run that fails is judged after the fault-free runs, since it may show a race that needs no
         fault.
@@ -286,7 +291,10 @@ class _Campaign:
     def _results(
         self, batches: Iterable[Sequence[Scenario | Injection]]
     ) -> Generator[tuple[Scenario | Injection, Probe | Record], None, None]:
-        """Run tasks until a limit is reached. Tasks that have already started still count."""
+        """Run batches of scenarios and injections, and yield each result, until a limit is reached.
+
+        Tasks that have already started when the limit is reached still yield their results.
+        """
         return run_rounds(
             self._run_task,
             (Round(batch, max(1, min(self._baseline.jobs, len(batch)))) for batch in batches),
@@ -295,7 +303,7 @@ class _Campaign:
         )
 
     def _add(self, task: Scenario | Injection, result: Probe | Record) -> None:
-        """Add a run's result to the verdict, to the order of further runs and to the cache."""
+        """Add a run's result to the verdict and the cache, and reprioritize the pending runs."""
         findings = self._verdict.findings
         count_before = len(findings)
         ids_before = self._verdict.ids
@@ -342,9 +350,10 @@ class _Campaign:
         return batch
 
     def _run_task(self, task: Scenario | Injection) -> Probe | Record:
-        """Run a scenario without faults, or with one injection.
+        """Run a scenario without faults, or with one injected fault.
 
-        If the API rejects a step under the fault, the record is empty and the run counts as missed.
+        If the API rejects a step under the fault, the record is empty and the run counts as one in
+        which no fault was injected.
         """
         if isinstance(task, Scenario):
             return self._prober.probe(task, self._verdict.findings)
@@ -374,7 +383,10 @@ class _Campaign:
             self._add_reference(scenario, record, probe.mask or self._verdict.mask)
 
     def _add_reference(self, scenario: Scenario, record: Record, mask: Mask) -> None:
-        """Save a scenario's fault-free run for comparisons, and queue its injection points once."""
+        """Keep a scenario's fault-free run as the reference for its runs with faults.
+
+        On the first call for a scenario, its injection points are queued too.
+        """
         test = variant(self._test, scenario.steps)
         mask = evolve(mask, leaks=self._verdict.mask.leaks | record.leaks)
         is_new = scenario.name not in self._judge.references

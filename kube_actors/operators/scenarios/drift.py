@@ -1,6 +1,7 @@
 """The scenarios that delete or edit an object which the operator has made. Pure.
 
-Each scenario damages a single object, since noticing one object would make an operator repair all.
+Each scenario damages a single object, since an operator that notices one damaged object would
+reconcile all the others too.
 """
 
 from collections.abc import Iterator
@@ -42,7 +43,7 @@ def drift_scenarios(test: OperatorTest, record: Record, names: Names) -> list[Sc
 
 
 def _created(record: Record, steps: int) -> Iterator[Key]:
-    """Yield the objects that the operator created in the steps, and that exist in the end."""
+    """Yield the objects that the operator created during the steps, and that still exist after."""
     for work in real_work([moment for moment in record.moments if 0 < moment.step <= steps]):
         is_new = work.change is not None and work.change.before is None
         is_spared = work.key.resource in _SPARED or work.key in record.supplied

@@ -113,7 +113,7 @@ class _Example:
             yield Scenario("recreate-changed", [*deleted, Step(text, direct[-1].applied)], direct)
 
     def creations(self, mutations: Sequence[Mutation]) -> Iterator[Scenario]:
-        """Yield scenarios that just create the example object, each with one boolean flipped."""
+        """Yield scenarios that only create the example object, each with one boolean flipped."""
         for mutation in mutations:
             if mutation.action == "change" and type(mutation.value) is bool:
                 name = f"create:{mutation.field}={mutation.value_text}"
@@ -162,7 +162,10 @@ class _Example:
 
 
 def select_scenarios(scenarios: Sequence[Scenario], patterns: Sequence[str]) -> list[Scenario]:
-    """Return the scenarios that match the patterns. Raises InvalidTest for an unused pattern."""
+    """Return the scenarios that match ``patterns``.
+
+    Raises InvalidTest if a pattern matches no scenario.
+    """
     chosen = set()
     for pattern in patterns:
         names = {scenario.name for scenario in scenarios if matches(pattern, scenario.name)}

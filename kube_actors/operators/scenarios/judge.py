@@ -25,7 +25,10 @@ class Judge:
         self.references: dict[str, Attempt] = {}
 
     def add_probe(self, probe: Probe) -> None:
-        """Add the results of a scenario's fault-free runs, and any skipped comparison."""
+        """Add the results of a scenario's fault-free runs to the verdict.
+
+        The results include any comparison with direct creation that had to be skipped.
+        """
         verdict, name = self._verdict, probe.scenario.name
         verdict.exempted.update(probe.exempted)
         verdict.matched_patterns |= probe.matched_patterns
@@ -42,7 +45,7 @@ class Judge:
             add_finding(verdict.warnings, evolve(probe.warning, scenario=name))
 
     def add_run(self, injection: Injection, record: Record) -> None:
-        """Add a run with a fault, after confirming any new violation."""
+        """Add a scenario's run with a fault to the verdict, first confirming any new violation."""
         verdict = self._verdict
         faults = (injection.point,)
         name = injection.scenario
@@ -67,7 +70,7 @@ class Judge:
         verdict.results.append(RunResult(replay, faults, bool(happened), index, name, happened))
 
     def _findings(self, name: str, plan: Plan, record: Record) -> list[Diagnosis]:
-        """Return the violations of a scenario's run that are known already, or are confirmed."""
+        """Return the violations in a scenario's run that have a known cause or recur in reruns."""
         reference, known = self.references[name], self._verdict.findings
         findings = list(reference.findings(record, plan.faults))
         new = {finding.invariant for finding in findings if index_of_cause(known, finding) is None}
@@ -94,7 +97,10 @@ class Judge:
         return findings
 
     def _scenario_baseline(self, test: OperatorTest) -> Baseline:
-        """Make a scenario's fault-free runs; in real time, reuse the fields known to vary."""
+        """Make a scenario's fault-free runs, to learn its expected final state.
+
+        In real time, the fields already known to vary in other scenarios are masked from the start.
+        """
         if not test.operator.real_time:
             return Baseline(test, self._own.jobs)
         verdict = self._verdict

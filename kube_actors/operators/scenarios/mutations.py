@@ -50,7 +50,7 @@ class Mutation:
 
     @property
     def field(self) -> str:
-        """The path, as in ``spec.ports[0].name``."""
+        """The path of the changed field, such as ``spec.ports[0].name``."""
         return "".join(f"[{key}]" if isinstance(key, int) else f".{key}" for key in self.path)[1:]
 
     @property
@@ -131,7 +131,10 @@ class _Validator:
         return result.obj
 
     def allows(self, before: Object, after: Object) -> bool:
-        """Check that the API accepts both objects and the update, which must change something."""
+        """Check that the API would accept both objects, and the update from one to the other.
+
+        An update that changes nothing is not allowed.
+        """
         old, new = self._stored(before), self._stored(after)
         return bool(old and new and old != new and not validate_update(self._kind, new, old))
 
@@ -148,7 +151,7 @@ class _Validator:
 
 
 def _fields(root: Schema, example: Object) -> Iterator[_Field]:
-    """Yield the fields breadth first, with the example's fields before fields that it lacks."""
+    """Yield a custom resource's fields breadth first; those that the example sets come first."""
     present = deque([_Field((), root, example, example, 0)])
     absent: deque[_Field] = deque()
     while present or absent:
@@ -185,7 +188,7 @@ def _children(parent: _Field) -> Iterator[_Field]:
 
 
 def _replaced(tree: Any, path: Path, value: Any) -> Any:
-    """Return a copy in which ``path`` has the value, or is removed for ``_ABSENT``."""
+    """Return a copy of ``tree`` with ``value`` at ``path``; ``_ABSENT`` removes the field."""
     key = path[0]
     copy = tree.copy()
     if len(path) > 1:

@@ -24,8 +24,8 @@ class ScenarioQueue:
     Scenarios about whole objects come first. Next are scenarios that flip a boolean of the example
     or remove a map, alternating with the first drift scenarios. Every other field is changed once
     before any field is changed again. A field loses priority if changes to its sibling fields had
-    no new effect. For field and drift scenarios, ``turn`` takes precedence: how often earlier
-    searches ran each.
+    no new effect. ``turn`` returns how often earlier searches ran a scenario; among field and drift
+    scenarios, a lower count goes before all else.
     """
 
     def __init__(
@@ -45,7 +45,7 @@ class ScenarioQueue:
 
     @property
     def has_early(self) -> bool:
-        """True if a scenario with priority over ordinary field changes is waiting."""
+        """True if the queue holds a scenario that has priority over ordinary field changes."""
         return any(self._cost(scenario) < (0, 0) for scenario in self._waiting)
 
     def pop(self) -> Scenario:
@@ -59,7 +59,7 @@ class ScenarioQueue:
         return scenario
 
     def observe(self, scenario: Scenario, record: Record | None) -> None:
-        """Note whether a scenario's run changed a field that no other scenario has changed."""
+        """Note whether a scenario made the operator change a field that no earlier scenario did."""
         if not scenario.mutation:
             return
         changes = (
@@ -78,10 +78,11 @@ class ScenarioQueue:
         self._effects |= effects
 
     def _cost(self, scenario: Scenario) -> tuple[int, float]:
-        """Return a scenario's sort key: its runs in earlier searches, then its field's coverage.
+        """Return a scenario's sort key; the scenario with the lowest key runs first.
 
-        The lowest runs first. Scenarios about whole objects and bug-prone mutations have negative
-        costs.
+        The key is how often earlier searches ran the scenario, then a cost that grows with the runs
+        that changed the same field. Scenarios about whole objects and bug-prone mutations have
+        negative costs.
         """
         if scenario.drift:
             return self._turn(scenario.name), self._run_counts[Drift] / _EARLY_MAX - 1
@@ -96,7 +97,10 @@ class ScenarioQueue:
 
 
 def _early_family(mutation: Mutation) -> str:
-    """Name a mutation's category if that often reveals bugs, as flipping a boolean does; or ""."""
+    """Return the category of a field change that often reveals bugs; "" for any other change.
+
+    The categories are flipping a boolean, and removing labels or annotations.
+    """
     if type(mutation.value) is bool and mutation.action in ("create", "toggle"):
         return f"{mutation.action} a boolean"  # It turns other code of the operator on or off.
     is_map = str(mutation.path[-1]).lower().endswith(("labels", "annotations"))
@@ -122,14 +126,15 @@ class Injection(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The name under which the cache counts this run."""
+        """The name by which the cache counts how often this injection was run."""
         return f"{self.scenario} {self.point}"
 
 
 class InjectionQueue:
     """The injection points that have yet to be tried, across scenarios, the most promising first.
 
-    ``turn`` takes precedence: it says how often earlier searches made a run; fewest go first.
+    ``turn`` returns how often earlier searches made a run. Runs with a lower count go before all
+    others.
     """
 
     def __init__(self, turn: Callable[[str], int] = lambda run: 0) -> None:
@@ -144,7 +149,7 @@ class InjectionQueue:
 
     @property
     def new(self) -> int:
-        """The number of queued groups of similar injections of which none has been tried yet."""
+        """The number of groups of similar queued injections in which no injection was tried yet."""
         return sum(turn < 0 or not self._tried[likeness] for turn, likeness in self._waiting)
 
     def add(
@@ -156,7 +161,8 @@ class InjectionQueue:
     ) -> None:
         """Queue the injection points found in a scenario's fault-free run.
 
-        A point at the creation of an object of ``stable_names`` is then identified by that name.
+        ``stable_names`` are the object names that are equal in every run. A point at the creation
+        of such an object is identified by the name.
         """
         writes: dict[int, set[Hashable]] = defaultdict(set)
         created: Counter[tuple[int, str]] = Counter()

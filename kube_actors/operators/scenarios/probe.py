@@ -90,7 +90,10 @@ class Prober:
         self._recent: deque[tuple[Sequence[Step], Record]] = deque(maxlen=_RECENT_MAX)
 
     def probe(self, scenario: Scenario, known: Sequence[Diagnosis] = ()) -> Probe:
-        """Run a scenario without faults and confirm any violation, with fewer reruns if known."""
+        """Run a scenario without faults, and confirm any violation by rerunning it.
+
+        A violation among the ``known`` findings needs fewer reruns.
+        """
         self._known = known
         self._exempted = set()
         try:
@@ -106,8 +109,8 @@ class Prober:
     def _probe(self, scenario: Scenario) -> Probe:
         """Run a scenario, and compare it with creating its final objects directly.
 
-        If the operator cannot satisfy those objects even then, the scenario's fallback runs
-        instead. Without a fallback, direct creation gets more time.
+        If the operator cannot satisfy those objects even when they are created directly, the
+        scenario's fallback runs instead. Without a fallback, direct creation gets more time.
         """
         direct = self._run(scenario.direct) if scenario.direct else None
         obstacle = None
@@ -134,7 +137,7 @@ class Prober:
         return self._compare(scenario, self._without_obstacle(ways))
 
     def _with_more_time(self, record: Record, steps: Sequence[Step]) -> Record:
-        """Return the run if it passed; otherwise repeat the run with a longer wait."""
+        """Return ``record`` if that run passed; otherwise rerun ``steps`` with longer timeouts."""
         record, slow = confirmation.confirm_fault_free(
             record, lambda: self._run(steps, longer=True), updates.scenario_failures
         )
@@ -148,15 +151,17 @@ class Prober:
     def _ruled(
         self, probe: Probe, ruling: Ruling, record: Record, reference: Record | None = None
     ) -> Probe:
-        """Return ``probe`` with any finding or warning from the ``ruling`` on ``record``."""
+        """Return a copy of ``probe`` with the finding or warning, if any, that ``ruling`` gives."""
         self._exempted.update(ruling.exempted)
         found = diagnose(ruling.symptom, record, reference=reference) if ruling.symptom else None
         return evolve(probe, warning=found) if ruling.is_warning else evolve(probe, finding=found)
 
     def _check_repair(self, scenario: Scenario, drift: Drift, record: Record) -> Probe:
-        """Check that drift is repaired; if not, repeat the run with a long wait and a restart.
+        """Check that the operator repairs an object that the scenario edited or deleted.
 
-        The probe has no record, so these scenarios get no faults.
+        If it does not, the run is repeated with a long wait and a restart of the operator.
+
+        The result has no ``record``, which means that no faults are injected into this scenario.
         """
         probe, step = Probe(scenario, measured=DRIFT), len(scenario.steps)
         if is_repaired(record, drift, step, step):
@@ -178,7 +183,10 @@ class Prober:
 
     @property
     def _can_await_resync(self) -> bool:
-        """True if a long wait for a resync is cheap (not real time), and no drift bug is known."""
+        """True if it is worth waiting for the operator's periodic resync to repair drift.
+
+        That needs a clock that skips idle time, and that no drift bug has been found yet.
+        """
         operator = self._test.operator
         is_known = any(finding.invariant == DRIFT for finding in self._known)
         return getattr(operator, "skips_idle", not operator.real_time) and not is_known
@@ -191,11 +199,15 @@ class Prober:
         return record
 
     def _learn(self, direct: Record, steps: Sequence[Step]) -> Mask:
-        """Rerun ``steps`` with another seed, and mask the values that differ from ``direct``."""
+        """Rerun ``steps`` with another seed; return a mask of what differs from ``direct``."""
         return self.mask.learn(direct, self._run(steps, seed=1))
 
     def _without_obstacle(self, ways: updates.TwoWays) -> updates.TwoWays:
-        """Rerun with equal specs or a longer wait, if update and creation are not comparable."""
+        """Try to make an updating run comparable with the run that created its spec directly.
+
+        If their final specs differ, the creation is rerun with the same specs. If the operator did
+        no work, the runs are repeated with a longer wait.
+        """
         if ways.obstacle is updates.Obstacle.OTHER_SPEC:
             steps = ways.steps_to_same_spec()
             with suppress(StepRejected):
@@ -212,7 +224,8 @@ class Prober:
     def _compare(self, scenario: Scenario, ways: updates.TwoWays) -> Probe:
         """Compare a scenario's run with direct creation, and rule out harmless differences.
 
-        The cheapest explanations are tried first: a missing server, volatile fields, then slowness.
+        The cheapest explanations are tested first: a missing external server, volatile fields, then
+        a slow operator.
         """
         mask, record = self.mask, ways.changed
         ruling = self._judge(ways, mask)
@@ -261,7 +274,10 @@ class Prober:
         return index_of_cause(self._known, found) is not None
 
     def _with_long_wait(self, ways: updates.TwoWays, mask: Mask) -> updates.TwoWays:
-        """Rerun the updates with a long wait; if the states still differ, the creation too."""
+        """Repeat the updating run with longer timeouts.
+
+        If its final state still differs from that of direct creation, repeat the creating run too.
+        """
         # A handler that is still failing may have asked for a long delay before its retry.
         failing = bool(unmet_goals(ways.changed, len(ways.steps)))
         ways = evolve(ways, changed=self._run(ways.steps, longer=True, longest=failing))
@@ -270,7 +286,10 @@ class Prober:
         return evolve(ways, direct=self._run(ways.direct_steps, longer=True))
 
     def _waits_for_server(self, scenario: Scenario, record: Record) -> bool:
-        """Check whether the operator, lacking an external server, ignores an update both ways."""
+        """Check whether the operator ignores an update because it waits for an external server.
+
+        That is assumed if it lacks a server, and ignores both the update and the reverse update.
+        """
         mutation = scenario.mutation
         if not (self._is_offline and mutation) or self._reacted(record, scenario.steps):
             return False
@@ -280,7 +299,7 @@ class Prober:
         return True
 
     def _ignores_updates(self, scenario: Scenario, record: Record) -> bool:
-        """Update other fields too, to check whether the operator ignores updates in general."""
+        """Check whether the operator ignores updates in general, by updating other fields too."""
         if self._is_offline or not scenario.mutation:
             return False
         others = [field for field in self._steps_by_field if field != scenario.mutation.field]
@@ -290,7 +309,7 @@ class Prober:
 
     @cached_property
     def _steps_by_field(self) -> dict[str, Sequence[Step]]:
-        """The steps that change each field of the example."""
+        """For each field of the user's example object, the steps that change that field."""
         return {
             scenario.mutation.field: scenario.steps
             for scenario in generate(self._test, self._user_run.end)
@@ -312,7 +331,9 @@ class Prober:
     def _run(
         self, steps: Sequence[Step], seed: int = 0, *, longer: bool = False, longest: bool = False
     ) -> Record:
-        """Run steps without faults, or reuse an earlier run unless ``seed`` or ``longer`` is set.
+        """Run ``steps`` without faults.
+
+        An earlier run of the same steps is reused, unless ``seed`` or ``longer`` is set.
 
         ``longer`` extends the timeouts and adds a final wait, and ``longest`` extends that wait
         further.

@@ -68,7 +68,7 @@ def names_namespaces(name: str) -> bool:
 
 
 def is_switch(name: str, value: Any) -> bool:
-    """Check for a boolean or a count of replicas, which tend to decide what objects exist."""
+    """Check for a boolean or a replica count: such fields often decide which objects exist."""
     return type(value) is bool or _is_count(name, value)
 
 
@@ -77,7 +77,10 @@ def _is_count(name: str, value: Any) -> bool:
 
 
 def implied_properties(value: Mapping[str, Any]) -> Schema:
-    """Guess fields for a schemaless object: labels and annotations, if it has a replica count."""
+    """Guess the further fields of a part of a spec that has no schema.
+
+    A part with a replica count is assumed to accept ``labels`` and ``annotations``.
+    """
     is_group = any(_is_count(name, item) for name, item in value.items())
     return {"annotations": {}, "labels": {}} if is_group else {}
 
@@ -115,7 +118,7 @@ def unsatisfiable_for(name: str, schema: Schema, value: Any) -> Iterator[Any]:
 
 
 def required_of(schema: Schema, depth: int = 0) -> dict[str, Any]:
-    """Return an object that has only the required fields without a default."""
+    """Generate an object with only those fields that ``schema`` requires and gives no default."""
     properties = schema.get("properties") or {}
     needed = {name: properties.get(name) or {} for name in schema.get("required") or ()}
     return {
@@ -146,7 +149,7 @@ def _numbers(name: str, schema: Schema, value: Any) -> Iterator[Any]:
 
 
 def _strings(name: str, schema: Schema, value: Any) -> Iterator[str]:
-    """Propose strings: a variation of the value, then guesses from the name and the schema."""
+    """Propose string values: a variation of the current one, then guesses from name and schema."""
     value = schema.get("default") if value is None else value
     if names_namespaces(name):
         # A namespace that does not exist selects nothing, so the change would have no effect.

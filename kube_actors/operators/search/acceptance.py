@@ -69,10 +69,10 @@ def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
 
 
 def is_accepted(finding: Diagnosis, accepted: Collection[str]) -> bool:
-    """Check whether every symptom of a finding is accepted.
+    """Check whether the user has accepted every symptom of a finding.
 
-    Grouping is a heuristic, so it must not hide a new symptom or trigger behind an accepted
-    finding.
+    The grouping of failed runs into one finding is a heuristic, so it must not hide a new symptom
+    or trigger behind an accepted finding.
     """
     return not _new_causes(finding, accepted)
 
@@ -98,8 +98,8 @@ def count_new(verdict: Verdict, accepted: Collection[str]) -> int:
 def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, searched: bool) -> None:
     """Turn warnings into findings if ``strict``, and set the accepted findings aside.
 
-    ``searched`` is false if no run with faults could be made. Nothing is accepted then, or the test
-    would pass untested.
+    ``searched`` is false if no run with faults could be made. No finding is set aside then, since
+    the test would otherwise pass without any fault injected.
     """
     if strict:
         verdict.findings = verdict.findings + verdict.warnings

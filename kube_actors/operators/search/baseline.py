@@ -106,7 +106,7 @@ class Baseline:
             on_findings(self.verdict)
 
     def _cache_is_valid(self) -> bool:
-        """Compare the cached runs with a new run, since the fingerprint may miss an input."""
+        """Check that a fresh run ends like the cached runs, as the cache key may miss an input."""
         cached, mask = self.verdict.fault_free, self.verdict.mask
         fresh = run_once(self.test, 0, mask=mask, timing=self._timing)
         same_writes = any(_writes(fresh) == _writes(run) for run in self._runs)
@@ -118,7 +118,7 @@ class Baseline:
         )
 
     def _establish(self, test: OperatorTest, jobs: int) -> None:
-        """Make the fault-free runs, relaxing the checks that fail until the runs pass, if possible.
+        """Make the fault-free runs, and repeat them with failing checks relaxed until they pass.
 
         This sets ``test``, ``usable`` and ``verdict``, whose notes say what was relaxed.
         """
@@ -140,9 +140,9 @@ class Baseline:
             self.verdict.notes.append(notes.tolerated(failed, self.test.without - test.without))
 
     def _relax(self) -> bool:
-        """Redo the fault-free runs without the check that failed; return False if impossible.
+        """Redo the fault-free runs without the check that failed; False if that is not possible.
 
-        The finding of the failed check is kept.
+        The failed check is still reported as a finding.
         """
         earlier = self.verdict
         if len(self._failed_runs) == _RELAXATIONS_MAX:
@@ -167,7 +167,7 @@ class Baseline:
         return True
 
     def _run_fault_free(self) -> None:
-        """Make the first fault-free run for a new verdict, and the other runs if it passes."""
+        """Start a new verdict with the first fault-free run; if it passes, make the others."""
         test = self.test
         self._long_run: Record | None = None
         self._mask_before_schedules: Mask | None = None
@@ -226,7 +226,11 @@ class Baseline:
             self._compare([self.verdict.fault_free, *runs])
 
     def _run_schedules(self, seeds: Sequence[int]) -> list[Record]:
-        """Run each seed without faults and report violations; serially if parallel runs collide."""
+        """Make a fault-free run for each seed, and report its violations.
+
+        If parallel instances of the operator disturb each other, the runs are repeated one at a
+        time.
+        """
         runs = self._run(seeds, self._timing)
         may_collide = self.jobs > 1 and self.test.operator.real_time
         if may_collide and any(_collided(run, self._runs[0]) for run in runs):
@@ -245,8 +249,9 @@ class Baseline:
     def excuses(self, record: Record) -> bool:
         """Check whether a run's final state is also possible without faults.
 
-        The first call tries more request orderings. If the run still changed something long after
-        its last step, a fault-free run gets as much time, since the change may be due in any case.
+        The first call tries more request orderings. If ``record`` has a change long after its last
+        step, a fault-free run is given as much time, since a timer may make that change regardless
+        of faults.
         """
         test, verdict = self.test, self.verdict
         if not self._tried_more_schedules:
@@ -259,14 +264,14 @@ class Baseline:
         return not self.differences(record, verdict.fault_free) or self.ends_as_long_run(record)
 
     def rotates(self, finding: Diagnosis) -> bool:
-        """Check whether a timer, rather than a fault, has replaced the password of a finding."""
+        """Check whether a timer, not a fault, replaced the password that a finding reports."""
         (run,) = self._run_long([0], finding.record.lasted_s / self.test.operator.pace)
         exempted = schedules.exempted_as_rotation(finding.symptom, run, self.verdict.mask)
         self.verdict.exempted.update(exempted)
         return bool(exempted)
 
     def ends_as_long_run(self, record: Record) -> bool:
-        """Check whether a run ends like a longer fault-free run that was already made."""
+        """Check whether a run ends like an earlier fault-free run that was given more time."""
         if self._long_run is None or self.differences(record, self._long_run):
             return False
         verdict = self.verdict
@@ -274,7 +279,10 @@ class Baseline:
         return True
 
     def path_dependence(self, record: Record) -> tuple[Diagnosis | None, Diagnosis | None]:
-        """Return a (finding, warning) pair if the fault-free run ended wrong, not ``record``."""
+        """Check whether the wrong final state is the fault-free run's, rather than ``record``'s.
+
+        Returns a (finding, warning) pair, in which at most one item is not None.
+        """
         verdict = self.verdict
         if ORACLE in self.test.without or (direct := self._direct_creation_run) is None:
             return None, None
@@ -333,7 +341,10 @@ class Baseline:
         return [runs[seed] for seed in slots]
 
     def _run_long(self, seeds: Sequence[int], wait_s: float = inf) -> list[Record]:
-        """Run the seeds with extended timeouts and a final wait of up to ``wait_s``."""
+        """Make a fault-free run per seed, with longer timeouts.
+
+        Each run ends with an extra wait of up to ``wait_s``.
+        """
         timing = extended(self.test, self._timing)
         runs = self._run(seeds, evolve(timing, final_wait_s=min(wait_s, timing.settle_s)))
         self._long_run = next((run for run in runs if not run.seed), self._long_run)
@@ -343,7 +354,7 @@ class Baseline:
         return runs
 
     def _run_against(self, reference: Record, seeds: Sequence[int]) -> list[Record]:
-        """Run each seed without faults, waiting longer only while it differs from ``reference``."""
+        """Make a fault-free run per seed, extending its waits until it matches ``reference``."""
         test, mask, timing = self.test, self.verdict.mask, extended(self.test, self._timing)
 
         def run_seed(seed: int) -> Record:
@@ -354,7 +365,10 @@ class Baseline:
         return [record for _, record in results]
 
     def _confirm_and_report(self, record: Record) -> Record:
-        """Report a run's violations; unless they violate safety, retry with more time first."""
+        """Add a fault-free run's violations to the verdict.
+
+        A violation that slowness could explain is first confirmed by a rerun with longer timeouts.
+        """
         seeds, timing = [record.seed], extended(self.test, self._timing)
         record, slow = confirm_fault_free(
             record, lambda: self._run(seeds, timing)[0], reruns.may_be_slow
@@ -377,7 +391,7 @@ class Baseline:
                 diagnoses.append(diagnose(symptom, record))
 
     def _compare(self, runs: list[Record]) -> None:
-        """Mask the fields that vary between the passing runs, and report those that are races."""
+        """Mask the fields that vary between the passing fault-free runs, and report any races."""
         verdict = self.verdict
         self._runs += [run for run in runs if not failures(run)]
         verdict.mask, racy = schedules.learn_variations(verdict.mask, self._runs)
@@ -387,7 +401,10 @@ class Baseline:
             verdict.mask = verdict.mask.hide(racy)
 
     def _report_race(self, racy: schedules.Variations) -> bool:
-        """Rerun the differing runs with a longer wait; return whether a race was reported."""
+        """Rerun with a longer wait the fault-free runs that disagree on the ``racy`` fields.
+
+        Returns whether a race was reported.
+        """
         values = racy[min(racy, key=lambda field: (field_rank(field[1]), field[1] != COUNT))]
         # Run 0 is the first, which waits longer. Run 1 is the reference.
         disagreeing = [
@@ -413,7 +430,10 @@ class Baseline:
         return True
 
     def _long_pairs(self, seeds: Sequence[int]) -> Iterator[tuple[Record, Record]]:
-        """Rerun each seed with a long wait, and yield that run paired with seed 0's such run."""
+        """Rerun each seed with a long wait, and yield each rerun paired with a reference run.
+
+        The reference is the rerun of seed 0.
+        """
         operator, seeds = self.test.operator, list(dict.fromkeys([0, *seeds]))
         # On skipped time a long run is costly, and the first suspect mostly suffices.
         size = min(self.jobs, 2) if getattr(operator, "skips_idle", False) else self.jobs

@@ -80,7 +80,10 @@ class Checkpoints(runner.Forks[Record]):
         *,
         timing: Timing | None = None,
     ) -> Record:
-        """Run like ``run_once``. ``test`` may differ from ours only in its steps and ``expect``."""
+        """Make a run as ``run_once`` does, but forked from a checkpoint if possible.
+
+        ``test`` may differ from the checkpoints' test only in its steps and ``expect``.
+        """
         timing = timing or (fault_free.timing if fault_free else None)
         if seed == SEED and mask and timing:
             variant, expectations = None, Expectations.of(test, fault_free, mask)
@@ -123,7 +126,10 @@ class _CommandRun(OperatorRun):
         return super().suspend()
 
     async def _before_start(self) -> None:
-        """Let the controllers process the set-up, then fork runs until an object changes."""
+        """Let the cluster's controllers process the set-up, then wait here as a checkpoint.
+
+        Runs are forked from the checkpoint only for as long as no object changes.
+        """
         assert self._server
         observer = self._observer
         self._loop.call_later(_SETTLE_S, self._note_settled)
@@ -142,7 +148,10 @@ class _CommandRun(OperatorRun):
         self._settled = self._lasting_objects()
 
     async def _await_forkable(self) -> bool:
-        """Check that a fork would lose no thread or socket, and would start like a full run."""
+        """Check that this process can be forked, and that a fork would start like a full run.
+
+        A fork would lose any other thread or open socket.
+        """
         with anyio.move_on_after(_SETTLE_S / 5):
             while not runner.can_fork():  # noqa: ASYNC110 - no event tells of an idle thread
                 await anyio.sleep(_REACTION_S)
@@ -151,13 +160,13 @@ class _CommandRun(OperatorRun):
         return has_only_listener and is_unchanged and runner.can_fork()
 
     def _lasting_objects(self) -> State:
-        """Return the objects that no heartbeat changes."""
+        """Return the cluster's objects, except nodes and other objects that heartbeats change."""
         state = self._observer.state
         return {key: state[key] for key in state if key.resource not in ("nodes", *NOISE)}
 
 
 def _lacked_namespaces(record: Record) -> bool:
-    """Check whether the machine denied a run's command its own namespaces."""
+    """Check whether the machine denied Linux namespaces to the operator's process in a run."""
     return any(isinstance(remark, NamespacesDenied) for remark in record.remarks)
 
 
@@ -168,7 +177,7 @@ def worthwhile_steps(planned: Iterable[Sequence[InjectionPoint]]) -> set[int]:
 
 
 def can_fork(test: OperatorTest) -> bool:
-    """Check whether a forked run of this test would be safe, and lose nothing that a user sees."""
+    """Check whether this test's runs can be forked from checkpoints, with no visible difference."""
     operator = test.operator
     if isinstance(operator, Command):
         has_own_network = (

@@ -1,6 +1,6 @@
-"""The shrinking and confirmation of a run with faults that fails for a new cause.
+"""Shrinks and confirms a run with faults that has failed for a new cause.
 
-This is the task of a worker process. A violation is confirmed by a run that waits much longer, so
+This runs in a worker process. A violation is confirmed by a run that waits much longer, so
 an operator that is only slow to recover is not reported.
 """
 
@@ -39,7 +39,10 @@ class Outcome:
 def confirm_fault_free(
     record: Record, longer_run: Callable[[], Record], is_suspect: Callable[[Record], object]
 ) -> tuple[Record, set[Exempted]]:
-    """Rerun a suspect fault-free run with more time; return the last run and what it excused."""
+    """Repeat a fault-free run with longer timeouts, if ``is_suspect`` is true of it.
+
+    Returns the last run, and exemptions for the violations that the longer timeouts removed.
+    """
     if not is_suspect(record):
         return record, set()
     rerun = longer_run()
@@ -55,7 +58,10 @@ class Attempt:
     mask: Mask
 
     def confirm(self, plan: Plan, record: Record, known: Sequence[Cause]) -> Outcome:
-        """Shrink and rerun a failed run to confirm it, unless ``known`` causes explain it fully."""
+        """Confirm a failed run by rerunning it with a minimal set of faults.
+
+        Nothing is rerun if the ``known`` causes explain all its violations.
+        """
         findings = list(self.findings(record, plan.faults))
         unexplained = [
             finding
@@ -105,7 +111,7 @@ class Attempt:
                 yield diagnose(symptom, record, faults=injected)
 
     def exempted(self, record: Record) -> Iterator[Exempted]:
-        """Yield the tolerated anomalies of a run, including its differences from ``fault_free``."""
+        """Yield a run's tolerated anomalies, such as harmless differences from ``fault_free``."""
         return review.exempted_against(record, self.fault_free, self.mask, self.test)
 
     def _recovery_s(self, record: Record, rerun: Record) -> float:
@@ -115,7 +121,7 @@ class Attempt:
     def _with_recurrence(
         self, findings: Sequence[Diagnosis], faults: Faults, made: Sequence[Record]
     ) -> list[Diagnosis]:
-        """Add to each finding how often it recurs in the runs ``made`` and any extra reruns."""
+        """Add to each finding how often it recurs, in the reruns ``made`` and any further ones."""
         missing = (
             _REPETITIONS - len(made) if getattr(self.test.operator, "skips_idle", False) else 0
         )

@@ -136,7 +136,7 @@ def confirm(baseline: Baseline, point: InjectionPoint) -> Verdict:
 
 
 def default_jobs(test: OperatorTest) -> int:
-    """Return the number of runs that this machine can make at once."""
+    """Return the default number of runs to make in parallel on this machine."""
     if "coverage" in sys.modules and sys.modules["coverage"].Coverage.current():
         return 1  # The lines that ran in a worker would not be counted.
     has_own_ports = test.deployment and not test.deployment.host_network
@@ -267,7 +267,10 @@ class _Runs:
             verdict.notes.append(notes.stopped_early(Limit.TIME))
 
     def try_everywhere(self, faults: Collection[str], option: str, budget: int) -> None:
-        """Try ``faults`` at every injection point, as the user's chosen points were not reached."""
+        """Inject ``faults`` at all their injection points.
+
+        This is the fallback if the run did not reach the points that the user chose.
+        """
         self._verdict.notes.append(notes.POINT_NOT_REACHED)
         plans = _plans(self._test, self._verdict, (), True, option)
         self.make([plan for plan in plans if plan.faults[0].fault in faults], budget)
@@ -325,9 +328,10 @@ class _Runs:
         verdict.results.append(result)
 
     def _unexcused(self, finding: Diagnosis, plan: Plan) -> list[Diagnosis]:
-        """Return the findings left after ruling out what also happens in runs without faults.
+        """Return a run's findings, except those that also occur in runs without faults.
 
-        A final state that matches creating the final spec directly is blamed on the fault-free run.
+        If the run ends like one that creates the final spec directly, the fault-free run is taken
+        to be the wrong one.
         """
         if finding.invariant == "idempotent" and self._baseline.rotates(finding):
             return []
@@ -346,7 +350,10 @@ class _Runs:
         return findings + self._remaining(finding)
 
     def _remaining(self, finding: Diagnosis) -> list[Diagnosis]:
-        """Redo a finding's comparison with the current mask; without faults, it is a race."""
+        """Compare a finding's run with the fault-free run again, using the current mask.
+
+        Returns the finding that remains, if any. If the run had no faults, that finding is a race.
+        """
         verdict, record = self._verdict, finding.record
         symptom = schedules.difference_from(
             record, verdict.fault_free, verdict.mask, has_faults=bool(finding.faults)

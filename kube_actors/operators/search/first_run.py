@@ -62,7 +62,7 @@ def cache_slot(cache: Cache, test: OperatorTest, seed: int, timing: Timing | Non
 def _first_run(
     cache: Cache, test: OperatorTest, mask: Mask | None = None, timing: Timing | None = None
 ) -> Record:
-    """Make the run with the first seed, or read it from the cache. Only passing runs are cached."""
+    """Make the first fault-free run, or read it from the cache. Only passing runs are cached."""
     slot = cache_slot(cache, test, 1, timing)
     if cached := cache.load(slot):
         return judged(cached, Expectations.of(test, mask=mask))

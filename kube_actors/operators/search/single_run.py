@@ -72,7 +72,7 @@ def check_start(test: OperatorTest, first: Record) -> None:
 
 
 def _needs_mounts(test: OperatorTest) -> bool:
-    """Check whether files other than its credentials must be mounted for the operator."""
+    """Check whether the operator needs any files mounted besides its service account's."""
     deployment = test.deployment
     pod = deployment.pod if deployment else None
     has_volumes = pod and pod["spec"]["containers"][0].get("volumeMounts")

@@ -32,7 +32,11 @@ def matches(pattern: str, text: str) -> bool:
 
 @frozen(kw_only=True)
 class Rule:
-    """A scripted response, used if the script's variables match ``when``; it may ``set`` them."""
+    """A scripted response of a mock server.
+
+    The rule applies only if the script's variables match ``when``. It then assigns the variables in
+    ``set``.
+    """
 
     when: Mapping[str, Scalar] = Factory(dict)
     set: Mapping[str, Scalar] = Factory(dict)
@@ -57,7 +61,7 @@ class HttpRule(Rule):
         return match[1].lower(), match[2] or "*", match[3] or "*"
 
     def accepts(self, method: str, authority: str, target: str, body: str) -> bool:
-        """Check whether a request matches. The query is compared only if the rule has a query."""
+        """Check whether a request matches this rule; its query counts only if the rule has one."""
         host, port, path = self.parts
         name, _, number = authority.lower().partition(":")
         return (
@@ -95,7 +99,7 @@ class ExecRule(Rule):
     exit_code: int = 0
 
     def accepts(self, pod: str, container: str, command: str) -> bool:
-        """Check whether a command in a container matches."""
+        """Check whether an ``exec`` command in a container matches this rule."""
         patterns = (self.pod, self.container, self.command.strip())
         return all(map(matches, patterns, (pod, container, command.strip())))
 

@@ -28,10 +28,10 @@ class Recorder(Protocol):
 
     @property
     def elapsed_s(self) -> float:
-        """The time since the run began."""
+        """The seconds since the test run began."""
 
     def on_request(self, line: Traced) -> None:
-        """Record a call."""
+        """Record the operator's call to a mock server."""
 
     def remark(self, remark: Remark) -> None:
         """Record an event, such as a call that no rule matches."""
@@ -56,7 +56,7 @@ class StandIns:
         self.fault_at: Callable[[Traced], str] = lambda call: ""
 
     def serves(self, host: str, port: int | None = None) -> bool:
-        """Check whether a rule names a host, with this port or without a port."""
+        """Check whether any scripted HTTP rule covers this host and, if given, this port."""
         return any(
             matches(name, host) and (port is None or number in ("*", str(port)))
             for name, number, _ in (rule.parts for rule in self._script.http)
@@ -128,7 +128,10 @@ class StandIns:
         return None
 
     def _perform(self, rule: Rule, verb: str, pattern: str, code: int) -> int:
-        """Record a call and set the rule's variables; return an injected error's code, or 0."""
+        """Record a call to a mock server, and assign the variables that its ``rule`` sets.
+
+        Returns the status code of an injected error, or 0.
+        """
         # The pattern names the call, since its real URL or command may hold a secret.
         at_s = round(self._recorder.elapsed_s, 4)
         call = Traced(at_s=at_s, verb=verb, resource=STAND_IN, name=pattern)

@@ -13,7 +13,10 @@ _HEADING = (
 
 
 def skeleton(script: Script, record: Record) -> tuple[str, int]:
-    """Return YAML with the script's rules and a rule per unmatched call, and the count added."""
+    """Return the script as YAML, plus a draft rule for each call that no rule matched.
+
+    The number of added rules is returned too.
+    """
     calls = dict.fromkeys(
         (call.verb, _generalized(call.target))
         for call in record.remarks
@@ -30,7 +33,7 @@ def skeleton(script: Script, record: Record) -> tuple[str, int]:
 
 
 def _generalized(call: str) -> str:
-    """Replace redacted secrets, and parts that would differ in the next run, with wildcards."""
+    """Replace with wildcards the redacted secrets and run-specific parts of a URL or command."""
     call = re.sub(r"\b10(\.\d+){3}\b", "10.*", call)
     call = re.sub(r"‹[^›]*›", "*", call)
     return mask_volatile(call)
