@@ -1,4 +1,4 @@
-"""The parts that all fault searches share: the search loop, workers, findings and reports.
+"""The code that all fault-injection tools share: search loop, workers, findings and reports.
 
 ``chaos``, ``operators``, ``lab`` and ``selftest`` each add a workload and checks. ``runner``
 runs a cluster under faults, and ``read_checks`` reads users' checks of API objects. Every name

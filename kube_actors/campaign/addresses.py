@@ -40,7 +40,7 @@ _DIRECTORY_BYTES_MAX: Final = 16 << 20
 def prefer_private(
     network: PodNetworkName, objects: Iterable[Object], *inputs: object
 ) -> PodNetworkName | PreferPrivate:
-    """Return a test cluster's ``pod_network``, avoiding the addresses that the test mentions.
+    """Return a test cluster's ``pod_network``, avoiding the IP addresses in the test's input.
 
     Args:
         network: The user's choice.
@@ -61,8 +61,9 @@ def prefer_private(
 def _reserved_mention(text: str) -> str:
     """Return the first mention of the reserved block 240.0.0.0/8 in a text, or "".
 
-    240.0.0.0/4 is ignored if the text also has 10.0.0.0/8. Such a text lists all special-purpose
-    ranges: it was not written for our pods, and treats reserved and private addresses alike.
+    A mention of 240.0.0.0/4 does not count if the text also has 10.0.0.0/8. Such a text lists all
+    special-purpose ranges: it was not written for our pods, and treats reserved and private
+    addresses alike.
     """
     mentions = (match[0] for match in _RESERVED.finditer(text))
     ignored = "240.0.0.0/4" if "10.0.0.0/8" in text else ""

@@ -39,7 +39,10 @@ class UnknownName(AssertionError):
 
 
 class _Objects(dict[str, list[Object]]):
-    """Objects by resource. A resource without objects is empty, and is noted in ``absent``."""
+    """The cluster's objects by resource name, such as ``pods``, as a user's check sees them.
+
+    Looking up a resource without objects returns an empty list, and adds its name to ``absent``.
+    """
 
     cel_type = "map"
 
@@ -87,7 +90,7 @@ def read_checks(given: Any) -> tuple[Check, ...]:
 
 
 def check_failure(checks: Sequence[Check], found: Objects, *, skip_unknown: bool = False) -> str:
-    """Return the message of the first failing check, or "". A missing field is a failure.
+    """Run the user's checks on the objects ``found``; return the first failure message, or "".
 
     ``skip_unknown`` ignores checks that name an unknown kind, resource or field.
     """
@@ -179,7 +182,7 @@ def _parse_check(document: Document) -> Check:
     identity = {"kind": pattern["kind"], "metadata": {"name": name}}
 
     def check(objects: Objects) -> None:
-        """Assert that exactly ``count`` objects match, or at least one if there is no count."""
+        """Assert that some object matches the partial manifest, or exactly ``count`` if given."""
         if problem := pattern_problem(pattern, objects):
             path, message = problem
             raise UnknownName(document.error(message, *path))

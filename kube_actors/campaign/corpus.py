@@ -1,4 +1,7 @@
-"""The corpus of a coverage-guided search: for each abstract state, an input that reaches it."""
+"""The corpus of a coverage-guided fuzzer: for each state seen, an input that reaches it.
+
+A state is an abstraction of the tested system's state, which serves as the unit of coverage.
+"""
 
 from collections.abc import Hashable, Mapping
 from random import Random
@@ -15,7 +18,7 @@ T = TypeVar("T")
 
 @define
 class _Way(Generic[T]):
-    """An input that reaches an abstract state, its cost, and a count of the state's uses.
+    """A corpus entry: an input that reaches a coverage state, with its cost and a visit count.
 
     ``visits`` grows when a run reaches the state, and when the search chooses the state.
     """
@@ -26,7 +29,9 @@ class _Way(Generic[T]):
 
 
 class Corpus(Generic[T]):
-    """Keeps a cheap input for each abstract state, and prefers the least visited states.
+    """A fuzzer's corpus: keeps a cheap input for each coverage state that runs have reached.
+
+    ``choose`` prefers the inputs of the least visited states.
 
     Each family of states gets a fixed share of the choices, so that a large family does not crowd
     out the others.

@@ -14,7 +14,10 @@ class Exemption(NamedTuple):
 
 
 class Exempted(NamedTuple):
-    """One excused failure. ``subject`` is what was excused, such as a field or a pod."""
+    """A failure that was observed but is not reported as a bug, with the reason (the exemption).
+
+    ``subject`` is what failed, such as a field or a pod.
+    """
 
     exemption: Exemption
     subject: str
@@ -28,7 +31,11 @@ def _subjects(used: Iterable[Exempted]) -> dict[Exemption, list[str]]:
 
 
 def describe_exemptions(used: Iterable[Exempted]) -> str:
-    """Return one line that names each exemption used, with its first few subjects, or ""."""
+    """Return one line that lists why failures were excused, or "" if none was.
+
+    Each reason (exemption) is followed by the first few fields, pods or other subjects that it
+    excused.
+    """
     parts = []
     for exemption, subjects in _subjects(used).items():
         listed = ", ".join(subjects[:_SUBJECTS_MAX])
@@ -39,7 +46,7 @@ def describe_exemptions(used: Iterable[Exempted]) -> str:
 
 
 def exemptions_to_data(used: Iterable[Exempted]) -> list[dict[str, Any]]:
-    """Return each exemption that was used as JSON data, with its reason and all its subjects."""
+    """Return the excused failures as JSON data: each exemption, its reason and what it excused."""
     return [
         {"name": exemption.name, "reason": exemption.reason, "subjects": subjects}
         for exemption, subjects in _subjects(used).items()

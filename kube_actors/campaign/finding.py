@@ -1,4 +1,4 @@
-"""The ``Finding`` that every kind of fault search reports, and a formatter for its exceptions."""
+"""``Finding``, the report of a bug that a fault search found, and a formatter of exceptions."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -10,10 +10,11 @@ from kube_actors.invariants import Violation
 
 @frozen
 class Finding:
-    """A ``Violation`` together with what reproduces it, as every campaign reports it.
+    """A violated invariant, with what is needed to reproduce the run that violated it.
 
     ``property`` is the name of the invariant, ``replay`` the command that repeats the run, and
-    ``details`` further lines, such as the shrunk schedule. The other fields are the violation's.
+    ``details`` further lines, such as the shrunk schedule. The other fields are those of a
+    ``Violation``.
     """
 
     scenario: str
@@ -52,7 +53,7 @@ class Finding:
         )
 
     def lines(self) -> list[str]:
-        """Describe the finding. The lines contain untrusted text, and are not yet escaped."""
+        """Return the finding as lines of text, which are unescaped and may be untrusted."""
         culprit = f" by {self.object}" if self.object else ""
         lines = [
             f"{self.property}: violated at {self.time_s:.3f} s{culprit}: {self.text}",

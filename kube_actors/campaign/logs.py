@@ -1,4 +1,4 @@
-"""Captures what the library logs during a run, since faults are expected to cause errors."""
+"""Keeps kube_actors' own log off the terminal during a run, since faults cause many errors."""
 
 import logging
 from collections.abc import Callable, Iterator

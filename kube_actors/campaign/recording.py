@@ -1,8 +1,8 @@
 """The recording of a run, from which reports are made.
 
-It has four lists: events on lanes (a member, client or actor), messages between lanes, fault
-windows, and violations. Any simulation can write a recording. It is stored as JSON lines; an
-invalid line is rejected with its number.
+A lane is the timeline of one member, client or actor. A recording has four lists: events on lanes,
+messages between lanes, periods with faults, and violations. Any simulation can write a recording.
+It is stored as JSON lines; an invalid line is rejected with its number.
 """
 
 import json
@@ -80,7 +80,10 @@ class RecordedMessage:
 
 @frozen
 class RecordedWindow:
-    """A period in which a fault affected some members or clients; ``end_s`` None is open-ended."""
+    """A period in which a fault affected some members or clients.
+
+    ``end_s`` is None if the fault has not ended.
+    """
 
     lanes: tuple[str, ...]
     begin_s: float
@@ -150,7 +153,7 @@ class Recording:
         text: str = "",
         fate: str = "delivered",
     ) -> None:
-        """Record one message, once it is delivered or lost."""
+        """Record a message from ``source`` to ``target``, once it has been delivered or lost."""
         assert fate in FATES, f"{fate!r} is not one of {FATES}"
         self.lanes.setdefault(source)
         self.lanes.setdefault(target)
@@ -167,14 +170,17 @@ class Recording:
         verb: str,
         text: str = "",
     ) -> int:
-        """Record a fault. If its end is unknown, pass the result to ``close_window`` later."""
+        """Record the period during which a fault was active.
+
+        If the fault's end is not yet known, pass the returned value to ``close_window`` later.
+        """
         names = (lanes,) if isinstance(lanes, str) else tuple(lanes)
         self.lane(*names)
         self.windows.append(RecordedWindow(names, begin_s, end_s, verb, text))
         return len(self.windows) - 1
 
     def close_window(self, window: int, end_s: float) -> None:
-        """Record the end time of a fault window that was still open."""
+        """Set the end time of a fault that ``window`` recorded before it had ended."""
         self.windows[window] = evolve(self.windows[window], end_s=end_s)
 
     def violation(self, step: int, time_s: float, lane: str, property: str, text: str = "") -> None:
@@ -191,8 +197,8 @@ class Recording:
     def end_s(self) -> float:
         """The time of the last event, sent message or violation.
 
-        Fault windows count only if there is nothing else, because a fault may be scheduled for
-        after the run's end.
+        The times of faults are used only if the recording has nothing else, because a fault may be
+        scheduled for after the run's end.
         """
         times = [event.time_s for event in self.events]
         times += [message.sent_s for message in self.messages]

@@ -1,4 +1,4 @@
-"""Reruns a failed run to confirm the failure, for ``chaos run`` and ``test``."""
+"""Reruns a failed run to confirm the failure, for ``kube-actors chaos run`` and ``test``."""
 
 from collections.abc import Callable, Iterable
 from typing import Generic, TypeVar
@@ -24,7 +24,7 @@ class Repetitions(Generic[R]):
 def repeat(
     reruns: Iterable[R], fails: Callable[[R], object], *, counts_all: bool = False
 ) -> Repetitions[R]:
-    """Execute ``reruns`` until ``fails`` is true of one; with ``counts_all``, execute them all."""
+    """Execute the ``reruns`` of a failed run until ``fails`` says that one failed too."""
     runs: list[R] = []
     failures: list[R] = []
     for run in reruns:

@@ -1,4 +1,4 @@
-"""The search loop: executes batches of runs in worker processes, until done or out of budget."""
+"""The loop of a fault search: executes batches of runs in workers, until done or at a limit."""
 
 import sys
 from collections.abc import Callable, Generator, Iterable
@@ -16,7 +16,10 @@ R = TypeVar("R")
 
 
 class Limit(Enum):
-    """A reason to end a search early. The value is the option or key that causes it."""
+    """A reason to end a fault search early, such as a time limit.
+
+    The value is the command-line option or the keystroke that causes the end.
+    """
 
     INTERRUPT = "Ctrl-C"
     FINDINGS = "--findings"
@@ -26,7 +29,7 @@ class Limit(Enum):
 
 @define(kw_only=True)
 class Budget:
-    """The limits of a search, which are checked after each result.
+    """The limits on a fault search's time, runs and findings, checked after each run's result.
 
     Attributes:
         findings: Counts the findings so far, for ``findings_max``.
@@ -48,7 +51,7 @@ class Budget:
     reached: Limit | None = field(default=None, init=False)
 
     def check(self) -> Limit | None:
-        """Return the limit that is reached now, if any."""
+        """Return the search limit (time, runs, findings or Ctrl-C) that is reached, if any."""
         if self.interrupted():
             self.reached = Limit.INTERRUPT
         elif self.findings() >= self.findings_max:
@@ -80,13 +83,13 @@ def run_rounds(
     on_lost: Callable[[T, str], R | Exception] = _lost_run,
     ends_round: Callable[[R], bool] = lambda result: False,
 ) -> Generator[tuple[T, R], None, None]:
-    """Yield each task with its result, until a limit is reached.
+    """Run batches of tasks, and yield each task with its result, until ``budget`` is spent.
 
     Close the generator to stop the workers.
 
     Args:
-        run: Makes one run; the results come in the order of the tasks. A pool uses its own workers
-            instead, and its results come as they finish.
+        run: Makes one run; the results come in the order of the tasks. ``run`` may also be a pool,
+            which uses its own workers; its results come as they finish.
         rounds: The next round is taken only after the caller has handled all earlier results. So a
             round can depend on those results, but not on the number of workers.
         budget: The limits; none by default.

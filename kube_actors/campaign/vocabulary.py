@@ -1,4 +1,4 @@
-"""The kinds, resources and fields that a check may name. Pure.
+"""Detects misspelt kinds, resources and fields in a user's checks of API objects. Pure.
 
 A check with a misspelt name would pass without testing anything if it says ``count: 0``, ``null``
 or ``all(…)``. The known names come from the built-in kinds and the CustomResourceDefinitions in the
@@ -27,7 +27,7 @@ def _crd_specs(objects: Objects) -> list[Object]:
 
 
 def _kinds(objects: Objects) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
-    """Yield the apiVersion, name and schema of every kind."""
+    """Yield the apiVersion, name and schema of every built-in kind and every CRD in ``objects``."""
     for kind in BUILTIN.all():
         yield kind.api_version, kind.kind, {"$ref": kind.schema}
     for spec in _crd_specs(objects):
@@ -47,8 +47,8 @@ def _with_root_fields(schema: Mapping[str, Any]) -> Mapping[str, Any]:
 def suggestion(name: str, known: Iterable[str], builtin_field: str = "") -> str:
     """Return "; did you mean …?" for a misspelled name, or "" if no ``known`` name is close.
 
-    If the name is that of a built-in kind, the suggestion is that kind's attribute named by
-    ``builtin_field``.
+    If ``name`` refers to a built-in kind, one of that kind's own names is suggested.
+    ``builtin_field`` says which attribute of the kind holds it.
     """
     by_lower = {word.lower(): word for word in known}
     close = [by_lower[match] for match in get_close_matches(name.lower(), by_lower, 1)]
@@ -87,9 +87,9 @@ def pattern_problem(pattern: Object, objects: Objects) -> Problem | None:
 
 
 def _problems(value: Any, schema: Mapping[str, Any], keys: Keys) -> Iterator[Problem]:
-    """Yield the path and a message for each part of a pattern that the schema rules out.
+    """Yield (path, message) for each part of a partial manifest that the schema rules out.
 
-    ``keys`` is the path of ``value`` within the whole pattern.
+    ``keys`` is the path of ``value`` within the whole manifest.
     """
     while "$ref" in schema:
         schema = definitions().get(schema["$ref"], {})

@@ -29,7 +29,7 @@ DRAIN_S: Final = 600.0
 
 @frozen
 class Lost:
-    """The result of a task whose process died or was killed at its time limit."""
+    """Stands in for the result of a task whose worker died, or was killed at the time limit."""
 
     reason: str
 
@@ -108,7 +108,7 @@ class WorkerPool(Generic[T, R]):
         self._workers: list[_Worker] = []
 
     def results(self, tasks: Iterable[T]) -> Generator[tuple[T, R | Lost], None, None]:
-        """Yield each task with its result as it finishes; raise what ``function`` raised."""
+        """Yield each task with its result as it finishes. An exception in a task is raised here."""
         pending = iter(tasks)
         for worker in self._workers:
             self._assign(worker, pending)
@@ -149,7 +149,7 @@ class WorkerPool(Generic[T, R]):
                 _kill(self._workers.pop())
 
     def _start(self) -> _Worker:
-        """Start a worker process without waiting for it. It sends None once it is ready."""
+        """Start a worker process without waiting for it. The worker sends None once it is ready."""
         context: Any = get_context("fork" if self._fork else "spawn")
         parent_end, child_end = context.Pipe()
         # A daemon may not have children, and forked tasks run the user's programs.
@@ -160,7 +160,7 @@ class WorkerPool(Generic[T, R]):
         return _Worker(process, parent_end)
 
     def _receive(self, worker: _Worker) -> Any:
-        """Read a worker's result and clear its task; return ``Lost`` if its process died.
+        """Read a worker's result and mark the worker idle; return ``Lost`` if its process died.
 
         Raises the task's exception, or RuntimeError if the worker died before it was ready.
         """
@@ -229,14 +229,14 @@ class Channel(Generic[T, R]):
         self.fileno = connection.fileno
 
     def receive(self) -> T | None:
-        """Wait for a task; None if there will be no more."""
+        """In a worker, wait for the pool's next task; return None if there will be no more."""
         with suppress(EOFError, ConnectionError):
             task: T | None = self._connection.recv()
             return task
         return None
 
     def send(self, result: R) -> None:
-        """Send the result of the last task."""
+        """Send the result of the worker's latest task to the pool."""
         self._connection.send(result)
 
     def fail(self, error: Exception) -> None:

@@ -1,7 +1,7 @@
-"""Renders a Helm chart, a kustomization or plain manifests, for ``chaos run`` and ``test``.
+"""Renders a Helm chart, a kustomization or plain manifests, for the test commands.
 
 Helm runs against a stub API server with fixed responses, and builds a chart's dependencies in a
-copy.
+copy of the chart. The test commands are ``kube-actors chaos run`` and ``kube-actors test``.
 """
 
 from kube_actors.campaign.charts.admission import is_webhook, pod_obstacles

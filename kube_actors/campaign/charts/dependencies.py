@@ -1,4 +1,4 @@
-"""Lets Helm build a chart's local dependencies in a copy, so the user's checkout is unchanged."""
+"""Builds a Helm chart's local dependencies in a copy of the chart, to leave the original as is."""
 
 import json
 import re
@@ -18,7 +18,7 @@ _ANY_VERSION = ">=0.0.0-0"
 
 @contextmanager
 def with_dependencies(chart: Path) -> Iterator[Path]:
-    """Yield the chart, or a copy with the dependencies that its charts/ lacks.
+    """Yield the chart's path or, if ``charts/`` lacks dependencies, a copy that has them.
 
     Nothing is downloaded: a missing remote dependency is an error only if the values enable it.
     Raises ValueError for a local dependency that does not exist, or that Helm cannot pack.
@@ -32,7 +32,7 @@ def with_dependencies(chart: Path) -> Iterator[Path]:
 
 
 def _missing(chart: Path) -> list[dict[str, Any]]:
-    """Return the declared dependencies that are not in a chart's charts/."""
+    """Return the dependencies that a Helm chart declares, but its ``charts/`` directory lacks."""
     file = "requirements.yaml" if (chart / "requirements.yaml").is_file() else "Chart.yaml"
     declaration = read_document(chart / file, allow_duplicates=True).as_typed()
     listed = declaration.get("dependencies") if isinstance(declaration, dict) else None
@@ -50,7 +50,10 @@ def _missing(chart: Path) -> list[dict[str, Any]]:
 
 
 def _is_archive_of(name: str, archive: Path) -> bool:
-    """Check for ``NAME.tgz`` or ``NAME-VERSION.tgz``, but not for ``NAME-viewer-1.0.0.tgz``."""
+    """Check whether ``archive`` is the packed chart ``name``, with or without a version.
+
+    ``NAME.tgz`` and ``NAME-VERSION.tgz`` match, but ``NAME-viewer-1.0.0.tgz`` does not.
+    """
     return bool(re.fullmatch(rf"{re.escape(name)}(-v?\d+(\.\d+)*([-+].*)?)?", archive.stem))
 
 
@@ -81,7 +84,8 @@ def _assemble(chart: Path, target: Path, parents: tuple[Path, ...]) -> None:
 def _pack(chart: Path, dependency: dict[str, Any], charts: Path, parents: tuple[Path, ...]) -> None:
     """Let Helm pack a local dependency of ``chart`` into the directory ``charts``.
 
-    Helm gets a chart with only this dependency, since it would download the remote ones too.
+    Helm is given a chart that declares only this dependency. Given the whole chart, it would also
+    download the remote dependencies.
     """
     name = _name(dependency)
     source = chart / str(dependency["repository"]).removeprefix(_LOCAL)
@@ -114,9 +118,10 @@ def _stop_ignoring_archives(chart: Path) -> None:
 
 
 def _add_placeholders(chart: Path, target: Path, names: list[str]) -> None:
-    """Replace each remote dependency by a stub chart that fails if the values enable it.
+    """Replace each remote dependency by a stub chart, which fails to render if it is enabled.
 
-    Helm applies a condition only to a chart of the required version, so any version is allowed.
+    The dependency is changed to allow any version, because Helm applies its ``condition`` only to a
+    chart whose version matches.
     """
     for name in names:
         templates = target / "charts" / name / "templates"

@@ -1,7 +1,7 @@
-"""Predicts which hooks of a chart remain after ``helm install``, without running Helm's install.
+"""Predicts which of a Helm chart's hooks would still exist after ``helm install``.
 
-``helm template`` prints the hooks of all operations, and runs none. A test compares these rules
-with a real installation.
+The prediction is needed because ``helm template`` prints the hooks of all operations, and runs
+none. A test compares these rules with a real installation.
 """
 
 from kube_actors.api import Object
@@ -20,7 +20,11 @@ def is_hook_workload(obj: Object) -> bool:
 
 
 def is_installed(obj: Object) -> bool:
-    """Check whether an object exists after ``helm install``, and is not a hook that has ended."""
+    """Check whether a rendered object would exist after ``helm install``.
+
+    Of the hooks, only install hooks count, and not those that are Jobs or Pods or that Helm deletes
+    once they have succeeded.
+    """
     if not _annotation(obj, "helm.sh/hook"):
         return True
     is_deleted = (

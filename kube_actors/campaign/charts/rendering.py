@@ -69,9 +69,9 @@ def render(
 
     Rendered objects are sorted into the order of installation; plain manifests keep theirs.
     ``namespace``, ``values`` and ``settings`` are Helm's ``--namespace``, ``--values`` and
-    ``--set``. A chart sees the built-in kinds and the kinds of three sets of CRDs: those in
-    ``installed``, those of earlier sources, and its own. ``warn`` is called for each hook Job or
-    Pod that is left out.
+    ``--set``. A chart's templates can detect the built-in kinds, and the kinds of three sets of
+    CRDs: those in ``installed``, those of earlier sources, and its own. ``warn`` is called for each
+    hook Job or Pod that is left out.
 
     Raises:
         ValueError: The renderer is not installed, or has failed.
@@ -130,7 +130,10 @@ class _Template:
     installed: Sequence[Object]
 
     def render(self, crds: Sequence[Object]) -> list[Object]:
-        """Render the chart as if its ``crds`` were installed, except disabled subcharts' CRDs."""
+        """Render the chart as if ``crds``, the CRDs that it ships, were already installed.
+
+        The CRDs of disabled subcharts are not assumed to be installed.
+        """
         assumed = list(crds)
         try:
             objects = self._after(assumed)
@@ -166,7 +169,7 @@ class _Template:
     def _online(
         self, arguments: Sequence[str], known: Sequence[Object], stored: Sequence[Object] | None
     ) -> list[Object]:
-        """Render against a stub API server that has the ``known`` CRDs and ``stored`` objects."""
+        """Run Helm against a stub API server that has the ``known`` CRDs and ``stored`` objects."""
         from kube_actors.campaign.charts.empty_cluster import contents, discovery, serving
 
         resources = [(kind.api_version, kind.kind, kind.plural) for kind in BUILTIN.all()]
@@ -226,14 +229,14 @@ def defined_kinds(obj: Object) -> list[tuple[str, str]]:
 
 
 def _api_versions(objects: Sequence[Object]) -> list[str]:
-    """List the served API versions, as GROUP/VERSION and GROUP/VERSION/Kind."""
+    """List the served API versions for Helm, as GROUP/VERSION and GROUP/VERSION/Kind."""
     kinds = [(kind.api_version, kind.kind) for kind in BUILTIN.all()]
     kinds += [pair for obj in objects for pair in defined_kinds(obj)]
     return sorted({name for version, kind in kinds for name in (version, f"{version}/{kind}")})
 
 
 def _is_removed(obj: Object) -> bool:
-    """Check whether an object is of a built-in group, in a version that is no longer served."""
+    """Check whether an object uses a version of a built-in API group that is no longer served."""
     served = {kind.api_version for kind in BUILTIN.all()}
     groups = {"extensions", *(name.rpartition("/")[0] for name in served)}
     version = str(obj.get("apiVersion"))
@@ -241,7 +244,7 @@ def _is_removed(obj: Object) -> bool:
 
 
 def _chart_crds(chart: Path, complete: Path) -> list[Object]:
-    """Return the CRDs in the crds/ of a chart and its subcharts."""
+    """Return the CRDs in the ``crds/`` directories of a Helm chart and its subcharts."""
     output = renderer_output(chart, "helm", ["show", "crds", str(complete.absolute())])
     # Some versions of Helm put no separator between the files.
     with suppress(MalformedManifest):
@@ -269,7 +272,7 @@ def default_values(source: object) -> list[Any]:
 
 
 def _release_name(chart: Path) -> str:
-    """Name the release after its chart, as most installation guides do."""
+    """Return a Helm release name for a chart: the chart's own name, as most install guides use."""
     if chart.is_dir():
         metadata = read_document(chart / _CHART).value
     else:

@@ -11,7 +11,7 @@ _STEP = re.compile(r"\[(\d+)\]|((?:\\.|[^.\[])+)")
 
 
 def setting_value(key: str, typed: Any, parsed: Any, defaults: Sequence[Any]) -> Any:
-    """Decide whether a Helm value is the scalar's literal text or its parsed YAML value.
+    """Choose between a Helm value's literal text (``typed``) and its YAML meaning (``parsed``).
 
     The type of the chart's default decides. ``key`` is a path as ``--set`` takes it, and is looked
     up in each of ``defaults`` in turn. Without a default, ``no`` is false as in a values file, and

@@ -1,4 +1,4 @@
-"""Passes values files to Helm, copying pipes first because Helm runs several times."""
+"""Passes values files to Helm. A pipe is first copied to a file, since Helm runs repeatedly."""
 
 import atexit
 import os
@@ -10,7 +10,10 @@ from kube_actors.serialization import STDIN, is_stream, read_text, remove_tree, 
 
 
 def values_option(path: Path) -> str:
-    """Return Helm's option for a values file, a pipe or ``STDIN``. Raises ValueError, OSError."""
+    """Return the Helm option that passes the values in ``path``: a file, a pipe or ``STDIN``.
+
+    Raises ValueError or OSError.
+    """
     if path == STDIN:
         path = _lasting_copy(path, None)
     elif is_stream(path):

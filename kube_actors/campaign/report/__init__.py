@@ -1,8 +1,8 @@
 """Reports: a fault search as an HTML page or JUnit XML, and a run as a diagram or Perfetto trace.
 
-Every campaign describes its result as a ``Report`` of blocks. All HTML comes from templates that
-escape by default. ``html.render``, ``perfetto.render`` and ``junit.render`` each return a file's
-content.
+Every fault search describes its result as a ``Report`` made of blocks, such as tables and charts.
+All HTML comes from templates that escape by default. ``html.render``, ``perfetto.render`` and
+``junit.render`` each return a file's content.
 """
 
 from kube_actors.campaign.report import campaign, html, junit, perfetto

@@ -1,4 +1,4 @@
-"""The report of a simulation over many seeds: a grid, with failures linked to their runs."""
+"""The HTML report of a simulation over many seeds: a grid of runs, with links to failed runs."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -17,9 +17,10 @@ _RESULTS: Final = StrictConverter()
 
 @frozen
 class SeedResult:
-    """The result of one seed. ``property`` is empty if every invariant held.
+    """The result of simulating one seed. ``property`` names the violated invariant, or is empty.
 
-    ``href`` is the page of the run, relative to the campaign's; empty if no page was written.
+    ``href`` is the page of the run, relative to the page that lists all seeds; empty if no page was
+    written.
     """
 
     scenario: str
@@ -38,7 +39,9 @@ def to_json(
     events: Mapping[str, int],
     digest: str,
 ) -> str:
-    """Return a campaign's summary as JSON: runs per scenario, violations and coverage counts.
+    """Return the JSON summary of a simulation over many seeds.
+
+    It has the runs per scenario, the violations and the coverage counts.
 
     ``events`` has the count of every coverage point, 0 for those that were never reached.
     """
@@ -57,7 +60,7 @@ def report_of(
     command: str,
     events: Mapping[str, int] = MappingProxyType({}),
 ) -> Report:
-    """Build the report of a campaign with ``runs`` runs. ``results`` may omit passing runs.
+    """Build the report of ``runs`` seeded simulation runs. ``results`` may omit passing runs.
 
     ``events`` has the count of each coverage point. Raises ValueError if a link is not relative.
     """

@@ -46,7 +46,10 @@ def render(
 
 
 def _payload(recording: Recording, *, title: str, command: str) -> dict[str, Any]:
-    """Return the data that the page draws. Lanes, kinds and texts are referred to by index."""
+    """Return the JSON data from which a run's HTML page draws its timeline.
+
+    Events refer to lanes, kinds and texts by their index in a list.
+    """
     end_s = recording.end_s
     lanes = {lane: index for index, lane in enumerate(lanes_in_order(recording))}
     kinds: dict[str, int] = {}

@@ -12,7 +12,7 @@ _FAULTS_MAX: Final = 3
 
 
 class Opening(NamedTuple):
-    """A time range of a run, with a caption."""
+    """The time range that a run's timeline shows when the page opens, with a caption."""
 
     begin_s: float
     end_s: float
@@ -20,9 +20,10 @@ class Opening(NamedTuple):
 
 
 def choose_opening(recording: Recording) -> Opening | None:
-    """Return the time from the decisive fault to the first violation, or None without a violation.
+    """Choose the time range that a run's timeline shows first; None if nothing was violated.
 
-    If that time has too many messages to read, only its beginning is returned.
+    The range runs from the fault that led to the first violation up to that violation. If it has
+    too many messages to read, only its beginning is returned.
     """
     if not recording.violations:
         return None

@@ -60,7 +60,10 @@ class Code:
 
 
 class LogLine(NamedTuple):
-    """A line of a ``Log``. The page's filter never hides a line whose ``tone`` is ``fault``."""
+    """A line of a log in the HTML report.
+
+    The page's log filter never hides a line whose ``tone`` (CSS class) is ``fault``.
+    """
 
     at_s: float
     source: str
@@ -123,13 +126,16 @@ class Timeline:
     begin_s: float = 0.0
 
     def share(self, at_s: float) -> float:
-        """Return the position of a time on the axis, from 0 to 1."""
+        """Return the position of a time on the chart's time axis, from 0 to 1."""
         return min(max((at_s - self.begin_s) / (max(self.end_s, 1) - self.begin_s), 0), 1)
 
 
 @frozen
 class Bar:
-    """A labelled bar from the tick index ``begin`` to ``end``, which is None if it never ends."""
+    """A labelled bar in a ``Swimlanes`` chart, such as one client operation.
+
+    ``begin`` and ``end`` are indexes of the chart's ticks. ``end`` is None if the bar never ends.
+    """
 
     begin: int
     end: int | None
@@ -149,7 +155,7 @@ class Swimlanes:
 
 @frozen
 class Event:
-    """A row of ``Events``.
+    """A row of the event log (``Events``) in the HTML report.
 
     Attributes:
         changes: The (path, old, new) of each changed field; None stands for an absent value.
@@ -169,8 +175,8 @@ class Event:
 class Events:
     """An event log in two columns.
 
-    Rows with the tone ``store`` go in the right column. ``anchor`` is the HTML ID of the marked
-    row.
+    Rows whose ``tone`` (CSS class) is ``store`` go in the right column. ``anchor`` is the HTML ID
+    of the row that has a ``mark``.
     """
 
     head: tuple[str, str]
@@ -179,7 +185,7 @@ class Events:
 
     @property
     def groups(self) -> list[tuple[bool, list[Event]]]:
-        """The rows, in groups of consecutive rows that are all folded or all shown."""
+        """The rows of the event log, in groups of consecutive rows: all collapsed, or all shown."""
         return [(folded, list(rows)) for folded, rows in groupby(self.rows, lambda row: row.folded)]
 
 
@@ -193,7 +199,10 @@ class Columns:
 
 @frozen
 class Section:
-    """Blocks under a title. ``#anchor`` links here, and a ``folded`` section opens on a click."""
+    """A titled section of the HTML report.
+
+    ``anchor`` is its HTML ID, for links. A ``folded`` section is collapsed until it is clicked.
+    """
 
     title: str
     blocks: Sequence[Block]
@@ -211,7 +220,7 @@ def _has_log(blocks: Sequence[Block]) -> bool:
 
 @frozen
 class Report:
-    """An HTML report: the ``verdict``, then ``blocks``, then what was injected and checked."""
+    """An HTML report: the ``verdict``, then ``blocks``, then the faults and checks that ran."""
 
     title: str
     verdict: str
@@ -237,7 +246,7 @@ class Report:
     ) -> Path:
         """Write ``report.html`` and ``junit.xml``, and return the page's path. Raises OSError.
 
-        Both files report an incomplete campaign as not passed.
+        If ``is_complete`` is False, both files report the test as not passed.
         """
         if not is_complete:
             stopped = evolve(self, verdict=f"stopped early; {self.verdict}", passed=False)

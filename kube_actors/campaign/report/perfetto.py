@@ -21,7 +21,10 @@ TraceEvent = dict[str, Any]
 
 
 def render(recording: Recording) -> str:
-    """Write the trace. Its events are ordered by time, after the names of the threads."""
+    """Return a recording as a Chrome trace in JSON.
+
+    The events that name the threads come first, and the others follow in order of time.
+    """
     names = list(_name_events(recording))
     events = [
         *_spans(recording),
@@ -107,7 +110,7 @@ def _instants_and_counters(recording: Recording) -> Iterator[TraceEvent]:
 
 
 def _messages(recording: Recording) -> Iterator[TraceEvent]:
-    """Yield a slice for each end of each message, and the arrows between them.
+    """Yield trace events for each message: slices for sending and receiving, and an arrow.
 
     An arrow attaches to the slice that encloses its time, and a simulation sends many messages at
     one instant. So a thread's messages are spread a microsecond apart; ``time_s`` is the true time.

@@ -1,4 +1,7 @@
-"""Derives role, downtime and pause intervals, and commit progress, from a recording."""
+"""Finds when each member had a Raft role, was down or was paused, from a run's recording.
+
+It also finds how each member's commit index advanced.
+"""
 
 import re
 from collections.abc import Iterator
@@ -48,7 +51,11 @@ def in_time(recording: Recording) -> list[RecordedEvent]:
 
 
 def spans(recording: Recording) -> list[Span]:
-    """Return all spans, ordered by start time. An unclosed span ends with the recording."""
+    """Return each period in which a member had a Raft role, was down or was paused.
+
+    The periods are ordered by start time. One that never ended lasts until the end of the
+    recording.
+    """
     open_spans: dict[tuple[str, str], RecordedEvent] = {}
     closed_spans: list[Span] = []
 
@@ -86,7 +93,7 @@ def _span(start_event: RecordedEvent, kind: str, end_s: float) -> Span:
 
 
 def commits(recording: Recording) -> Iterator[tuple[str, float, int]]:
-    """Return each change of a commit index, as (lane, time, index)."""
+    """Return each change of a member's Raft commit index, as (member, time, index)."""
     for event in in_time(recording):
         index = event.data.get("index")
         if event.kind == "commit" and isinstance(index, int):

@@ -24,7 +24,7 @@ def round_up(value: float) -> float:
 
 
 def ticks(end: float) -> list[float]:
-    """Return up to nine round numbers from 0 to a positive ``end``."""
+    """Return the tick values of a chart axis: up to nine round numbers from 0 to ``end`` (> 0)."""
     step = round_up(end / 8)
     return [round(index * step, 9) for index in range(int(end / step + 1e-9) + 1)]
 

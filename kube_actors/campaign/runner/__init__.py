@@ -1,7 +1,7 @@
-"""The runner of a cluster under faults, on which ``sim``, ``chaos run`` and ``test`` are built.
+"""Runs a cluster under faults, for the commands ``sim``, ``chaos run`` and ``test``.
 
 A ``ClusterRun`` owns the event loop, the cluster, the order of the phases and the record of what
-was injected. A campaign adds only its workload and its checkers. ``Forks`` forks many runs from
+was injected. Each command adds only its workload and its checkers. ``Forks`` forks many runs from
 their common beginning, where the platform allows it.
 """
 

@@ -40,11 +40,11 @@ class ClusterRun(ABC, Generic[R]):
     Attributes:
         cluster: The running cluster.
         tasks: For background tasks, which are cancelled after the last phase.
-        injections: Every fault that the cluster has had, by the id of its handle.
+        injections: Every fault that the cluster has had, keyed by the id of its fault handle.
         skipped: The entries that ``play`` could not inject, with the reasons.
         errors: The first distinct errors that the cluster's components logged.
-        input_errors: The exception types that mean invalid input. A forked run passes them on to
-            the caller, since a run from boot would raise them too.
+        input_errors: The exception types that mean invalid input. If a forked run raises one, it is
+            passed on to the caller, since repeating the run without a fork would raise it too.
     """
 
     cluster: Cluster
@@ -69,19 +69,22 @@ class ClusterRun(ABC, Generic[R]):
 
     @abstractmethod
     async def set_up(self) -> None:
-        """Install the workload."""
+        """Install the application under test, before any fault. Subclasses implement this phase."""
 
     @abstractmethod
     async def disturb(self) -> None:
-        """Run the workload under faults."""
+        """Inject the faults while the application runs. Subclasses implement this phase."""
 
     @abstractmethod
     async def recover(self) -> None:
-        """Wait for the recovery, and check the final state."""
+        """After the faults, wait for the application to recover, and check its final state."""
 
     @abstractmethod
     def outcome(self) -> R:
-        """Return the outcome, also after ``stop``. It is called before the cluster shuts down."""
+        """Return the run's result, even if ``stop`` ended the run early.
+
+        This is called before the cluster shuts down.
+        """
 
     async def go_on(self) -> bool:
         """After the recovery, return True to continue with further faults and another recovery."""
@@ -93,11 +96,14 @@ class ClusterRun(ABC, Generic[R]):
         run(main, virtual_time=not self.real_time, seed=seed, backend=self.backend)
 
     def observing(self) -> AbstractContextManager[None]:
-        """Return the context manager that is active during ``disturb`` and ``recover``."""
+        """Return a context manager in which a subclass can observe the cluster.
+
+        It is entered for the fault phase (``disturb``) and the recovery phase (``recover``).
+        """
         return nullcontext()
 
     def logged(self, record: logging.LogRecord) -> None:
-        """Handle a log record of the library. By default, errors are kept in ``errors``."""
+        """Handle a record of the ``kube_actors`` logger; by default, save errors in ``errors``."""
         is_wanted = record.levelno >= logging.ERROR and len(self.errors) < _ERRORS_MAX
         if is_wanted:
             line = record.getMessage()
@@ -147,7 +153,7 @@ class ClusterRun(ABC, Generic[R]):
         self.tasks.cancel_scope.cancel()
 
     async def play(self, schedule: Schedule, end_s: float) -> None:
-        """Inject each scheduled fault at its time, and heal all at ``end_s``, counted from now."""
+        """Inject each scheduled fault at its time; heal all faults ``end_s`` seconds from now."""
         began_s = anyio.current_time()
         for entry in schedule.entries:
             await anyio.sleep_until(began_s + entry.at_s)
@@ -168,7 +174,10 @@ class ClusterRun(ABC, Generic[R]):
         return self.cluster.faults.inject(entry.fault, entry.for_s)
 
     def evidence(self, *checked: str) -> Evidence:
-        """Summarize the injected faults for the report, with the check names in ``checked``."""
+        """Return the report's counts of injected faults and their targets.
+
+        ``checked`` has the names of the checks that the run performed.
+        """
         evidence = Evidence(withheld=len(self.skipped), checked=set(checked))
         for injection in self.injections.values():
             handle = injection.handle
@@ -177,7 +186,9 @@ class ClusterRun(ABC, Generic[R]):
         return evidence
 
     def checkpoint(self, point: int = 0) -> Any:
-        """Mark a point from which ``Forks`` may fork the run. Points must be in ascending order.
+        """Mark a checkpoint, at which copies of this run may be forked to continue separately.
+
+        ``point`` identifies the checkpoint, and must increase from call to call.
 
         Returns:
             In a forked process, the request for which it was forked. Otherwise None.
@@ -192,7 +203,7 @@ class ClusterRun(ABC, Generic[R]):
         return request
 
     def serve(self, server: ForkServer) -> NoReturn:
-        """Execute the run in a process that forks copies at its checkpoints, and then exit."""
+        """Execute the run in a fork server, which copies it at its checkpoints; then exit."""
         self._server = server
         try:
             server.reply(self.execute())
@@ -230,7 +241,9 @@ class ClusterRun(ABC, Generic[R]):
 async def settle(
     problem: Callable[[], Awaitable[P]], *, timeout_s: float, stable_s: float, period_s: float = 1.0
 ) -> P | None:
-    """Poll ``problem`` until it has reported nothing for ``stable_s``, since object statuses lag.
+    """Call ``problem`` repeatedly until it has reported nothing for ``stable_s`` seconds.
+
+    One good result is not enough, because the statuses of API objects lag behind reality.
 
     Returns:
         None, or the first problem that is seen after ``timeout_s``.

@@ -1,8 +1,8 @@
-"""Batches the timers of a cluster whose idle time is skipped, to save jumps of the clock.
+"""Batches timers, so that a cluster's clock needs fewer jumps to skip idle time.
 
-Each wake-up needs a jump of the clock, which is slow. The tracer that skips time sees only the time
-until an event loop's next timer. The loop knows each timer's whole duration, so it can delay long
-timers slightly to make them fire together.
+Each wake-up needs a jump of the clock, which is slow. The process tracer that advances the clock
+sees only the time until an event loop's next timer. The loop knows each timer's whole duration, so
+it can delay long timers slightly to make them fire together.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ _SLACK_MAX_S: Final = 0.5
 def coalesced(due_s: float, now_s: float) -> float:
     """Round a deadline up to a multiple of a power of two, so that nearby timers coincide.
 
-    The added delay is at most a quarter of the wait, and at most half a second.
+    The added delay is at most a quarter of the time until the deadline, and at most half a second.
     """
     if not now_s < due_s < math.inf:
         return due_s

@@ -29,7 +29,8 @@ class ForkServer:
     Args:
         controls: The socket on which each checkpoint is served.
         directory: Is removed when the first process ends.
-        release: Ends what a process has started; it may be called from a signal handler.
+        release: Stops the subprocesses that a process has started; it may be called from a signal
+            handler.
     """
 
     def __init__(
@@ -47,14 +48,14 @@ class ForkServer:
         signal.signal(signal.SIGTERM, lambda *_: self.exit())
 
     def serves(self, point: int) -> bool:
-        """Return whether this process has yet to pause at the checkpoint ``point``."""
+        """Check whether this process has yet to pause and serve forks at checkpoint ``point``."""
         return point in self._controls
 
     def pause(self, point: int) -> Any:
         """Wait at the checkpoint ``point``, and fork for each request.
 
-        Returns only in child processes: the request, or None in the child that continues to the
-        next checkpoint.
+        Returns only in child processes: a child that was forked for a request gets that request,
+        and the child that continues to the next checkpoint gets None.
         """
         control = self._controls.pop(point)
         if self._controls and self._fork([control]):
@@ -65,7 +66,9 @@ class ForkServer:
         return _receive(client)
 
     async def idle(self, point: int, is_forkable: Callable[[], Awaitable[bool]]) -> Any:
-        """Serve the last checkpoint while the event loop runs, since real time cannot be paused.
+        """Fork on request at the last checkpoint, while the event loop keeps running.
+
+        This replaces ``pause`` for a run in real time, which cannot be paused.
 
         Returns only in child processes, with their requests. The server exits once it can no longer
         fork safely.
@@ -79,7 +82,7 @@ class ForkServer:
                 return _receive(client)
 
     def _fork_for_client(self, control: socket.socket) -> socket.socket | None:
-        """Fork for the next request. Returns its socket in the child, and None in the parent."""
+        """Fork for the next request; return its socket in the child, and None in the parent."""
         _, descriptors, _, _ = socket.recv_fds(control, bufsize=1, maxfds=1)
         if not descriptors:
             self.exit()
@@ -118,7 +121,10 @@ class ForkServer:
             os._exit(0)
 
     def _fork(self, unneeded: Iterable[socket.socket]) -> bool:
-        """Fork, and return True in the child. SIGTERM is blocked until ``_children`` is updated."""
+        """Fork, and return True in the child.
+
+        SIGTERM is blocked until the parent has added the child to ``self._children``.
+        """
         sys.stdout.flush()
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
         if pid := fork_with_loop():
@@ -138,7 +144,7 @@ class ForkServer:
 
 
 def ask(control: socket.socket, request: object) -> Any:
-    """Ask a server to fork for ``request``, and return the reply, or None if no reply comes."""
+    """Ask a fork server to handle ``request`` in a fork. Returns the reply, if any comes."""
     client_end, server_end = blocking_socket_pair()
     with client_end, suppress(OSError, EOFError, pickle.UnpicklingError):
         with server_end:

@@ -1,7 +1,7 @@
 """Forks runs from a checkpoint, so that their common beginning is executed only once.
 
-One process makes a run, and leaves a paused copy of itself at each checkpoint. A fork is only an
-optimization: if a fork fails, the caller makes the run from boot instead.
+One process executes a run, and leaves a paused copy of itself at each checkpoint. A fork is only an
+optimization: if a fork fails, the caller executes the run from its beginning instead.
 """
 
 import os
@@ -25,7 +25,9 @@ R = TypeVar("R")
 
 
 class Forks(Generic[R]):
-    """A context manager that serves forks of one run. Forked workers may share it.
+    """A context manager that starts one run, and forks copies of it from its checkpoints.
+
+    Worker processes that are forked inside the context may share this object.
 
     Args:
         make_run: Returns the run, which is forked only if it ``is_forkable``. Its ``suspend`` must
@@ -64,7 +66,9 @@ class Forks(Generic[R]):
             shutil.rmtree(self._directory, ignore_errors=True)
 
     def fork(self, request: object, latest: int = 0) -> R | None:
-        """Continue the run in a fork of its last checkpoint at or before ``latest``.
+        """Fork the shared run at a checkpoint, let the copy finish, and return its outcome.
+
+        The last checkpoint at or before ``latest`` is used.
 
         In the fork, the call of ``checkpoint`` returns ``request``.
 
@@ -115,7 +119,10 @@ class Forks(Generic[R]):
 
 
 def can_fork() -> bool:
-    """Check that a fork is safe here, and hides nothing from a debugger or from coverage.py."""
+    """Check that forking is safe in this process.
+
+    It is also ruled out if a debugger or coverage.py would miss what the forked process does.
+    """
     is_under_coverage = "coverage" in sys.modules and sys.modules["coverage"].Coverage.current()
     return sys.platform == "linux" and not (is_under_coverage or sys.gettrace() or _has_threads())
 
@@ -130,7 +137,8 @@ def _has_threads() -> bool:
 def _xdist_threads() -> int:
     """Count the threads in which a pytest-xdist worker reads its commands.
 
-    Such a thread holds only the locks of its own pipe and queues, which a forked run never uses.
+    Such a thread does not make forking unsafe: it holds only the locks of its own pipe and queues,
+    which a forked run never uses.
     """
     return sum(
         frame.f_code.co_name == "_thread_receiver"

@@ -1,7 +1,8 @@
 """Decides whether a run passed: pure functions from a plan and a record to typed findings.
 
-Each failure in a record becomes a finding, one of ``EXEMPTIONS``, or a problem of the host machine.
-An exemption is a reason why an observed failure does not fail the run.
+The plan configures the test, and the record holds what one run observed. Each failure in a record
+becomes a finding, one of ``EXEMPTIONS``, or a problem of the host machine, such as overload. An
+exemption is a reason why an observed failure does not fail the run.
 """
 
 from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART, SMALL_CLUSTER

@@ -24,7 +24,9 @@ from kube_actors.chaos.record import Record, Unloaded
 
 
 def judge_availability(limits: Limits, record: Record) -> Observations:
-    """Return a finding for each exceeded limit, the worst first, and the exemptions.
+    """Return a finding for each exceeded outage, error or drain limit, the worst first.
+
+    The failures that are excused (the exemptions) are returned too.
 
     A Service or workload also fails a limit if it was not measured, or was still down when the run
     ended.

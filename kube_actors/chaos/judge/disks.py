@@ -1,4 +1,8 @@
-"""Judges pods that fail to start on a damaged disk, and finds power cuts that risked no data."""
+"""Checks the effects of disk faults and power cuts on a run.
+
+It judges the pods that fail to start on a damaged disk, and finds the volumes on which a power cut
+could not lose any data.
+"""
 
 from collections.abc import Iterator
 
@@ -22,9 +26,10 @@ def damaged_pods(record: Record) -> set[str]:
 
 
 def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:
-    """Yield an exemption for each pod that could not start because a fault damaged its disk.
+    """Judge each pod that failed to start again after disk faults.
 
-    If no fault damaged the pod's disk, yield a failed recovery instead.
+    If a fault damaged the pod's disk, the failure is excused, and an ``Exempted`` is yielded.
+    Otherwise a finding says that the application did not recover.
     """
     for member in record.refused_starts:
         if member.damaged_pod in damaged_pods(record):

@@ -1,4 +1,4 @@
-"""Judges the faults that could not be injected, and finds the exits that no fault explains."""
+"""Judges faults that could not be injected, and finds container exits that no fault explains."""
 
 from collections.abc import Sequence
 from typing import Any, Final
@@ -27,11 +27,11 @@ _NOTICE_S: Final = 10.0
 
 
 def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[list[Exempted], str]:
-    """Exempt the faults that could not be injected.
+    """Decide whether the faults that could not be injected are excusable, or an error in the test.
 
-    Returns the exemptions, and an error message for the first such fault without a valid reason, or
+    Returns the exemptions, and an error message for the first fault that has no excuse, or
     "". ``may_miss`` means that the faults were generated, so a target may already be down. If the
-    run injected no fault at all, nothing is exempted.
+    run injected no fault at all, no fault is excused.
     """
     refused = [each for each in record.injections if each.refusal]
     has_injected = len(refused) < len(record.injections)
@@ -47,7 +47,7 @@ def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[list[Ex
 
 
 def _excuse(withheld: Withheld, record: Record, real_time: bool) -> Exemption | None:
-    """Return the reason, if any, why a scheduled fault that was not injected is no error."""
+    """Return the excuse for not injecting a scheduled fault; without one, the test is in error."""
     fault = withheld.entry.fault
     # A recurring fault may find that its targets have not recovered from the last time.
     if _without_draws(fault) in (_without_draws(hit.fault) for hit in record.hits):
@@ -113,7 +113,7 @@ def _ends(hit: Hit, ended: Exit) -> bool:
 
 
 def failed_jobs(record: Record, crashes: Sequence[Exit]) -> list[str]:
-    """Return the Jobs that have not succeeded, and have failed or had a crash."""
+    """Return the Jobs that failed, and the unfinished Jobs in which a container crashed."""
     crashed = {crash.pod for crash in crashes}
     pods = (pod for pod in record.objects.get("pods", ()) if name_of(pod) in crashed)
     owners = {ref["uid"] for pod in pods for ref in pod["metadata"].get("ownerReferences", ())}

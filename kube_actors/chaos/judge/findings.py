@@ -24,7 +24,7 @@ class LongOutage:
 
 @frozen
 class ManyErrors:
-    """More requests failed than are allowed."""
+    """More requests to a Service or workload failed than ``--max-errors`` allows."""
 
     failed: int
     sent: int
@@ -38,7 +38,7 @@ class CutShort:
 
 @frozen
 class FewRequests:
-    """All requests failed for a while, but too few were sent to reach every pod."""
+    """All requests failed for a while, but too few were sent to prove that every pod was down."""
 
     duration_s: float
 
@@ -56,7 +56,8 @@ class WrongWrites:
 
     Attributes:
         were_read: How many of the lost values had been read during the faults.
-        page_size: The number of values that were read, if they look like a full page.
+        page_size: The number of values that were read, if pagination seems to have cut the read
+            off.
     """
 
     audit: WriteAudit
@@ -68,7 +69,7 @@ class WrongWrites:
 
 @frozen
 class StaleReads:
-    """Reads missed values for longer than ``--max-stale``, or returned values that vanished."""
+    """Reads were stale for longer than ``--max-stale``, or saw values that later vanished."""
 
     audit: ReadAudit
     limit_s: float
@@ -87,7 +88,7 @@ class UnfinishedReads:
 
 @frozen
 class HistoryAudit:
-    """The checker's result for the client operations of one run.
+    """The result of the consistency check of one run's client operations.
 
     Attributes:
         model: The name of the checker.
@@ -142,7 +143,7 @@ Detail = (
 
 @frozen
 class RunFinding:
-    """One failed check of a run: ``object`` violated ``invariant`` at ``time_s``."""
+    """One failed check of a run: the Kubernetes object ``object`` violated ``invariant``."""
 
     invariant: str
     object: str
@@ -178,7 +179,10 @@ class Unstartable:
 
 @frozen
 class Limited:
-    """The application did not start, perhaps because the host lacks the feature ``lack``."""
+    """The application did not start, perhaps because the host machine lacks a feature.
+
+    ``lack`` describes that feature, and ``stop`` is the problem that ended the run.
+    """
 
     stop: Stop
     lack: str
@@ -203,10 +207,10 @@ class RunVerdict:
         trouble: A problem of the host machine that may have hidden a finding, or caused all
             findings.
         exempted: The observed failures that an exemption covers.
-        checked: The names of the checks that had something to check.
+        checked: The names of the checks that applied to this run.
         crashes: The containers that ended although no fault and no deletion ended them.
         writes: Which writes were kept, lost or duplicated, if known.
-        starved: The outages that waits for a processor have lengthened.
+        starved: The outages that were prolonged because pods waited for a CPU.
         is_history_undecided: True if the pods logged a history that could not be judged.
         reads: What the reads during the faults showed, if any read succeeded.
         diagnoses: The harms that the run did, whether or not they are findings, and their causes.

@@ -74,12 +74,15 @@ def calls_of(history: OperationHistory) -> list[Call]:
 
 
 def _frozen(value: Any) -> Any:
-    """Convert lists to tuples, which a saved record's JSON has turned into lists."""
+    """Convert nested lists to tuples, since saving a record as JSON turns its tuples into lists."""
     return tuple(map(_frozen, value)) if isinstance(value, list | tuple) else value
 
 
 def _find_anomaly(model: str, calls: Sequence[Call]) -> Anomaly | None:
-    """Run a model's checker. Raises Undecided, or ValueError if a user's checker fails."""
+    """Check ``calls`` against the consistency model ``model``, and return any anomaly.
+
+    Raises Undecided if the checker cannot decide, or ValueError if a user's checker fails.
+    """
     try:
         return run_checker(checker_class(model)(Mix()), calls)
     except Undecided:
@@ -91,7 +94,7 @@ def _find_anomaly(model: str, calls: Sequence[Call]) -> Anomaly | None:
 def final_reads_left_s(settle_s: float, history: OperationHistory) -> float:
     """Return for how much longer to repeat the reads that check the data after the faults.
 
-    Returns 0 once their result is conclusive.
+    Returns 0 once the result of those reads is conclusive.
     """
     if _missing_final_reads(history):
         return math.inf
@@ -109,7 +112,7 @@ def final_reads_left_s(settle_s: float, history: OperationHistory) -> float:
 
 
 def _may_settle(model: str, calls: Sequence[Call]) -> bool:
-    """Check whether only the reads after the faults show an anomaly, so it may be temporary."""
+    """Check whether an anomaly may be temporary: only the reads after the faults show it."""
     if not _find_anomaly(model, calls):
         return False
     return not _find_anomaly(model, [evolve(call, final=False) for call in calls])
@@ -172,7 +175,7 @@ def _describe_excused(history: OperationHistory, count: int) -> str:
 
 
 def _doubt(history: OperationHistory, overlapping: int) -> str:
-    """Return why a history is too thin to prove anything, such as too few successes; else ""."""
+    """Return why a history of operations proves nothing, such as too few successes, or ""."""
     operations = history.operations
     successes = Counter(each.function for each in operations if each.outcome == "ok")
     if missing := [name for name in history.functions if not successes[name]]:
@@ -208,7 +211,7 @@ def _count_overlapping(operations: Iterable[Operation]) -> int:
 
 
 def judge_pods_history(plan: Plan, record: Record) -> tuple[str, Observations]:
-    """Check the history that pods logged.
+    """Check the consistency of the operations that the application's pods wrote to their logs.
 
     Returns the name of the check ("" if the history could not be judged), and the findings and
     exemptions.
@@ -252,7 +255,7 @@ def judge_pods_history(plan: Plan, record: Record) -> tuple[str, Observations]:
 
 
 def _judge_calls_of_pods(model: str, record: Record) -> tuple[str, Observations]:
-    """Check the history that pods logged with a checker other than linearizability."""
+    """Check the operations that pods logged against a model other than linearizability."""
     has_transactions = model.startswith("list-append") or is_class(model)
     events = linearizability.read_history(record.history, transactions=has_transactions)
     calls = consistency.pair_events(events)

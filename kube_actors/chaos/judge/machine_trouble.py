@@ -62,7 +62,8 @@ _STARVED_SHARE_FATAL: Final = 0.5
 def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> Trouble | None:
     """Return a problem of the host machine, such as overload, that makes the verdict unreliable.
 
-    That is a problem which may have hidden a failure of the application, or explains all failures.
+    A problem counts if it may have hidden a failure of the application, or if it explains all
+    ``findings``.
     """
     limits = plan.limits
     if plan.client and record.stop and isinstance(record.stop.problem, NoFirstResponse):
@@ -99,7 +100,7 @@ def _is_starved(found: Starvation) -> bool:
 
 
 def _starved_past(finding: RunFinding, record: Record) -> Starvation | None:
-    """Return the wait for a CPU that pushed an outage over its limit, if any."""
+    """Return the pods' wait for a CPU, if the outage would have met its limit without that wait."""
     if not isinstance(outage := finding.detail, LongOutage):
         return None
     found = _starvation(finding.object, *record.traffic[finding.object].worst, record)
@@ -114,7 +115,7 @@ def _starved_until(stop: Stop, record: Record) -> Starvation | None:
 
 
 def _stall_at(finding: RunFinding, record: Record) -> Stall | None:
-    """Return a pause of the load generator during which all of a finding's failed requests fell."""
+    """Return the load generator's stall that covers all of a finding's failed requests, if any."""
     if not isinstance(finding.detail, LongOutage | ManyErrors | CutShort | FewRequests):
         return None
     times = record.traffic[finding.object].failures
@@ -127,8 +128,9 @@ def _stall_at(finding: RunFinding, record: Record) -> Stall | None:
 def _unstartable(record: Record) -> Unstartable | None:
     """Find a container that this machine or the simulation cannot run.
 
-    After the start, a fault may be the cause, so only exhausted resources count. A file that a real
-    image lacks is the application's failure, since it is missing on any machine.
+    Once the application has started, a fault may be what stops a container. From then on, only
+    exhausted resources are blamed on the machine. A file that a real image lacks is the
+    application's failure, since it is missing on any machine.
     """
     at_start = record.stop is not None and record.stop.phase == "start"
     exits = {ended.name: ended for ended in record.exits}
@@ -179,7 +181,7 @@ def _lacking(record: Record) -> Limited | None:
 
 
 def _failures(pod: Object, record: Record) -> Iterator[tuple[str, str, str, bool]]:
-    """Yield (name, reason, message, is_real) for each unready container that is not scripted.
+    """Yield (name, reason, message, is_real) for each unready container that runs a program.
 
     ``is_real`` is True if the container runs a real image instead of this machine's programs.
     """

@@ -17,7 +17,7 @@ _PROBE_FAULTS: Final = ("unready", "pod-failure", "slow-start")
 
 
 def without_own_events(record: Record) -> Objects:
-    """Return a run's objects, without the Events that kube_actors or a fault caused."""
+    """Return a run's API objects, without the Events caused by kube_actors or by a fault."""
     nodes = {p.name: p.node for each in record.pods.values() for _, pods in each for p in pods}
 
     def is_ours(event: Object) -> bool:
@@ -48,7 +48,7 @@ def _is_of_probe(event: Object) -> bool:
 def _is_within(event: Object, hits: Sequence[Hit], epoch_s: float) -> bool:
     """Check whether an Event first and last occurred while one of the faults ``hits`` was active.
 
-    A first occurrence in an earlier run is ignored.
+    If the Event first occurred in an earlier run, only its last occurrence is checked.
     """
     created = event["metadata"]["creationTimestamp"]
     stamps = (event.get(key) or created for key in ("firstTimestamp", "lastTimestamp"))

@@ -18,7 +18,10 @@ _TIED_TO_NODE: Final = re.compile(r"[Vv]olume|match pod affinity")
 
 
 def judge_rollouts(record: Record) -> Observations:
-    """Report each stuck rollout as a failed recovery, or exempt it if it only lacks more nodes."""
+    """Return a finding for each rollout that was stuck at the end of the run.
+
+    A rollout is excused instead if it would finish in a cluster with more nodes.
+    """
     found: Observations = []
     for name in record.unfinished:
         if record.stop and record.stop.object == name:

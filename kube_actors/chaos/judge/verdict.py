@@ -33,7 +33,7 @@ from kube_actors.invariants import Violation
 def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdict:
     """Return the verdict on one run.
 
-    With ``may_miss``, a fault of ``plan.schedule`` may find no target, like a generated fault.
+    With ``may_miss``, a fault of ``plan.schedule`` may find no target without that being an error.
 
     Raises:
         ValueError: The run did not test what the plan asks for: a fault was not injected, or the
@@ -96,11 +96,11 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
 
 
 def is_damaged(record: Record, verdict: RunVerdict) -> bool:
-    """Check whether a run left the application unfit for another fault until it is reinstalled.
+    """Check whether the application must be reinstalled after a run, before the next fault.
 
     Lost or duplicated writes require a reinstall only if the replicas disagree. A damaged disk
-    always does, even if its member recovered: the next fault could destroy the only other copy of
-    some data.
+    always requires a reinstall, even if its member recovered: the next fault could destroy the only
+    other copy of some data.
     """
     passing = (LongOutage, ManyErrors, FewRequests, Silence, Holdup, StaleReads)
     details = [finding.detail for finding in verdict.findings]
@@ -134,7 +134,7 @@ def _violated_properties(record: Record) -> Iterator[RunFinding]:
 
 
 def _checks(plan: Plan, record: Record) -> dict[str, object]:
-    """Map the name of each check to whether the run gave it anything to check."""
+    """Map the name of each check to whether the check applied to this run."""
     has_started = record.stop is None or record.stop.phase != "start"
     limits = plan.limits if has_started and not record.is_preparation else Limits()
     return {

@@ -37,10 +37,10 @@ _FULL_S: Final = 5.0
 def reads_left_s(check: WriteCheck, history: WriteHistory | OperationHistory) -> float:
     """Return for how much longer to read the data back after the faults; 0 once it is conclusive.
 
-    A loss is conclusive if it persists for ``settle_s`` after the last change. A pass needs
-    ``watch_s`` of correct reads, and also ``settle_s`` if a replica returned fewer values than
-    before. A proxy may alternate between replicas, so only a result that was never seen before
-    counts as a change.
+    A write counts as lost once the reads have not changed for ``check.settle_s``. A pass needs
+    correct reads for ``check.watch_s``. If a replica returned fewer values than before, a pass
+    needs them for ``check.settle_s`` too. A proxy may alternate between replicas, so only a result
+    that was never seen before counts as a change.
     """
     if isinstance(history, OperationHistory):
         return final_reads_left_s(check.settle_s, history)
@@ -69,10 +69,10 @@ def _audit(check: WriteCheck, history: WriteHistory, counts: _Counts | None) -> 
 
 
 def _failed_read(history: WriteHistory) -> Read | None:
-    """Return a failed read from the last round of reads, or None if the failures are expected.
+    """Return a failed read from the last attempt to read all replicas, unless it was expected.
 
-    Standby replicas always refuse reads, so as many reads may fail as did before the faults,
-    provided that one read succeeded.
+    Standby replicas always refuse reads, so as many failures as before the faults are expected. At
+    least one read must succeed, though.
     """
     failed = [read for read in history.rounds[-1] if read.counts is None]
     standbys = sum(read.counts is None for read in history.before)
@@ -168,7 +168,7 @@ def _judge_answers(
 def _total(history: WriteHistory, audits: Sequence[WriteAudit]) -> WriteAudit:
     """Combine the lost and duplicated writes of all replicas into one ``WriteAudit``.
 
-    Writes from earlier runs on the same application count only if they are lost or duplicated.
+    Writes from earlier runs on the same application count only if they were lost or duplicated.
     """
     lost = {write for audit in audits for write in audit.lost}
     duplicated = {write for audit in audits for write in audit.duplicated}
@@ -185,8 +185,9 @@ def _total(history: WriteHistory, audits: Sequence[WriteAudit]) -> WriteAudit:
 def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
     """Return the size of the last reads if they seem to be cut off by pagination, or else 0.
 
-    Such a read has only the oldest or only the newest values, and no read has more values. Its size
-    is a multiple of ten, or an earlier read had the same size although writes went on.
+    A read counts as cut off if it has only the oldest or only the newest values, and no other read
+    has more values. In addition, either its size is a multiple of ten, or an earlier read had the
+    same size although writes went on.
     """
     values = {value for value, _ in last[0].counts or ()}
     order = [write.value in values for write in history.writes if write.acknowledged]

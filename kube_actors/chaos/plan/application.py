@@ -20,7 +20,10 @@ HEALTH_CHECK_S: Final = 10.0
 
 
 class PodState(NamedTuple):
-    """A pod at one moment. ``state`` is a constant of this module, or a container's wait reason."""
+    """The state of a pod at one moment.
+
+    ``state`` is a constant such as ``READY``, or the reason for which a container is waiting.
+    """
 
     name: str
     node: str
@@ -38,7 +41,7 @@ class Webhook(NamedTuple):
 
 @frozen
 class Workload:
-    """A top-level workload, such as a Deployment, with its pods, budgets and autoscaler."""
+    """A top-level workload, such as a Deployment, with its pods, PDBs and autoscaler."""
 
     object: Object
     pods: Sequence[Object] = ()
@@ -139,7 +142,10 @@ class Application:
 
     @classmethod
     def of(cls, objects: Objects, *, with_empty: bool = False) -> "Application":
-        """Build the snapshot from API objects. ``with_empty`` includes workloads without pods."""
+        """Build an ``Application`` from API objects.
+
+        ``with_empty`` includes the workloads that have no pods.
+        """
         pods = pods_by_workload(objects)
         workloads = {
             name_of(obj): _describe(obj, pods.get(name_of(obj), ()), objects)
@@ -181,20 +187,23 @@ class Application:
 
     @property
     def on_disks(self) -> set[str]:
-        """The workloads with a volume that loses unsynced writes in a power cut."""
+        """The workloads that have a volume which loses unsynced writes in a power cut."""
         provisioners = self.provisioners.items()
         return {name for name, own in provisioners if not set(own).isdisjoint(DISK_PROVISIONERS)}
 
 
 def name_of(obj: Object) -> str:
-    """Return ``kind/NAMESPACE/NAME``, or ``kind/NAME``."""
+    """Return an API object's name as ``kind/NAMESPACE/NAME``, or else as ``kind/NAME``."""
     metadata = obj["metadata"]
     parts = (obj["kind"].lower(), metadata.get("namespace"), metadata["name"])
     return "/".join(filter(None, parts))
 
 
 def short_name(subject: str, subjects: Sequence[str]) -> str:
-    """Shorten a name: drop the kind ``service``, and the namespace if all ``subjects`` share it."""
+    """Shorten a name such as ``service/shop/web`` for display.
+
+    The kind ``service`` is dropped. The namespace is dropped if all ``subjects`` share it.
+    """
     kind, namespace, name = subject.split("/", 2)
     is_shared = all(other.split("/")[1] == namespace for other in subjects)
     parts = ("" if kind == "service" else kind, "" if is_shared else namespace, name)
@@ -269,7 +278,7 @@ def _as_pod(workload: Workload) -> Object:
 
 
 def claims_of(pod: Object) -> list[str]:
-    """Return the claims that a pod may write to, named as by ``name_of``."""
+    """Return the PVCs that a pod may write to, each as ``kind/NAMESPACE/NAME``."""
     sources = (volume.get("persistentVolumeClaim") for volume in pod["spec"].get("volumes", ()))
     prefix = f"persistentvolumeclaim/{pod['metadata']['namespace']}/"
     return [prefix + each["claimName"] for each in sources if each and not each.get("readOnly")]
@@ -400,7 +409,7 @@ def can_roll(obj: Object) -> bool:
 
 
 def rollout_steps_left(objects: Objects) -> dict[str, int]:
-    """Map each workload with a rollout in progress to the number of pods still to add or remove."""
+    """Map each workload with a rollout in progress to the number of pods left to add or remove."""
     found = {}
     for obj in filter(can_roll, _workloads(objects)):
         status = obj.get("status", {})
@@ -412,7 +421,7 @@ def rollout_steps_left(objects: Objects) -> dict[str, int]:
 
 
 def crashing_owned_pod(objects: Objects) -> PodState | None:
-    """Return a long-running pod of a custom resource that has crashed and not restarted, if any.
+    """Return a custom resource's long-running pod that has crashed and is still down, if any.
 
     Such a pod belongs to no ``Workload``, so ``replica_counts`` does not cover it.
     """

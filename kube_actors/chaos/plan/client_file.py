@@ -30,7 +30,10 @@ Other names, such as ``get``, are so common that an import does not show a clien
 
 
 def read_client(path: Path) -> ClientFile:
-    """Check a client file without running it, and read its settings. Raises ValueError, OSError."""
+    """Validate a ``--client`` file without running it, and read its settings.
+
+    Raises ValueError or OSError.
+    """
     source = path.read_bytes()
     try:
         module = ast.parse(source, str(path))
@@ -51,7 +54,7 @@ def read_client(path: Path) -> ClientFile:
 
 
 def check_model(model: str, client: ClientFile | None) -> None:
-    """Raise ValueError unless a model is known, and the client file has a workload for it."""
+    """Raise ValueError unless ``model`` is a known ``--model`` that the client file can test."""
     known = [*MODELS, *(name for name in CLIENT_MODELS if name not in MODELS)]
     if model and model not in known and not is_class(model):
         names = ", ".join(known)
@@ -71,7 +74,7 @@ def check_model(model: str, client: ClientFile | None) -> None:
 def _functions(module: ast.Module, paths: tuple[Path, ...]) -> Functions:
     """Return the functions that a module defines, or imports from the user's own modules.
 
-    ``paths`` has the files from the client file to this module, each importing the next.
+    ``paths`` is the chain of imports that leads from the client file to this module.
     """
     found: dict[str, tuple[str, ...]] = {}
     for node in _top_level(module.body):

@@ -40,9 +40,9 @@ _DELAY_S: Final = 0.5
 
 
 def named_disk_faults(plan: Plan) -> set[str]:
-    """Return the faults of a pod's disk that the user asked for, by ``--fault`` or a schedule.
+    """Return the disk faults that the user asked for, with ``--fault`` or in a fault schedule.
 
-    ``--fault disk`` includes io-error.
+    ``--fault disk`` selects the fault ``io-error`` too.
     """
     if plan.schedule is not None:
         scheduled = (entry.fault for entry in plan.schedule.entries)
@@ -59,9 +59,9 @@ def _hits_pods(fault: Fault) -> bool:
 def disk_experiments(
     plan: Plan, app: Application, groups: Sequence[Group], possible: Collection[str], random: Random
 ) -> Iterator[Experiment]:
-    """Yield experiments that damage the disk of each data store's primary, and of its last member.
+    """Yield experiments that damage one disk of a data store: the primary's, or the last member's.
 
-    Only real pods get them, and only with the disk faults that the user asked for.
+    They need real pods, and use only the disk faults that the user asked for.
     """
     wanted = named_disk_faults(plan) if plan.real_time else set()
     for store in _stores(app, groups) if wanted else ():
@@ -121,7 +121,7 @@ def _damages(member: str, random: Random) -> Iterator[tuple[str, list[Entry]]]:
 def disk_entries(experiments: Sequence[Experiment], seed: int, duration_s: float) -> list[Entry]:
     """Pick one disk experiment at random, and return its faults shifted to a random start time.
 
-    A seed thus damages the disk of only one member.
+    Each run with random faults thus damages the disk of only one member of a data store.
     """
     if not experiments:
         return []

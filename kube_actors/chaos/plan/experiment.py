@@ -1,4 +1,4 @@
-"""The ``Experiment`` type, and the functions that all fault generators share. Pure."""
+"""The ``Experiment`` type (the faults of one run), and helpers for all fault generators. Pure."""
 
 from collections.abc import Collection
 from random import Random
@@ -12,9 +12,10 @@ _JITTER_S: Final = 2.0
 class Experiment(NamedTuple):
     """The faults of one run in the sweep, which tries each single fault in a run of its own.
 
-    Experiments of the same ``group`` differ only in which nodes they hit. ``is_preparation`` marks
-    faults that leave too few pods for any system to stay available, or that only move pods: such a
-    run is checked only for its data and its recovery. ``title`` is an optional readable name.
+    Experiments of the same ``group`` differ only in which nodes they hit. ``is_preparation`` is
+    True if availability is not judged, but only the data and the recovery. That is so if the faults
+    leave too few pods for any system to stay available, or if they only move pods. ``title`` is an
+    optional readable name.
     """
 
     group: str

@@ -43,7 +43,10 @@ _DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdow
 
 
 def _zones(app: Application) -> list[str]:
-    """Return a selector for each zone that has pods, unless the cluster has a single zone."""
+    """Return a node selector for each zone that hosts the application's pods.
+
+    Returns no selector if the cluster has a single zone.
+    """
     used = {app.zones[node] for node in app.hosts} - {""}
     return [f"node[{ZONE}={zone}]" for zone in sorted(used) if {zone} != set(app.zones.values())]
 
@@ -53,7 +56,10 @@ def _runs_program(workload: Workload, scripted: Collection[str]) -> bool:
 
 
 def _scalable(app: Application, wanted: Collection[str]) -> list[str]:
-    """Return the workloads to scale down. Scaling is opt-in, since few systems tolerate it."""
+    """Return the workloads that the fault ``scale-down`` may hit; none unless it is ``wanted``.
+
+    This fault is opt-in, since few systems tolerate it.
+    """
     return [
         name
         for name, workload in app.workloads.items()
@@ -87,8 +93,8 @@ def _real_pod_faults(
     """Yield a crash, a pause and a full network isolation for a workload with real pods.
 
     Pod names differ between runs, so one pod is chosen by selector. A StatefulSet's pods keep their
-    names and any of them may be the leader, so each is hit, unless their traffic identifies the
-    leader.
+    names and any of them may be the leader, so each of them is hit. That is not needed if their
+    traffic identifies the leader.
     """
     own = next((group for group in groups if group.workloads == (workload.name,)), None)
     pods = [f"1 of {workload.selector}"]
@@ -136,9 +142,9 @@ def sweep(
 ) -> list[Experiment]:
     """Return the single-fault experiments: one per node, zone, drain, rollout, workload, restart.
 
-    The faults of the replica ``groups`` come first. With real pods, the experiments are instead
-    sorted by ``urgency``. Faults of a real pod's disk come last, since the application starts anew
-    after each damage.
+    The faults that are aimed at replica groups (``groups``) come first. With real pods, the
+    experiments are instead sorted by ``urgency``. Faults of a real pod's disk come last, since the
+    application must be reinstalled after each of them.
     """
     random = Random(f"{seed}/sweep")
     drain_s = max(_DRAIN_S, (plan.limits.drain_s or 0) + _PAST_LIMIT_S)
@@ -237,9 +243,10 @@ class _Aim:
         return f"1 of {self.pick(selectors)} seed {self._random.randrange(1000)}"
 
     def generators(self, only: Collection[str] | None) -> Mapping[str, Callable[[], Fault]]:
-        """Return a generator for each fault that can hit the application.
+        """Map the name of each fault that can hit the application to a function that generates it.
 
-        ``only`` has the faults that reach inside real pods; it is None on virtual time.
+        With real pods, ``only`` names the faults that can be injected inside them. It is None for
+        simulated pods.
         """
         pick, one, hosts, pods = self.pick, self._one, self._app.hosts, self._pods
 
@@ -301,7 +308,7 @@ def combination(
     real_pod_faults: Collection[str] = (),
     groups: Sequence[Group] = (),
 ) -> Schedule:
-    """Generate overlapping faults, of which most hit the application and some the cluster.
+    """Generate overlapping faults, most aimed at the application and some at the cluster.
 
     Unless ``plan.faults`` excludes it, at least one fault takes out a pod.
 

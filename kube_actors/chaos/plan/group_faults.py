@@ -47,7 +47,7 @@ def _name_of(workloads: Iterable[str]) -> str:
 
 
 def _all_faults(group: Group, app: Application) -> list[GroupFault]:
-    """Return the partitions between a group's members, and crashes, power cuts and pauses."""
+    """Return all faults for a replica group: partitions, crashes, power cuts and pauses."""
     name = _name_of(group.workloads)
     found = [*_partitions(group, name, app)]
     size = len(group.members)
@@ -156,7 +156,9 @@ def group_experiments(
 
 
 def _crash_while_ahead(group: Group, random: Random, *, is_swapped: bool = False) -> Experiment:
-    """Let the primary accept writes that no replica gets, then crash it until after a failover.
+    """Build a scenario that can lose writes: a primary crashes while it is ahead of its replicas.
+
+    The primary first accepts writes that no replica gets, and stays down until after a failover.
 
     ``is_swapped`` treats the second member of a pair as the primary.
     """
@@ -192,7 +194,7 @@ def _parts(group: Group, groups: Sequence[Group]) -> list[Group]:
 def _possible(
     group: Group, groups: Sequence[Group], app: Application, possible: Collection[str]
 ) -> Iterator[GroupFault]:
-    """Yield the group's faults that can be injected into these pods.
+    """Yield the faults of a replica group that can be injected into the group's pods.
 
     A group of several workloads gets only partitions, unless its StatefulSets form one store.
     """
@@ -209,7 +211,10 @@ def _possible(
 
 
 def _has_same_failover(union: Group, part: Group) -> bool:
-    """Check whether isolating the primary is the same partition for two replica groups."""
+    """Check whether isolating the primary gives the same partition in ``union`` as in ``part``.
+
+    Both are replica groups, and ``part`` is contained in ``union``.
+    """
     rest = {*part.workloads, *part.dependencies} == {*union.workloads, *union.dependencies}
     return rest and part.members[0] == union.members[0]
 
@@ -219,8 +224,8 @@ def group_entries(
 ) -> Iterator[Entry]:
     """Yield two random faults for each replica group, as entries of a schedule.
 
-    If the user has set a limit on outages or errors, or an ``--always`` check, only faults that
-    should leave the group available are chosen.
+    If the user demands availability, only faults that should leave the group available are chosen.
+    A limit on outages or errors is such a demand, and so is an ``--always`` check.
     """
     random = Random(f"{seed}/groups")
     is_limited = bool(plan.limits.on_requests or plan.always)

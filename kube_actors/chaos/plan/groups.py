@@ -34,7 +34,7 @@ class Group(NamedTuple):
     is_tied: bool = False
 
     def selector(self, first: int, last: int = 0) -> str:
-        """Return the target selector of the members with these ranks, which begin at 1."""
+        """Return a fault target such as ``members 1-2 of WORKLOAD``; member 1 is the primary."""
         ranks = f"members {first}-{last}" if last > first else f"member {first}"
         return f"{ranks} of {'|'.join(self.workloads)}"
 
@@ -135,7 +135,10 @@ def find_groups(
 def find_links(
     app: Application, packets: Packets, known: Mapping[str, Sequence[str]]
 ) -> dict[str, tuple[str, ...]]:
-    """Map each workload to the workloads that it has sent ``packets`` to, added to ``known``."""
+    """Map each workload to the workloads that it has sent packets to.
+
+    The result also includes ``known``, an earlier result of this function.
+    """
     owners = {name_of(pod): name for name, each in app.workloads.items() for pod in each.pods}
     links = {name: set(others) for name, others in known.items()}
     for source, destination in packets:

@@ -73,8 +73,8 @@ class Request:
 class Requests:
     """The HTTP write and read of ``--requests``.
 
-    The write stores a unique value. The read returns all values or, if it contains ``VALUE``, only
-    that value.
+    The write stores a unique value. The read returns all values. If the read contains the
+    placeholder ``VALUE``, it returns only that value.
 
     Attributes:
         acknowledgements: The statuses that acknowledge a write.
@@ -97,8 +97,8 @@ class ClientFile:
     """A ``--client`` file, and the Python interpreter that runs it.
 
     ``settings`` has the file's constants ``SETTLE`` and ``WATCH`` as written, or None. If
-    ``functions`` is not given, the file defines ``write`` and ``read``. The other fields are as in
-    ``Requests``.
+    ``functions`` is not given, the file defines ``write`` and ``read``. The fields that also exist
+    in ``Requests`` mean the same as there.
     """
 
     path: Path
@@ -111,7 +111,7 @@ class ClientFile:
 
     @property
     def takes_address(self) -> bool:
-        """True if the file's ``connect`` takes the address of a member."""
+        """True if the client file's ``connect`` takes the address of one data store member."""
         return bool(self.functions.get("connect"))
 
 
@@ -120,7 +120,7 @@ WriteCheck = Requests | ClientFile
 
 @frozen
 class Chart:
-    """A chart that Helm installs if the pods are real.
+    """A Helm chart of the application. Helm itself installs it only if the pods are real.
 
     Attributes:
         path: Its directory or archive, with all dependencies.
@@ -157,7 +157,10 @@ class Limits:
 
     @property
     def on_requests(self) -> str:
-        """The name of the limit that is set: ``max-outage``, ``max-errors``, or "" for neither."""
+        """The name of the option that limits failed requests: "max-outage" or "max-errors".
+
+        It is "" if the user set neither option.
+        """
         if self.outage_s is not None:
             return "max-outage"
         return "" if (self.errors, self.error_share) == (None, None) else "max-errors"
@@ -182,8 +185,8 @@ class Plan:
         model: The checker of the client file's workload, or else of the pods' history.
         skip_idle: With ``real_time``, jump over the time in which the cluster and all pods wait.
         requests: The writes to send as load, and the read that checks them after recovery.
-        repeats: How often a failing run is repeated; by default twice on skipped time, else never.
-            ``confirm`` uses its own default.
+        repeats: How often a failing run is repeated; by default twice with ``skip_idle``, else
+            never. ``confirm`` uses its own default.
         excluded: The Services that get no load and no verdict, as ``[NAMESPACE/]NAME``.
         jumps: If False, use the same set-up as ``skip_idle``, but wait in real time.
         client: A file of functions to use in place of ``requests``; it needs real pods.
@@ -224,17 +227,17 @@ class Plan:
 
     @property
     def installed_charts(self) -> Sequence[Chart]:
-        """The charts that Helm installs: none on virtual time."""
+        """The charts to install with Helm; none on virtual time, where Helm only renders them."""
         return self.charts if self.real_time else ()
 
     @property
     def write_check(self) -> WriteCheck | None:
-        """The client whose acknowledged writes are checked, if the plan has such a client."""
+        """The ``--client`` or ``--requests`` file whose acknowledged writes are checked, if any."""
         return self.client or self.requests
 
     @property
     def checks_data(self) -> bool:
-        """True if a client's writes or the pods' history are checked."""
+        """True if the test checks data: a client's writes, or the operations that the pods log."""
         return bool(self.write_check or self.model)
 
     @property
@@ -247,13 +250,16 @@ class Plan:
 
     @property
     def load_rate(self) -> float:
-        """The requests per second. At least 1 with an outage limit, so that no outage is missed."""
+        """The number of requests that the load generator sends per second.
+
+        With an outage limit it is at least 1, so that no outage is missed.
+        """
         rate = self.rate or (1 if self.real_time else _RATE)
         return rate if self.limits.outage_s is None else max(rate, 1)
 
     @property
     def first_write_timeout_s(self) -> float:
-        """The time in which a write and a read must succeed before the faults."""
+        """The timeout for the client's first successful write and read, before any fault."""
         return min(_FIRST_WRITE_S, self.recover_s)
 
     @property

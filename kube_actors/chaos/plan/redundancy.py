@@ -22,7 +22,7 @@ class Domain(NamedTuple):
 
     @property
     def target(self) -> str:
-        """The domain's nodes, as the target of a fault."""
+        """The nodes of this failure domain (a node or a zone), as the target of a fault."""
         return f"node[{ZONE}={self.name}]" if self.is_zone else self.name
 
 
@@ -36,7 +36,7 @@ def fullest(pods: Sequence[PodState], zones: Mapping[str, str]) -> Iterator[Doma
 
 
 def first_share(workload: Workload, zones: Mapping[str, str], *, is_zone: bool) -> int:
-    """Return the most pods that a workload had on one node, or in one zone, before the faults."""
+    """Return how many of a workload's pods the fullest node or zone hosted before any fault."""
     domains = fullest([state_of(pod) for pod in workload.pods], zones)
     return max((found.pods for found in domains if found.is_zone == is_zone), default=0)
 
@@ -50,7 +50,10 @@ def majority(workload: Workload) -> int:
 
 
 def fatal_loss(workload: Workload) -> int:
-    """Return how many lost pods break the quorum or, without a quorum, take the workload down."""
+    """Return how many pods a workload must lose in order to fail.
+
+    A workload with a quorum fails when the quorum breaks, and any other when no pod is left.
+    """
     return workload.replicas - max(majority(workload), 1) + 1
 
 
@@ -80,7 +83,7 @@ def _anti_affinity(workload: Workload, strength: str) -> list[Object]:
 
 
 def may_drift(workload: Workload) -> bool:
-    """Check whether a rollout can undo the spread that a Deployment's constraints ask for."""
+    """Check whether a rollout can bunch up a Deployment's pods despite its spreading rules."""
     constraints = workload.template["spec"].get("topologySpreadConstraints", ())
     is_loose = any(counts_old_pods(workload, found) for found in constraints)
     is_movable = workload.kind == "Deployment" and workload.replicas > 1

@@ -1,4 +1,4 @@
-"""Decides the order and length of faults that hit one running application in turn. Pure."""
+"""Decides the order and duration of faults that are injected in turn into one application. Pure."""
 
 from collections import Counter
 from collections.abc import Collection
@@ -50,7 +50,7 @@ def urgency(schedule: Schedule, *, checks_data: bool) -> tuple[int, int]:
 
 
 def placement_of(app: Application) -> Counter[tuple[str, str]]:
-    """Return the number of pods by workload and node."""
+    """Return the number of the application's pods for each pair of workload and node."""
     workloads = app.workloads.items()
     return Counter((name, state_of(pod).node) for name, each in workloads for pod in each.pods)
 
@@ -63,7 +63,10 @@ def needs_first_placement(schedule: Schedule) -> bool:
 
 
 def is_spent(fault: Fault, nodes: Collection[str], lasted_s: float, objects: Objects) -> bool:
-    """Check whether a drain or node kill can end early, because no pod is left to move or start."""
+    """Check whether a drain or node kill can end early, because all pods have been rescheduled.
+
+    That is so when no pod is left to move off ``nodes`` or to start elsewhere.
+    """
     if fault.name == "kill" and lasted_s < _LONG_S:
         return False
     counts = replica_counts(objects)

@@ -23,11 +23,11 @@ _SAFE: Final = "/?&=%:@+,;"
 
 
 class Page(NamedTuple):
-    """An HTTP GET.
+    """An HTTP GET that the load generator sends, and how it was answered before any fault.
 
     Attributes:
         usual_statuses: The statuses that the page got before the faults.
-        usual_path: The path, without a query, at which its redirects ended then.
+        usual_path: The path, without a query, at which its redirects ended before the faults.
         is_readiness: True if a pod's readiness probe requests the page.
         must_succeed: True if only a status of 2xx or 3xx is a success, as for ``--probe``.
         is_shallow: True if its redirects are not followed and a chunked body is not awaited,
@@ -79,7 +79,7 @@ class Visit:
 
     @property
     def is_broken(self) -> bool:
-        """True if ``/`` did not work even before the faults, or every page had an error status."""
+        """True if the site was broken before any fault: ``/`` failed, or all pages did."""
         root = [status for page in self.pages if page.path == "/" for status in page.usual_statuses]
         statuses = [status for page in self.pages for status in page.usual_statuses]
         # A server without any page may answer 501 Not Implemented.
@@ -111,7 +111,7 @@ def public_host(service: str, objects: Objects) -> str:
 
 
 def public_paths(service: str, objects: Objects) -> list[str]:
-    """Return the first few paths that an Ingress routes to a Service, except for patterns."""
+    """Return the first few paths that an Ingress routes to a Service, skipping regex paths."""
     paths = (path.get("path") or "/" for _, path in _routes(service, objects))
     literal = (path for path in paths if re.fullmatch(r"(/[\w.~-]+)+/?", path, re.ASCII))
     return list(dict.fromkeys(literal))[:_PUBLIC_PATHS_MAX]
@@ -155,7 +155,7 @@ def probe_pages(path: str, pod: Object | None, port: int, host: str = "") -> lis
     """Return the alternative ways to send a ``--probe`` request, the strictest first.
 
     They differ in the ``Host`` header, and in whether redirects are followed. The first has the
-    same ``Host`` header as the default load. The last has the name of the Service.
+    same ``Host`` header as the default load. The last has the name of the Service as its ``Host``.
     """
     public = pages_of(pod, port, host)[0].headers if pod else ()
     public = tuple(pair for pair in public if pair[0].lower() == "host")
@@ -188,7 +188,10 @@ def redirected_path(page: Page, location: str, service: str, port: int) -> str |
 
 
 def declared_scheme(pod: Object, port: int) -> str | None:
-    """Return "HTTP" or "HTTPS" by a pod's probes, "" for another protocol, or None if unknown."""
+    """Return the protocol of a pod's port, judging by the pod's probes.
+
+    The result is "HTTP", "HTTPS", "" for another protocol, or None if it is unknown.
+    """
     for _, action in _http_probes(pod, port):
         return str(action.get("scheme", "HTTP"))
     return "" if port in _OTHER_PROTOCOLS else None

@@ -28,7 +28,7 @@ def is_class(model: str) -> bool:
 
 
 def defined_workloads(functions: Collection[str]) -> list[str]:
-    """Return the workloads for which a client file defines all required functions."""
+    """Return the client workloads (lock, queue, …) that a client file has all functions for."""
     return [name for name in SIGNATURES if not _missing(SIGNATURES[name], functions)]
 
 
@@ -36,9 +36,9 @@ def choose_workload(functions: Collection[str], model: str) -> str:
     """Choose the kind of operations for a client file, such as ``register`` or ``lock``.
 
     Returns its name for ``--model``, or "" for plain ``write`` and ``read`` functions. A file that
-    defines ``write`` and ``read`` may have helpers with any other names, so it gets another
-    workload only if ``model`` names one. If the file lacks the functions for ``model``, the model
-    applies to the history that the pods log.
+    defines ``write`` and ``read`` runs another kind of operations only if ``model`` names that
+    kind, since its other functions may be mere helpers. If the file lacks the functions for
+    ``model``, the model applies to the history that the pods log.
 
     Raises:
         ValueError: The functions fit no workload or several, or not the model.
@@ -94,7 +94,7 @@ def _user_class(source: str) -> type[Workload]:
 
 
 def checker_class(model: str) -> type[Workload]:
-    """Return the class whose ``check`` judges the history of a workload. Raises ValueError."""
+    """Return the class that checks operation histories for a ``--model``. Raises ValueError."""
     return _user_class(model) if is_class(model) else WORKLOADS[model]
 
 

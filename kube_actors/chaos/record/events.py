@@ -24,14 +24,17 @@ class Hit(NamedTuple):
 
     @property
     def has_two_sides(self) -> bool:
-        """True for a fault between two sets of pods or nodes that all others can still reach."""
+        """True if the fault only affects the network between two sets of pods or nodes.
+
+        Everything else in the cluster can still reach both sets.
+        """
         is_split = isinstance(self.fault, Partition) and len(self.fault.targets) > 1
         return is_split or bool(getattr(self.fault, "peers", ()))
 
 
 @frozen
 class Injection:
-    """An injected fault, with the injector's description and warnings.
+    """An injected fault, with the description and the warnings that the fault injector gave.
 
     ``refusal`` is the API's error if it rejected the fault. ``losses`` are the changes that the
     fault made to the files of real pods.
@@ -54,7 +57,10 @@ class Withheld:
 
 
 class Holdup(NamedTuple):
-    """How long a workload blocked a drain, and the API's last refusal if the drain never ended."""
+    """How long a workload blocked a node drain.
+
+    If the drain never ended, this also has the API's last refusal to evict a pod.
+    """
 
     drain: str
     duration_s: float
@@ -122,7 +128,7 @@ class LogGap(NamedTuple):
 
 
 class CpuWait(NamedTuple):
-    """The longest that one thread of a real pod waited for a processor in a period."""
+    """The longest time for which a thread of a real pod waited for a host CPU during one period."""
 
     begin_s: float
     end_s: float
@@ -133,7 +139,7 @@ class CpuWait(NamedTuple):
 
 
 class Rejection(NamedTuple):
-    """Why a write or a read failed, and the beginning of its response or exception."""
+    """Why a client's write or read failed, with the beginning of the HTTP response or exception."""
 
     reason: str
     excerpt: str = ""
@@ -200,7 +206,10 @@ class Silence:
 
 @frozen
 class NotReady:
-    """A workload lacks ready replicas. ``pod`` is one of its unready pods, if any."""
+    """A reason why the application is unhealthy: a workload lacks ready replicas.
+
+    ``pod`` is one of the workload's unready pods, if any.
+    """
 
     ready: int
     desired: int
@@ -226,7 +235,7 @@ class CheckFails:
 
 @frozen
 class NoFirstResponse:
-    """Before any fault, the client's set-up or every call of one function failed.
+    """The client failed before any fault: its set-up, or one of its functions, never succeeded.
 
     ``request`` is "set-up", "write", "read", or the name of another function of the client file.
     """
@@ -273,7 +282,7 @@ class Stop:
 
 @frozen
 class Notice:
-    """A warning from the cluster or the machine, quoted verbatim."""
+    """A warning from the cluster or the host machine, which the report quotes verbatim."""
 
     text: str
 
@@ -311,7 +320,10 @@ class SimulatedClass:
 
 @frozen
 class Misplaced:
-    """A workload whose real pods were scheduled on other nodes than the seed's dry run chose."""
+    """A workload whose real pods did not get the nodes that were planned for this seed.
+
+    The nodes are planned in a dry run on virtual time, so that a seed repeats its placement.
+    """
 
     workload: str
 
@@ -338,9 +350,10 @@ class SparedVolume:
 
 @frozen
 class UnreadWorkload:
-    """A workload whose pods the ``--client`` file could not read individually.
+    """A workload whose pods could not be read one by one with the ``--client`` file.
 
-    They never answered ``read_member``, or a client that was connected to their address.
+    The pods never answered the file's ``read_member``, nor a client that was connected to a pod's
+    address.
     """
 
     workload: str

@@ -1,4 +1,4 @@
-"""A record as a file: JSON, compressed with gzip. A saved run can be judged without a cluster."""
+"""Saves and loads a run's record as gzipped JSON, so that it can be judged without a cluster."""
 
 import gzip
 import io
@@ -33,7 +33,7 @@ _CODEC: Final = RecordCodec(
 
 
 def write_record(path: Path, record: Record) -> Path:
-    """Save a record without the values of its Secrets. Returns the path. Raises OutputError."""
+    """Save a run's record, omitting the values of Secrets. Returns the path. Raises OutputError."""
     secrets = list(map(_without_values, record.objects.get("secrets", ())))
     if secrets:
         record = evolve(record, objects={**record.objects, "secrets": secrets})

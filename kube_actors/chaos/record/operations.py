@@ -1,4 +1,4 @@
-"""The operations of a client file's workload, with their outcomes."""
+"""The operations that a run made through the ``--client`` file, with their outcomes."""
 
 from typing import Any, Literal, NamedTuple
 
@@ -12,7 +12,7 @@ class Operation(NamedTuple):
     """One call of a client file's function.
 
     Attributes:
-        member: The pod to which the client was bound, if it was.
+        member: The pod to whose address the client was connected, if any.
         function: The workload's name for it, such as ``txn``.
         value: Its argument; for ``cas``, the old and the new value.
         invoked: The position of its invocation among all invocations and outcomes.

@@ -37,12 +37,13 @@ class Record:
     Times are seconds since the workloads were first ready or, if they never were, since the start.
 
     Attributes:
-        group: For a run of the sweep, the kind of its experiment; otherwise empty.
+        group: For a single-fault run, the kind of its experiment; otherwise empty.
         is_preparation: True if no system could serve through the faults, or they only move pods.
         title: The experiment's name, if it has one.
         series: All faults since the application started, if it also served earlier runs.
         groups: The pods that replicated among themselves before the faults.
-        links: The other workloads with whose pods each workload's pods exchanged packets then.
+        links: The other workloads with whose pods each workload's pods exchanged packets before the
+            faults.
         addresses: The name of the pod or Service that had each IP address.
         epoch_s: The Unix time of time 0.
         stop: What ended the run early, if anything did.
@@ -138,13 +139,16 @@ class Record:
 
     @property
     def sole_fault(self) -> Hit | None:
-        """The run's single fault, if any; earlier faults that only move pods do not count."""
+        """The run's only fault, or None if it had several.
+
+        Earlier faults that only served to move pods are not counted.
+        """
         is_sole = len(self.injections) == 1 or (self.injections and self.group)
         return self.hits[-1] if is_sole and not self.is_preparation else None
 
     @property
     def lacks_majority(self) -> bool:
-        """True if pods that cannot start on a damaged disk leave their group without a majority."""
+        """True if a replica group lost its majority because pods cannot start on damaged disks."""
         down = [member.workload for member in self.refused_starts]
         return not all(
             any(
@@ -156,5 +160,5 @@ class Record:
         )
 
     def is_scripted(self, pod: Object, image: str) -> bool:
-        """Check whether a pod's container with this image is scripted, and so runs no program."""
+        """Check whether a pod's container with this image is simulated and runs no program."""
         return pod["spec"].get("nodeName") not in self.real_nodes and image not in self.programs

@@ -22,7 +22,7 @@ UNANSWERED: Final = (NO_ENDPOINT, NO_LOCAL_POD, NODE_DOWN, STOPPED, REFUSED, TIM
 
 
 class Failure(NamedTuple):
-    """A request that failed.
+    """A request of the load generator that failed.
 
     Attributes:
         endpoints: The number of endpoints that had to be tried to show that all are down.
@@ -72,7 +72,10 @@ class Traffic:
     def of(
         cls, workloads: tuple[str, ...], sent: int, rate: float, failed: Mapping[int, Failure]
     ) -> "Traffic":
-        """Summarize requests that were sent round-robin. ``failed`` is keyed by request number."""
+        """Compute the statistics of requests that were sent to the endpoints round-robin.
+
+        ``failed`` has the failed requests, keyed by request number.
+        """
         streaks, numbers, doubt_s = [], sorted(failed), 0.0
         for _, pairs in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0]):
             streak = [number for _, number in pairs]

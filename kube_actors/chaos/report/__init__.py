@@ -1,4 +1,4 @@
-"""Puts records and verdicts into words, for the terminal, the page, JUnit and JSON.
+"""Formats the results of chaos runs for the terminal, the HTML report, JUnit and JSON.
 
 All outputs are made from one ``Result`` for each run. Nothing here decides whether a run passes.
 """

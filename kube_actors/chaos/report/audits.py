@@ -12,7 +12,7 @@ _LONG_HOLD_S: Final = 1.0
 
 
 def describe_audit(audit: HistoryAudit) -> str:
-    """Return the anomaly of a history, or why the history proves nothing."""
+    """Describe the consistency anomaly in a run's operations, or why they prove nothing."""
     if (anomaly := audit.anomaly) is None:
         return f"the history is neither valid nor invalid for {audit.model}: {audit.doubt}"
     text = f"{anomaly.name}: {anomaly.text}"
@@ -36,7 +36,7 @@ def _advice(anomaly: Anomaly) -> Iterator[str]:
 
 
 def summarize_operations(audits: Sequence[HistoryAudit]) -> str:
-    """Return one line with the totals of some runs' operations."""
+    """Return one line that counts the client operations of several runs, by outcome."""
     text = (
         f"operations ({audits[0].model}): {sum(audit.ok for audit in audits):,} succeeded, "
         f"{sum(audit.failed for audit in audits):,} had no effect and "

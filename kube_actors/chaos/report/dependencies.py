@@ -42,7 +42,7 @@ def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
 
 
 def untested_stores(results: Sequence[Result]) -> list[Dependency]:
-    """Return each (web Service, backend) pair in which the Service survived the backend's outages.
+    """Return each (web Service, backend) pair where the Service stayed up without the backend.
 
     The backend is a server without HTTP, such as a database. The pages that the load fetches may be
     static, and then prove nothing about the loss of that backend.
@@ -64,7 +64,8 @@ def untested_stores(results: Sequence[Result]) -> list[Dependency]:
 def _compare_outages(results: Sequence[Result]) -> list[Dependency]:
     """Compare the outages of different Services in the runs that had a single fault.
 
-    A shared outage counts only if the fault hit no other workload, which could be its cause too.
+    An outage that two Services share suggests a dependency. It counts only if the fault hit no
+    other workload, since that workload could be the cause too.
     """
     shared: Counter[tuple[str, str]] = Counter()
     outages: Counter[tuple[str, str]] = Counter()

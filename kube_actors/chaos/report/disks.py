@@ -35,7 +35,10 @@ def describe_loss(loss: FileLoss) -> str:
 
 
 def loss_lines(losses: list[FileLoss], count: int = _LINES_MAX) -> Iterator[str]:
-    """Yield a line for each of the first ``count`` damaged files; the last also counts the rest."""
+    """Yield a line for each of the first ``count`` damaged files.
+
+    The last line also says how many more files were damaged.
+    """
     for number, loss in enumerate(losses[:count], 1):
         rest = len(losses) - count if number == count else 0
         more = f" (and {counted(rest, 'more change')} of files)" if rest > 0 else ""

@@ -26,7 +26,7 @@ class FailedCheck(NamedTuple):
     Attributes:
         violation: The violation in the first of the ``runs``, which shows the failure best.
         runs: Every run with this failure.
-        rows: The rows of the verdict that explain the failure.
+        rows: The rows of the table of weaknesses that explain the failure.
     """
 
     violation: Violation
@@ -35,7 +35,7 @@ class FailedCheck(NamedTuple):
 
     @property
     def is_single_replica(self) -> bool:
-        """True if a limit was exceeded only because the workload has a single replica."""
+        """True if an availability limit was exceeded only because the workload has one replica."""
         is_limit = self.violation.invariant in LIMIT_CHECKS
         return is_limit and {row.weakness.is_single_replica for row in self.rows} == {True}
 
@@ -90,14 +90,17 @@ def _explains(row: Row, violation: Violation, result: Result) -> bool:
 
 
 def workloads_of(name: str, result: Result) -> set[str]:
-    """Return the workloads behind a Service or a probe. Any other name is returned as it is."""
+    """Return the workloads behind the Service or ``--probe`` called ``name``.
+
+    Any other name is taken to be a workload, and is returned as it is.
+    """
     return set(result.application.services.get(name.partition(":")[0], (name,)))
 
 
 def crashes_behind(violation: Violation, result: Result) -> list[Exit]:
     """Return the last crash of each container that is involved in a violation.
 
-    That is a container which the violation's message names, or whose workload was not ready.
+    A container is involved if the violation's message names it, or if its workload was not ready.
     """
     is_readiness = violation.invariant in READINESS_CHECKS
     workloads = workloads_of(violation.object, result) if is_readiness else set()

@@ -38,7 +38,7 @@ _ANOMALY_LINES_MAX: Final = 12
 
 
 class FindingText(NamedTuple):
-    """One finding in words.
+    """One finding of a chaos test, as the text that the reports show.
 
     Attributes:
         title: What happened, and under which fault.
@@ -46,8 +46,8 @@ class FindingText(NamedTuple):
         lines: Its cause and its remedy.
         log_lines: The decisive lines of the logs, as (container, line).
         check: The failed check, if the finding is about a check.
-        rows: The rows of the verdict that it describes.
-        drawing: The lines of an anomaly, which follow the first of the ``lines``.
+        rows: The rows of the table of weaknesses that it describes.
+        drawing: A text diagram of a consistency anomaly, shown after the first of the ``lines``.
     """
 
     title: str
@@ -60,7 +60,7 @@ class FindingText(NamedTuple):
 
 
 class Findings(NamedTuple):
-    """The findings of a test, and a line that names the unharmed Services and workloads."""
+    """The findings of a chaos test, and the names of the unharmed Services and workloads."""
 
     ranked: Sequence[FindingText]
     single_replicas: FindingText | None

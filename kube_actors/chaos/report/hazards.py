@@ -1,6 +1,6 @@
-"""Hazards: harm that a real cluster may do although this run did not show it. Pure.
+"""Finds risks in the manifests that could hurt on a real cluster, but not in this run. Pure.
 
-Each hazard becomes a warning row of the verdict. It does not fail the run.
+Each such hazard becomes a warning in the report's table of weaknesses. It does not fail the run.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -104,7 +104,7 @@ def _early_probes(workload: Workload, is_scripted: _Scripted) -> Iterator[Hazard
 
 
 def _exclusive_volumes(workload: Workload, objects: Objects) -> Iterator[Hazard]:
-    """Find claims that attach to one node, in a Deployment that may run pods on two."""
+    """Find PVCs that attach to only one node, in a Deployment that may run pods on two nodes."""
     pod, spec = workload.pods[0], workload.object["spec"]
     affinity = pod["spec"].get("affinity", {}).get("podAffinity", {})
     terms = affinity.get("requiredDuringSchedulingIgnoredDuringExecution", ())
@@ -126,9 +126,10 @@ def _exclusive_volumes(workload: Workload, objects: Objects) -> Iterator[Hazard]
 
 
 def _attachment(claim: str, namespace: str, objects: Objects) -> str:
-    """Return "attaches", or a hedged form of it, if a PVC's volume attaches to only one node.
+    """Return the verb for a warning that a PVC's volume can attach to only one node.
 
-    The words go into a warning. Returns "" for any other volume.
+    The verb is "attaches", or a hedged form if that is not certain. Returns "" for any other
+    volume.
     """
     drivers = objects.get("csidrivers", ())
     unattached = {d["metadata"]["name"] for d in drivers if not d["spec"]["attachRequired"]}

@@ -1,4 +1,4 @@
-"""Shows a run's history in the HTML report: counts, a link to the file, and the anomaly."""
+"""Shows a run's client operations in the HTML report: counts, a file link, and any anomaly."""
 
 import zlib
 from collections.abc import Hashable, Iterator, Sequence

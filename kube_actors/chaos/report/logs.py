@@ -1,4 +1,4 @@
-"""Formats a run's logs for the report, with the faults inserted and IP addresses named."""
+"""Formats a run's logs for the report, marking the faults and adding names for IP addresses."""
 
 import re
 from bisect import bisect_left
@@ -32,7 +32,7 @@ def _lines(result: Result) -> list[LogLine]:
 
 
 def log_file(result: Result) -> str:
-    """Return the content of a run's log file, in which IP addresses are not replaced."""
+    """Return the content of a run's log file, with IP addresses as the programs logged them."""
     names = (f"# {address} {name}\n" for address, name in sorted(result.addresses.items()))
     lines = (
         f"{line.at_s:8.2f} s  {line.source}  {printable(without_colours(line.text))}\n"

@@ -35,7 +35,11 @@ def named_faults(result: Result) -> list[tuple[float, float, str]]:
 
 
 def faults_of(result: Result) -> str:
-    """Describe a run by its fault or, for a run with random faults, its first faults and seed."""
+    """Return a short description of a run's faults, to identify the run.
+
+    A single-fault run is described by its fault, and a run with random faults by its first faults
+    and its seed.
+    """
     faults = [with_names(str(entry.fault), result) for entry in result.schedule.entries]
     if result.group or not faults:
         return run_title(result)
@@ -56,7 +60,10 @@ def finding_with_names(finding: Finding, result: Result) -> Finding:
 
 
 def short_object(name: str, result: Result) -> str:
-    """Shorten a name: drop the kind ``service``, and the namespace if there is only one."""
+    """Shorten an object name such as ``service/shop/web`` for the report.
+
+    The kind ``service`` is dropped, and so is the namespace if the application has only one.
+    """
     kind, *path = name.split("/", 2)
     if len(path) != 2:
         return name

@@ -86,9 +86,9 @@ def write_report(
     """Write ``report.html``, ``junit.xml``, each run's logs, record and history, and the remedies.
 
     ``replays`` has the command that reproduces each failed run, by its seed or name. ``rows`` is
-    the verdict, if remedies were tried, and ``name`` the application's. A test that is not complete
-    fails in JUnit, unless ``is_out_of_time`` is set. ``error`` is the error that ended the test, if
-    any. Returns the path of the HTML file. Raises OSError.
+    the table of weaknesses, if suggested fixes were tried. ``name`` is the application's name. A
+    test that is not complete fails in JUnit, unless ``is_out_of_time`` is set. ``error`` is the
+    error that ended the test, if any. Returns the path of the HTML file. Raises OSError.
     """
     rows = worst_rows(results) if rows is None else rows
     commands = {
@@ -152,7 +152,10 @@ def _outcome(result: Result) -> str:
 
 
 def _write_run_files(results: Sequence[Result], directory: Path) -> dict[str, str]:
-    """Save the records and the histories; return the name of each history's file by its run."""
+    """Save each run's record and client operations in ``directory``.
+
+    Returns the name of each run's file of operations, by the run's name.
+    """
     histories = {}
     for number, result in enumerate(results):
         if result.record:
@@ -213,9 +216,9 @@ def _lines_near(finding: FindingText) -> list[tuple[str, str]]:
 
 
 def _remaining_runs(error: str, *, is_out_of_time: bool) -> junit.Case:
-    """Return a JUnit test case that stands for the runs that never started.
+    """Return a JUnit test case that stands for the planned runs that never started.
 
-    It is an error, skipped or failed, in agreement with the command's exit code.
+    The case is marked as an error, as skipped or as failed, to agree with the command's exit code.
     """
     name = "the remaining runs"
     if error:
@@ -226,7 +229,7 @@ def _remaining_runs(error: str, *, is_out_of_time: bool) -> junit.Case:
 
 
 def _gravity(result: Result) -> tuple[bool, bool]:
-    """Return a sort key that puts lost data and anomalies first, and then other failures."""
+    """Return a sort key for runs: lost data and anomalies first, and then other failures."""
     is_wrong = (result.writes and result.writes.lost) or (result.history and result.history.anomaly)
     return not is_wrong, result.violation is None
 

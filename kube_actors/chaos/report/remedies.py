@@ -1,4 +1,7 @@
-"""Remedies for an application's weaknesses, as strategic merge patches of its manifests. Pure."""
+"""Suggested fixes for an application's weaknesses, as patches of its manifests. Pure.
+
+The patches are strategic merge patches.
+"""
 
 import re
 from collections.abc import Iterable, Set
@@ -70,7 +73,10 @@ def _patch_pods(workload: Workload, spec: dict[str, Any]) -> Object:
 
 
 def add_replica(workload: Workload, service_ports: Iterable[int] = ()) -> Remedy:
-    """Suggest a second replica, unless the pod's volumes, ports or image show that it has data."""
+    """Suggest a second replica for a workload, unless the workload seems to store data.
+
+    The signs of stored data are the pod's volumes, ports and image.
+    """
     if workload.kind == "Pod":
         return Remedy("run the pod in a Deployment")
     if workload.kind == "DaemonSet":
@@ -131,7 +137,7 @@ def spread(workload: Workload, *, zones: bool) -> Remedy:
 
 
 def pre_stop_sleep_s(container: Object) -> float | None:
-    """Return how long a container's preStop hook sleeps at its start; None without a hook."""
+    """Return the seconds of the sleep that begins a container's preStop hook; None if no hook."""
     if (hook := container.get("lifecycle", {}).get("preStop")) is None:
         return None
     if "sleep" in hook:
@@ -140,7 +146,7 @@ def pre_stop_sleep_s(container: Object) -> float | None:
 
 
 def sleep_before_stop(workload: Workload) -> Remedy:
-    """Suggest a preStop sleep, so that pods keep serving until every proxy has dropped them."""
+    """Suggest a preStop sleep, so that pods serve until every kube-proxy stops routing to them."""
     spec = workload.template["spec"]
     hook = {"preStop": {"sleep": {"seconds": _PRE_STOP_S}}}
     sleeps = [pre_stop_sleep_s(found) for found in spec["containers"]]

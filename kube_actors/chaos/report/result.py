@@ -17,7 +17,7 @@ from kube_actors.node.runtimes import Property
 
 
 class Hazard(NamedTuple):
-    """A harm that a real cluster may suffer although this run did not show it, with a fix."""
+    """A risk that could hurt on a real cluster, but did not show in this run, and its fix."""
 
     subject: str
     cause: str
@@ -26,7 +26,7 @@ class Hazard(NamedTuple):
 
 @define
 class Result:
-    """The record and the verdict of one chaos test run, in words.
+    """The outcome of one chaos test run, with its observations and verdict ready for display.
 
     Times are seconds since the workloads were first ready.
 
@@ -36,7 +36,7 @@ class Result:
         ready: Each workload's ready replicas, as (time, count) at each change.
         requests: The API's and each probe's requests, as (time, latency, succeeded).
         log: The first errors that the cluster's components logged.
-        group: For a run of the sweep, the kind of its experiment; otherwise empty.
+        group: For a single-fault run, the kind of its experiment; otherwise empty.
         traffic: The figures of each Service and probe, and of each workload without a Service.
         pods: Each workload's pods, as (time, states) at each change.
         signals: The Events and pod conditions of the workloads.
@@ -47,7 +47,7 @@ class Result:
         pod_logs: What each container and client wrote, as (time, container, line).
         event_lines: The cluster's Events, as (time, object, text).
         properties: What the pods reported.
-        hazards: The warning rows of the verdict.
+        hazards: The risks that the manifests show, but the run did not.
         scripted: The images that did not run.
         warnings: What the run could not reach, measure or decide.
         real_pod_faults: The names of the faults inside a pod that reach its real pods.
@@ -142,7 +142,7 @@ class Result:
 
     @property
     def recurrence(self) -> str:
-        """How often the violation recurred, as a phrase; empty if the run was not repeated."""
+        """A phrase such as "recurred in 1 of 2 repeats"; empty if the run was not repeated."""
         count = f"{self.recurrences} of {self.repeats} repeat{'' if self.repeats == 1 else 's'}"
         return f"recurred in {count}" if self.repeats else ""
 

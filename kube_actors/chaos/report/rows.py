@@ -21,7 +21,10 @@ _KINDS: Final = get_args(Kind)
 
 @frozen
 class Row:
-    """A row of the final table: a weakness, its worst run, and whether the suggested fix helped."""
+    """A row of the final table: one way in which faults hurt a Service or workload.
+
+    It has the weakness, the run that shows it at its worst, and whether the suggested fix helped.
+    """
 
     weakness: Weakness
     result: Result
@@ -30,7 +33,10 @@ class Row:
 
     @property
     def advice(self) -> str:
-        """The text of the suggested fix: Helm's ``--set`` arguments if known, marked if untried."""
+        """The text of the suggested fix, as Helm ``--set`` arguments if these are known.
+
+        "(untried)" is appended if no run has tested the fix.
+        """
         remedy = self.weakness.remedy
         text = remedy.text
         if remedy.values:
@@ -93,9 +99,9 @@ def _harm(row: Row) -> tuple[int, int, int]:
 
 
 def twins(result: Result) -> dict[str, str]:
-    """Map each headless Service to a normal Service whose results make its own redundant.
+    """Map each headless Service that need not be reported to the normal Service that covers it.
 
-    That Service has the same pods, and an outage that is at least about as long.
+    The normal Service has the same pods, and its outage is at most a second shorter.
     """
     app, found = result.application, dict[str, str]()
     services = {name: each for name, each in result.traffic.items() if app.spec_of(name)}
@@ -126,9 +132,10 @@ def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
 
 def _distinct(rows: list[Row]) -> Iterator[Row]:
     def severity(row: Row) -> tuple[object, ...]:
-        """Return a sort key for a row: the length of its outage.
+        """Return a key to sort the rows of the table of weaknesses by the length of their outage.
 
-        On a tie, a run with a single fault ranks higher, and then a routine fault (a rollout).
+        On a tie, a run with a single fault ranks higher, and after that a run whose fault is
+        routine (a rollout).
         """
         weakness, is_single = row.weakness, len(row.result.hits) <= 1
         is_routine = weakness.kind != "errors" and weakness.under == "rollout-restart"
@@ -147,7 +154,7 @@ def _distinct(rows: list[Row]) -> Iterator[Row]:
 
 
 def compared(row: Row, reruns: Sequence[Result]) -> Row:
-    """Return the row with a note on whether its suggested fix helped.
+    """Return a row of the table of weaknesses, with a note on whether its suggested fix helped.
 
     ``reruns`` are the runs that repeated the row's faults on the patched manifests.
     """
@@ -179,6 +186,6 @@ def compared(row: Row, reruns: Sequence[Result]) -> Row:
 
 
 def patches_of(rows: Sequence[Row]) -> list[Object]:
-    """Return the patches of the rows' remedies, each once."""
+    """Return the manifest patches of the fixes that ``rows`` suggest, without duplicates."""
     patches = (row.weakness.remedy.patch for row in rows)
     return list({repr(patch): patch for patch in patches if patch}.values())

@@ -70,7 +70,8 @@ def outages(result: Result) -> list[str]:
 def run_notes(result: Result, *, known_crashes: Collection[CrashKey] = ()) -> list[str]:
     """Return the notes on one run: faults that were not injected, and crashes.
 
-    A run without faults also lists the replica groups. Crashes in ``known_crashes`` are left out.
+    A run without faults also gets a note on the replica groups that were detected. Crashes in
+    ``known_crashes`` are left out.
     """
     first = {
         crash.name: crash
@@ -101,9 +102,10 @@ def _members(group: Group) -> str:
 def headline(
     results: Sequence[Result], rows: Sequence[Row], *, is_complete: bool = True
 ) -> tuple[str, bool]:
-    """Return the verdict's headline, and True if the headline reports nothing to fix.
+    """Return the headline of a chaos test's summary, and True if there is nothing to fix.
 
-    Wrong data and failed checks come first, and the outages of single replicas after all others.
+    The headline prefers wrong data and failed checks. Outages of workloads with a single replica
+    have the lowest priority.
     """
     singles = [row for row in rows if row.weakness.is_single_replica and row.weakness.outage_s]
     others = [row for row in rows if not row.weakness.is_single_replica]
@@ -161,7 +163,7 @@ def _lesser_weaknesses(rows: Sequence[Row]) -> Iterator[str]:
 
 
 def _doubts(results: Sequence[Result]) -> Iterator[str]:
-    """Yield the reasons for which the test may have missed a weakness."""
+    """Yield the reasons why the chaos test may have missed a weakness of the application."""
     if unmeasured := len({name for result in results for name in result.unmeasured}):
         yield f"{unmeasured} Service{' was' if unmeasured == 1 else 's were'} not measured"
     if count := sum(bool(run.not_measured and not run.violation) for run in results):
@@ -264,7 +266,7 @@ def summarize_writes(audits: Sequence[WriteAudit]) -> str:
 
 
 def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
-    """Return the summary's lines on dependencies between Services, crashes, and the test itself."""
+    """Return the summary's remarks: dependencies between Services, crashes, and test notes."""
     crashes = (
         "; ".join(filter(None, (each.text, last_lines(each.first)))) for each in crashes_of(results)
     )
@@ -272,7 +274,10 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
 
 
 def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
-    """Return the notes and warnings about the load and the test itself, which are not findings."""
+    """Return the notes and warnings on how the test ran, such as what load it sent.
+
+    They are not findings about the application.
+    """
     warnings = [with_names(text, result) for result in results for text in result.warnings]
     starvations = sorted(result.starvation for result in results if result.starvation)
     lesser = {text for _, text in starvations} - {text for _, text in starvations[-1:]}
@@ -317,7 +322,10 @@ def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
 
 
 def _load_lines(results: Sequence[Result]) -> Iterator[str]:
-    """Yield lines on which pages each Service was asked for, and warnings if that proves little."""
+    """Yield lines that list the HTTP pages which the load generator fetched from each Service.
+
+    A warning is added if those pages prove little about the Service.
+    """
 
     def describe(page: Page) -> str:
         if page.is_shallow and any(300 <= each < 400 for each in page.usual_statuses):
@@ -356,7 +364,7 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
 
 
 def crashes_of(results: Sequence[Result]) -> Iterator[Crashes]:
-    """Yield the crashes of each container, by exit code."""
+    """Yield the container crashes of all runs, grouped by workload, container and exit code."""
     crashes: dict[CrashKey, list[tuple[Exit, Result]]] = {}
     for result in results:
         for crash in result.crashes:
@@ -373,5 +381,5 @@ def crashes_of(results: Sequence[Result]) -> Iterator[Crashes]:
 
 
 def exemptions_of(results: Sequence[Result]) -> list[Exempted]:
-    """Return the failures that the runs observed but excused, each with its exemption."""
+    """Return the failures that the runs observed but did not count, each with the reason."""
     return [each for result in results for each in result.exempted]

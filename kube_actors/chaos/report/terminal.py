@@ -42,16 +42,19 @@ _SCREEN_COLUMNS: Final = 100
 
 
 class RunLog:
-    """Formats each run for the terminal. A failure seen before only refers to the earlier run."""
+    """Formats each run's result for the terminal.
+
+    If an earlier run had the same failure, the text refers to that run instead of repeating it.
+    """
 
     def __init__(self) -> None:
         self._first_runs: dict[tuple[str, ...], str] = {}
         self._crashed: set[CrashKey] = set()
 
     def lines(self, result: Result, replay: str, check: str = "") -> list[str]:
-        """Return the lines of a run.
+        """Return the lines that the terminal shows for one finished run.
 
-        If it failed, ``replay`` is the command that repeats it, and ``check`` the command that
+        If the run failed, ``replay`` is the command that repeats it, and ``check`` the command that
         judges its saved history again.
         """
         outcome = "passed"
@@ -121,7 +124,10 @@ def _quoted(log_lines: Sequence[tuple[str, str]]) -> Iterator[str]:
 
 
 def closing_notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
-    """Return the notes about the load and the machine, the exemptions, and the counts of runs."""
+    """Return the notes that end a chaos test's output.
+
+    They cover the load, the host machine, the excused failures, and how many runs passed.
+    """
     lines = [*notes(results, rows), describe_exemptions(exemptions_of(results))]
     for noun, is_sweep in (("runs of the sweep", True), ("seeds", False)):
         if runs := [result for result in results if bool(result.group) == is_sweep]:
@@ -136,7 +142,7 @@ def closing_notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
 
 
 def worst_failed_run(results: Sequence[Result], rows: Sequence[Row]) -> Result | None:
-    """Return the run that shows the verdict's first failure, if any run failed."""
+    """Return the run that shows the most serious failure, or None if no run failed."""
     return next((check.runs[0] for check in failed_checks(results, rows)), None)
 
 

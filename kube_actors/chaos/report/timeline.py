@@ -1,4 +1,4 @@
-"""The timeline of a run: its writes, a lane for each pod that keeps data, and its requests."""
+"""The report's timeline chart of a run: writes, requests, and a row per pod that keeps data."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -63,7 +63,10 @@ def _write_lane(result: Result) -> Iterator[Lane]:
 
 
 def _pod_lanes(result: Result) -> Iterator[Lane]:
-    """Yield a timeline lane for each pod of a replica group; for all pods if data was checked."""
+    """Yield a row of the timeline chart for each pod of a replica group.
+
+    If the run checked data, every pod gets a row.
+    """
     primaries = {group.members[0] for group in result.groups[:1]}
     primaries |= {group.members[0] for group in result.groups if len(group.workloads) == 1}
     checks_data = result.writes or result.history

@@ -45,7 +45,7 @@ def unused_faults(wanted: Collection[str], results: Sequence[Result]) -> list[st
 
 
 def require_checked(limits: Limits, results: Sequence[Result]) -> None:
-    """Raise ValueError if the user set a limit, but no run measured what it limits."""
+    """Raise ValueError if the user set a limit, such as ``--max-outage``, that no run measured."""
     subjects = {name.partition("/")[0] for result in results for name in result.traffic}
     is_excluding = any(each.exemption == LEFT_OUT for result in results for each in result.exempted)
     if limits.drain_s is not None and not any(result.holdups for result in results):

@@ -1,4 +1,4 @@
-"""Puts a run's record and verdict into words: the ``Result`` that every output shows."""
+"""Turns a run's observations and verdict into the ``Result`` text that all reports show."""
 
 from collections.abc import Iterator, Sequence
 from copy import deepcopy
@@ -268,7 +268,7 @@ def _failed_hook(problem: HookFails, record: Record) -> str:
 
 
 def _cannot_start(record: Record, verdict: RunVerdict) -> Iterator[str]:
-    """Quote the last crash of each workload that ends with an unready pod."""
+    """Yield the last crash and log lines of each workload that has an unready pod at the end."""
     pods = map(state_of, record.objects.get("pods", ()))
     waiting = {pod.name for pod in pods if pod.state != READY}
     last = {crash.workload: crash for crash in verdict.crashes if crash.pod in waiting}
@@ -429,7 +429,7 @@ def _run_warnings(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[s
 
 
 def describe_no_disks(obstacle: NoDisks) -> str:
-    """Say why claims get no disk volumes."""
+    """Say why PVCs cannot get volumes that lose unsynced writes in a simulated power cut."""
     return _NO_DISKS[obstacle.cause] + obstacle.lacking
 
 

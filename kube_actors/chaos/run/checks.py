@@ -7,7 +7,10 @@ from kube_actors.chaos.plan import Objects, name_of
 
 
 def changed_object(before: Objects, after: Objects) -> str:
-    """Name the objects that changed between two snapshots, comparing them by identity."""
+    """Name the objects that changed between two snapshots of the cluster.
+
+    Objects are compared by Python identity, not by value.
+    """
     old, new = (
         {id(obj): obj for some in side.values() for obj in some} for side in (before, after)
     )

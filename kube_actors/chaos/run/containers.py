@@ -1,4 +1,4 @@
-"""Follows every container: its log, its exit, and how long it waits for a processor."""
+"""Tracks every container of a run: its log, its exit, and how long it waits for a host CPU."""
 
 import math
 from collections.abc import Iterator, Mapping
@@ -27,7 +27,9 @@ _SAMPLE_S: Final = 5.0
 
 
 class Containers:
-    """The containers of one run. Their logs are read at the node, where no fault hides them.
+    """Collects the logs, exits and CPU waits of one run's containers.
+
+    Logs are read directly at the node, so that no fault can hide them.
 
     Each method with a result takes ``origin_s``, the event loop's time at the run's time 0.
 
@@ -92,7 +94,7 @@ class Containers:
         del self._running[container_id]
 
     async def watch_cpu(self) -> None:
-        """Sample the real pods' waits for a processor, until cancelled."""
+        """Sample how long the real pods wait for a host CPU, until cancelled."""
         from kube_actors.node.runtimes import cpu_waits
 
         first_s = sampled_s = anyio.current_time()
@@ -111,12 +113,12 @@ class Containers:
                 yield pid
 
     def clear(self) -> None:
-        """Forget the exits and waits of a run that has ended."""
+        """Forget the container exits and CPU waits of a run that has ended."""
         self._reported.update(self._exits)
         self._exits, self._waits = {}, []
 
     def exits(self, origin_s: float, epoch_s: float) -> tuple[Exit, ...]:
-        """Return the exits in order. ``epoch_s`` is the Unix time of the run's time 0."""
+        """Return the container exits in order. ``epoch_s`` is the Unix time of the run's time 0."""
         found = []
         for (_, _, container_id), ended in self._exits.items():
             found.append(

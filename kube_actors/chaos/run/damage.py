@@ -1,4 +1,4 @@
-"""Follows the members whose disk a fault has damaged, to see which refuse to start. Pure."""
+"""Tracks data store pods whose disk a fault has damaged, to see which fail to start. Pure."""
 
 from collections.abc import Collection, Iterator
 from typing import Final
@@ -28,7 +28,10 @@ class Damage:
                 self._damaged_pods |= dict.fromkeys(claims_of(pod), name_of(pod))
 
     def end_faults(self, objects: Objects) -> None:
-        """Note that the disk faults have ended; only container restarts from now on count."""
+        """Record the containers' restart counts at the end of the disk faults.
+
+        Only later restarts count as failures to start on a damaged disk.
+        """
         self._restarts = {
             (pod["metadata"]["uid"], status["name"]): status["restartCount"]
             for pod in objects.get("pods", ())
@@ -36,7 +39,7 @@ class Damage:
         }
 
     def unready(self, objects: Objects) -> dict[RefusedStart, bool]:
-        """Map each damaged member that is not ready to whether it has failed to start twice."""
+        """Map each unready pod with a damaged disk to whether it has failed to start twice."""
         if not self._damaged_pods:
             return {}
         workloads = {name_of(p): name for name, ps in pods_by_workload(objects).items() for p in ps}

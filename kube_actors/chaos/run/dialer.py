@@ -1,7 +1,8 @@
-"""Sends one request of the load to one pod, and says why it failed.
+"""Sends one request of the load generator to one pod, and says why the request failed.
 
-On a simulated node, a bare connection sends no packets: its outcome is computed from the faults of
-the link and the state of the container. That also works for scripted pods, which have no sockets.
+On a simulated node, a request that only opens a connection sends no packets: its outcome is
+computed from the faults of the link and the state of the container. That also works for scripted
+pods, which have no sockets.
 """
 
 from collections.abc import Awaitable, Callable
@@ -38,7 +39,10 @@ Talk = Callable[[ByteStream], Awaitable[str]]
 
 
 class Backend(NamedTuple):
-    """A pod and its port. Port 0 means that the pod only has to be running and reachable."""
+    """A pod and a port, to which the load generator sends requests.
+
+    With port 0, a request succeeds if the pod is running and reachable.
+    """
 
     pod: str
     uid: str
@@ -51,7 +55,10 @@ class Backend(NamedTuple):
 
 
 class Dialer:
-    """A client outside the cluster, such as a load balancer. No NetworkPolicy applies to it."""
+    """Connects to pods as a client outside the cluster would, such as a load balancer.
+
+    No NetworkPolicy applies to its connections.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         assert isinstance(cluster.system.network, MemoryNetwork)
@@ -100,7 +107,10 @@ class Dialer:
         return (machine := self._machines.get(node)) is not None and machine.runtime is not None
 
     def backend(self, pod: Object, port: int) -> Backend:
-        """Return the ``Backend`` for a pod's port; an undeclared port is the first container's."""
+        """Return the ``Backend`` for a pod's port.
+
+        A port that no container declares is assumed to belong to the first container.
+        """
         spec, name, ip = pod["spec"], name_of(pod), pod["status"].get("podIP", "")
         container = max(
             spec["containers"],
@@ -112,7 +122,10 @@ class Dialer:
         return Backend(name, uid, f"node/{node}", ip, port, container["name"], address, kind)
 
     def sends_packets(self, backend: Backend, probe: Probe | None) -> bool:
-        """Check whether a request needs real packets (``send``), or is computed (``decide``)."""
+        """Check whether a request to ``backend`` must really be sent, with ``send``.
+
+        Otherwise ``decide`` can compute its outcome.
+        """
         return backend.kind != SCRIPTED if probe else backend.kind == REAL and backend.port > 0
 
     def decide(self, backend: Backend) -> tuple[str, float]:
@@ -127,12 +140,15 @@ class Dialer:
         return (TIMED_OUT, REQUEST_S) if handshake_s is None else (reason, handshake_s)
 
     def is_down(self, backend: Backend) -> bool:
-        """Check whether a request is certain to fail now, regardless of chance and the program."""
+        """Check whether a request to ``backend`` is certain to fail now.
+
+        Random packet loss and the behaviour of the pod's program are not considered.
+        """
         is_cut = self.has_link_faults and self._links.is_cut(_CLIENT, backend.address)
         return is_cut or bool(self._obstacle(backend))
 
     def _handshake_s(self, address: Address) -> float | None:
-        """Return the time that the link's faults add to a connection; None if it times out."""
+        """Return the delay that network faults add to a new connection; None if it times out."""
         for sent_s in _SYN_TIMES_S:
             out_s = self._links.transit_s(_CLIENT, address)
             back_s = None if out_s is None else self._links.transit_s(address, _CLIENT)

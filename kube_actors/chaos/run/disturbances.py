@@ -1,4 +1,4 @@
-"""Tracks what may explain a failing readiness page: a pod that stops, or a backend that is down."""
+"""Tracks why a pod's readiness endpoint may fail: the pod is stopping, or a backend is down."""
 
 from collections.abc import Collection
 from typing import Final
@@ -11,7 +11,7 @@ _GRACEFUL: Final = ("rollout-restart", "pod-kill", "drain", "shutdown", "scale-d
 
 
 class Disturbances:
-    """The faults and unready workloads of a run, which may explain a failing readiness page."""
+    """Tracks a run's faults and unready workloads, to explain a failing readiness endpoint."""
 
     def __init__(self) -> None:
         self._has_other_fault = False
@@ -19,7 +19,7 @@ class Disturbances:
         self._shutdowns: list[FaultHandle] = []
 
     def fault_changed(self, handle: FaultHandle) -> None:
-        """Note a fault that has begun or ended."""
+        """Update which kinds of fault the run has had, when a fault begins or ends."""
         self._has_other_fault |= handle.fault.name not in _GRACEFUL
         if handle.fault.name == "shutdown" and handle not in self._shutdowns:
             self._shutdowns.append(handle)
@@ -37,6 +37,7 @@ class Disturbances:
     def may_lack_dependency(self, workloads: Collection[str]) -> bool:
         """Check whether a dependency of ``workloads`` may be down.
 
-        That is so if anything has happened besides the stopping of these workloads' own pods.
+        That is so if another workload has had an unready pod, or if any fault did more than stop
+        pods gracefully.
         """
         return self._has_other_fault or not self._workloads.issubset(workloads)

@@ -1,4 +1,4 @@
-"""Follows the endpoints of Services, with the lag of a kube-proxy."""
+"""Tracks the endpoints of Services for the load generator, with the lag of a kube-proxy."""
 
 from collections import deque
 from collections.abc import Iterable
@@ -51,7 +51,7 @@ class Route:
 
 
 class Endpoints:
-    """Creates routes, and updates them when pods and EndpointSlices change.
+    """Keeps the load generator's view of the pods behind each Service (a ``Route``) up to date.
 
     Attributes:
         pods: Every pod so far, by UID. A deleted pod may still be an endpoint.
@@ -62,7 +62,7 @@ class Endpoints:
         self.pods: dict[str, Object] = {}
 
     def remember(self, objects: Objects) -> None:
-        """Add the current pods to ``pods``."""
+        """Add the cluster's current pods to ``self.pods``, which also keeps deleted pods."""
         self.pods |= {pod["metadata"]["uid"]: pod for pod in objects.get("pods", ())}
 
     def route(self, name: str, probe: Probe | None, app: Application, objects: Objects) -> Route:
@@ -80,7 +80,7 @@ class Endpoints:
         return route
 
     def pods_changed(self, routes: Iterable[Route], by_workload: Objects) -> None:
-        """Set the backends of each route without a Service to its workload's ready pods."""
+        """Update the routes of workloads that have no Service, so that they lead to ready pods."""
         for route in routes:
             if not route.service:
                 pods = by_workload.get(route.workloads[0], ())
@@ -102,7 +102,10 @@ class Endpoints:
         return anyio.current_time() + draw_lag_s(self._random, self._lag_s)
 
     def _usable(self, route: Route, slices: Objects) -> tuple[Backend, ...]:
-        """Return the ready endpoints. Like kube-proxy, fall back to the serving endpoints."""
+        """Return a Service's ready endpoints.
+
+        If none is ready, fall back to the serving endpoints, as kube-proxy does.
+        """
         ready, serving = self._by_condition(route, slices)
         return tuple(sorted(ready or serving))
 

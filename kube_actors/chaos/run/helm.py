@@ -33,7 +33,11 @@ class FailedInstall(Exception):
 
 
 class Helm:
-    """Runs Helm on the cluster's clock, so that skipped idle time counts towards ``timeout_s``."""
+    """Runs ``helm install`` against a run's cluster.
+
+    Helm uses the cluster's clock. If that clock jumps over idle time, the jumps count towards
+    ``timeout_s``.
+    """
 
     def __init__(self, cluster: Cluster, timeout_s: float, namespace: str) -> None:
         self._cluster, self._timeout_s, self._namespace = cluster, timeout_s, namespace

@@ -1,4 +1,4 @@
-"""One HTTP GET of the load, on its own connection."""
+"""One HTTP GET of the load generator, on a connection of its own."""
 
 import re
 import ssl
@@ -23,7 +23,7 @@ _CHUNKED_BYTES_MAX: Final = 16 << 20
 
 
 class Get:
-    """A request for a page. ``accepts`` judges the response's status.
+    """An HTTP GET of one page. The function ``accepts`` says which statuses count as success.
 
     Attributes:
         status: The response's status, or 0 while there is none.
@@ -88,7 +88,7 @@ class Get:
         return self._take(end.end() if end else len(self._buffer)).decode("latin-1")
 
     async def _body(self, stream: ByteStream, head: str) -> bool:
-        """Read a body with a Content-Length or chunked encoding. False if a chunk is malformed."""
+        """Read an HTTP body by its Content-Length or chunks; False if a chunk is malformed."""
         if _header(head, "transfer-encoding").lower().endswith("chunked"):
             return self._page.is_shallow or await self._chunks(stream)
         length = _header(head, "content-length")

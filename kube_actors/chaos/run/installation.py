@@ -1,4 +1,4 @@
-"""Puts a plan's manifests and charts into a cluster, in their order."""
+"""Installs a chaos test's manifests and Helm charts in a cluster, in the given order."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Final
@@ -22,7 +22,9 @@ def all_objects(plan: Plan) -> list[Object]:
 
 
 def chart_admission(plan: Plan) -> list[Mutating]:
-    """Return admission functions that apply the plan's manifest changes to Helm's objects.
+    """Return admission functions that modify the objects that Helm creates.
+
+    They make the same changes that were made to the plan's manifests, such as suggested fixes.
 
     A post-renderer would not work, because Helm 3 does not pass hooks to it.
     """
@@ -40,9 +42,9 @@ def chart_admission(plan: Plan) -> list[Mutating]:
 async def install(
     plan: Plan, client: Client, helm: Callable[[Chart], Awaitable[None]] | None = None
 ) -> None:
-    """Apply the manifests, after the namespaces that they use. ``helm`` installs the charts.
+    """Install the plan's manifests and charts, creating their namespaces first.
 
-    Without it, their rendered objects are applied.
+    If ``helm`` is None, the charts' rendered objects are applied instead.
     """
     charts = plan.installed_charts if helm else ()
     for namespace in _namespaces(plan, charts):

@@ -1,4 +1,4 @@
-"""A steady load on every Service, sent to its endpoints in turn."""
+"""The load generator: sends steady requests to every Service, round-robin over its endpoints."""
 
 import math
 from collections import Counter
@@ -48,7 +48,7 @@ _UNAVAILABLE: Final = 503
 
 @define
 class _Target:
-    """A target of the load: a Service's port, or a workload that has no Service."""
+    """A target of the load generator: a Service's port, or a workload that has no Service."""
 
     route: Route
     probe: Probe | None = None
@@ -70,7 +70,9 @@ def require_port(probe: Probe, service: Object, origin: str = "probe") -> None:
 
 
 class Load:
-    """Sends ``rate`` requests a second to each target, without waiting for earlier responses.
+    """The load generator: sends ``rate`` requests a second to each Service or workload.
+
+    It does not wait for earlier responses.
 
     Attributes:
         stalls: The begin and end of each period in which the machine did not let the load run.
@@ -117,7 +119,9 @@ class Load:
     def add_client(
         self, name: str, app: Application, objects: Objects, write: Callable[[], Awaitable[str]]
     ) -> None:
-        """Call ``write`` at the load's rate, as extra requests to a Service or workload.
+        """Make the load generator also call ``write`` at its rate, and count the calls as requests.
+
+        They are counted for the Service or workload ``name``.
 
         Call this method before ``aim``.
         """
@@ -129,7 +133,10 @@ class Load:
         self._targets[f"{name}:writes"] = target
 
     def replicas(self, probe: Probe) -> list[Backend]:
-        """Return an endpoint per ready pod of a Service; none if a real proxy picks the pod."""
+        """Return one endpoint for each ready pod of the probe's Service.
+
+        The list is empty if only a real Service proxy can reach the endpoints.
+        """
         target = self._routes[probe]
         target.route.catch_up(anyio.current_time())
         backends = () if self._needs_proxy(target) else target.route.backends
@@ -166,10 +173,11 @@ class Load:
     async def try_out(
         self, name: str, probe: Probe | None, app: Application, objects: Objects, *, is_warm: bool
     ) -> Silence | None:
-        """Send a request to each endpoint of a Service. Returns None if all of them answer.
+        """Before the faults, send a request to each endpoint of a Service; None if all answer.
 
-        For a ``--probe``, the form of the request that succeeded is kept for the load. With
-        ``is_warm``, simpler forms are tried too, such as one that follows no redirects.
+        For a ``--probe``, several variants of the request may be tried, and the load generator
+        later sends the variant that succeeded. With ``is_warm``, these include simpler variants,
+        such as one that follows no redirects.
         """
         target, dialer = self._target(name, probe, app, objects), self._dialer
         pods: dict[Backend | None, Object | None] = {}
@@ -249,11 +257,11 @@ class Load:
 
     @property
     def has_targets(self) -> bool:
-        """True once the load has at least one target."""
+        """True once the load generator has a Service or workload to send requests to."""
         return bool(self._targets)
 
     def pods_changed(self, objects: Objects) -> None:
-        """Update the targets after a change of the pods."""
+        """Update the pods to which the load generator sends requests, after a pod has changed."""
         self.wake()
         self._endpoints.remember(objects)
         grouped = pods_by_workload(objects)
@@ -268,7 +276,7 @@ class Load:
         self._endpoints.slices_changed(routes, objects)
 
     def fault_changed(self, handle: FaultHandle) -> None:
-        """Note a fault that has begun or ended."""
+        """Tell the load generator that a fault has begun or ended."""
         self._disturbances.fault_changed(handle)
         self.standbys.doubt()
         self.wake()
@@ -282,7 +290,7 @@ class Load:
         self._idle.cancel()
 
     async def run(self, tasks: TaskGroup) -> None:
-        """Send requests until ``stop``."""
+        """Send requests to every target at the set rate, until ``stop`` is called."""
         began_s = self._began_s = anyio.current_time()
         while True:
             await anyio.sleep_until(now_s := began_s + self._sent / self._rate)
@@ -306,7 +314,9 @@ class Load:
         self._is_stopped = True
 
     def close_count(self) -> None:
-        """Freeze the count of sent requests, so that waiting does not lower the error rate.
+        """Freeze the count of sent requests, from which the error rate is computed.
+
+        Otherwise the successful requests during a long wait for recovery would lower that rate.
 
         If a later request fails, the count extends up to that request.
         """
@@ -321,12 +331,12 @@ class Load:
             target.responses = target.responses.for_next_run()
 
     def expect_silence(self, workload: str) -> None:
-        """From now on, count this workload's Services as recovered even if some endpoints fail."""
+        """Stop requiring every endpoint of this workload's Services to answer for a recovery."""
         for target in self._targets.values():
             target.responses.is_partial |= workload in target.route.workloads
 
     def has_outage(self) -> bool:
-        """Check whether the latest requests to all endpoints of some target have failed."""
+        """Check whether some Service or workload failed the latest request at every endpoint."""
         begun = self._sent - math.ceil(REQUEST_S * self._rate) - 1
         return any(
             all(
@@ -361,7 +371,10 @@ class Load:
     async def _fast_forward(
         self, began_s: float, outcomes: list[tuple[_Target, list[str]]]
     ) -> None:
-        """Sleep until something changes, and count the requests instead of sending them."""
+        """Skip sending requests whose ``outcomes`` are predictable, and only count them.
+
+        This sleeps until a fault, pod or endpoint changes.
+        """
         try:
             with anyio.CancelScope() as self._idle:
                 await anyio.sleep(_RECHECK_S)
@@ -389,7 +402,7 @@ class Load:
             self._record(target, number, failure, latency_s)
 
     def _to_try(self, target: _Target) -> int:
-        """Return how many requests in a row must fail to show an outage."""
+        """Return how many requests in a row must fail to prove that a target is fully down."""
         return (
             1
             if all(map(self._dialer.is_down, target.route.backends))
@@ -438,7 +451,7 @@ class Load:
     async def _is_declined(
         self, target: _Target, backend: Backend, page: Page, answer: Answer
     ) -> bool:
-        """Check whether a failing probe path only means that the pod wants no more traffic.
+        """Check whether a pod fails its probe's path only to signal that it wants no more traffic.
 
         That is harmless: if no other pod is left, the load fails anyway. But if the readiness path
         fails on every pod after a fault elsewhere, the site is down, even if ``/`` is static and
@@ -463,7 +476,7 @@ class Load:
         return False
 
     def _record(self, target: _Target, number: int, outcome: Failure, latency_s: float) -> None:
-        """Record the outcome of a request. An empty ``reason`` means success."""
+        """Record the outcome of a request; an empty reason in ``outcome`` means success."""
         if outcome.reason:
             usual_streak = self.standbys.usual_streak(outcome.reason) if target.write else 0
             target.responses.add_failure(number, outcome, usual_streak)
@@ -474,7 +487,7 @@ class Load:
     def _recent_failure(self, target: _Target) -> str:
         """Return why a recent request to a target failed, or "".
 
-        Recent means within the last second, or since every endpoint last had its turn.
+        Recent means within the last second, or within the last round of requests to all endpoints.
         """
         round_s = max(_RECHECK_S, len(target.route.backends) / self._rate) + 1 / self._rate
         return target.responses.recent_failure(round_s, self._changed_s)
@@ -495,7 +508,7 @@ class Load:
     async def refusing(self) -> tuple[str, str] | None:
         """Return (reason, name) for a Service that rejects more writes than before the faults.
 
-        This may send writes to find out.
+        To measure the current share of rejected writes, this may send extra writes.
         """
         for name, target in self._targets.items():
             if target.write and not self._is_stopped and (text := await self.standbys.shortfall()):
@@ -503,7 +516,7 @@ class Load:
         return None
 
     def traffic(self) -> dict[str, Traffic]:
-        """Return the statistics of each target so far; none before the first request."""
+        """Return the request statistics of each Service or workload; empty before any request."""
         return {
             name: evolve(
                 Traffic.of(

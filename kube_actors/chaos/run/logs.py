@@ -20,7 +20,7 @@ _LAST_LINES: Final = 3
 
 
 class _Part:
-    """The part of a log that is kept: its beginning, up to the limit, and its last lines."""
+    """The part of a container's log that is kept: the first lines, up to a limit, and the last."""
 
     def __init__(self) -> None:
         self.head: list[Line] = []
@@ -42,12 +42,12 @@ class Logs:
         self._last: dict[str, deque[str]] = {}
 
     async def follow(self, key: str, name: str, chunks: AsyncIterable[bytes]) -> None:
-        """Add the lines of a stream until the stream ends."""
+        """Collect the log lines of the container ``key`` from a stream, until the stream ends."""
         async for chunk in chunks:
             self.add(key, name, chunk.decode(errors="replace"))
 
     def add(self, key: str, name: str, text: str) -> None:
-        """Add lines that have just been written."""
+        """Add the lines in ``text`` to the log of the container ``key``."""
         part, now_s = self._parts.setdefault(key, _Part()), anyio.current_time()
         last = self._last.setdefault(key, deque(maxlen=_LAST_LINES))
         for line in text.splitlines():
@@ -64,17 +64,20 @@ class Logs:
         self._before, self._parts = list(self._parts.values()), {}
 
     def clear(self) -> None:
-        """Forget the lines of a run that has ended."""
+        """Forget the log lines of a run that has ended."""
         self._before, self._parts = [], {}
 
     def lines(self, origin_s: float) -> tuple[Line, ...]:
-        """Return the lines in order. ``origin_s`` is the event loop's time at the run's time 0."""
+        """Return all collected log lines in order.
+
+        ``origin_s`` is the event loop's time at the run's time 0.
+        """
         parts = (*self._before, *self._parts.values())
         lines = sorted((line for p in parts for line in (*p.head, *p.tail)), key=itemgetter(0))
         return tuple((at_s - origin_s, name, text) for at_s, name, text in lines)
 
     def gaps(self, origin_s: float) -> Iterator[LogGap]:
-        """Yield the places at which log lines were dropped."""
+        """Yield the gaps in the logs, where lines were dropped because of the size limit."""
         for part in (*self._before, *self._parts.values()):
             if count := part.count - len(part.head) - len(part.tail):
                 begin_s, end_s = part.head[-1][0] - origin_s, part.tail[0][0] - origin_s

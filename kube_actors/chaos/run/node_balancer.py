@@ -1,8 +1,8 @@
 """The cloud load balancer in front of a Service with ``externalTrafficPolicy: Local``. Pure.
 
 The load balancer sends to the nodes that have a ready endpoint, and each node only to its own pods.
-It learns of a change from health checks, so for a while it still sends to a node whose last pod has
-gone.
+The load balancer learns of a change from health checks, so for a while it still sends to a node
+whose last pod has gone.
 """
 
 from collections import deque

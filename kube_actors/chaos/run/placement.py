@@ -1,7 +1,8 @@
 """Makes the initial scheduling of real pods onto nodes depend only on the seed.
 
 In real time, the order in which pods reach the scheduler varies, and so would their nodes. So the
-manifests are first applied on virtual time, and a scheduler plugin repeats the result.
+manifests are first applied on virtual time, and a scheduler plugin then gives the real pods the
+same nodes.
 """
 
 from collections import Counter
@@ -26,7 +27,10 @@ _STEPS_MAX: Final = 30
 
 
 def _identity(pod: Object) -> str:
-    """Name a pod by what does not change between runs. A ReplicaSet's pods are interchangeable."""
+    """Return a key for a pod that is the same in every run, unlike its generated name.
+
+    All pods of a ReplicaSet get the same key, since they are interchangeable.
+    """
     metadata = pod["metadata"]
     is_named = "statefulset.kubernetes.io/pod-name" in (metadata.get("labels") or {})
     name = metadata["name"] if is_named else metadata.get("generateName") or metadata["name"]
@@ -41,13 +45,18 @@ def _slots(pods: Iterable[Object]) -> Slots:
 
 
 def _holds_up_successor(pod: Object) -> bool:
-    """Check for a starting pod of a StatefulSet, whose next pod may wait until it is ready."""
+    """Check whether a pod belongs to a StatefulSet and is still starting.
+
+    The StatefulSet may not create its next pod until this pod is ready.
+    """
     is_member = "statefulset.kubernetes.io/pod-name" in (pod["metadata"].get("labels") or {})
     return is_member and state_of(pod).state == STARTING
 
 
 class Rehearsal(ClusterRun[Slots]):
-    """A dry run on virtual time, which finds the seed's pod placement on copies of ``nodes``.
+    """A dry run on virtual time, to find where the pods are scheduled with a given seed.
+
+    The dry run uses simulated copies of ``nodes``.
 
     Charts are applied as rendered, without Helm.
     """
@@ -68,7 +77,7 @@ class Rehearsal(ClusterRun[Slots]):
         return Cluster(1, nodes, timings=Timings(lazy_leases=True), admission=admission)
 
     async def set_up(self) -> None:
-        """Apply the manifests, and wait until no further pod is placed."""
+        """Apply the manifests, and wait until the scheduler places no further pod."""
         try:
             await self._storage.prepare(self.cluster.client)
             await install(self._plan, self.cluster.client)
@@ -82,7 +91,7 @@ class Rehearsal(ClusterRun[Slots]):
                 return
 
     async def disturb(self) -> None:
-        """Inject no fault."""
+        """Inject no fault, since this dry run only finds out where the pods are scheduled."""
 
     async def recover(self) -> None:
         """Do nothing, since this dry run has no faults to recover from."""
@@ -93,7 +102,9 @@ class Rehearsal(ClusterRun[Slots]):
 
 
 class Placement:
-    """A scheduler plugin that prefers the node that each pod got in a dry run, until ``finish``.
+    """A scheduler plugin that steers each pod to the node that it got in a dry run.
+
+    It has no effect after ``finish`` is called.
 
     The scheduler's filters still apply.
     """
@@ -119,7 +130,10 @@ class Placement:
             self._free[_identity(pod), node.name] += 1
 
     def finish(self, app: Application) -> list[Misplaced]:
-        """Stop influencing the scheduler; return the workloads placed unlike in the dry run."""
+        """Stop steering pods to the nodes that they got in the dry run.
+
+        Returns the workloads whose pods ended up on other nodes.
+        """
         planned, self._planned, self._free = self._planned, Counter(), Counter()
         return [
             Misplaced(name)

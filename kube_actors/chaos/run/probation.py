@@ -1,8 +1,9 @@
 """How long a restarted server must stay up before it counts as recovered. Pure.
 
-A server that crashes a little after each start is ready for most of the time. So each container
-that starts during or after the faults is on probation: it must run for ``PROBATION_S``, and for
-longer than any of its predecessors that also started in that time.
+Readiness alone is not enough: a server that crashes shortly after each start is still ready for
+most of the time. So each container that starts during or after the faults is on probation: it must
+run for ``PROBATION_S``, and for longer than any earlier instance of it that started since the
+faults began.
 """
 
 from collections.abc import Callable, Collection, Iterator
@@ -61,7 +62,7 @@ class Probation:
         return bool(self._longest_life_s)
 
     def follow(self, objects: Objects, now_s: float) -> None:
-        """Note a change of the pods."""
+        """Record which containers have started, become ready or exited, after a pod has changed."""
         self._objects = objects
         for server in _servers(objects):
             for state in server.states():
@@ -82,8 +83,8 @@ class Probation:
     def left_s(self, now_s: float, deadline_s: float, left_out: Collection[str] = ()) -> float:
         """Return how much longer restarted containers must stay up to count as recovered.
 
-        A start after ``deadline_s`` does not prolong it, or there might be no end. The workloads
-        and pods in ``left_out`` are not waited for.
+        A restart after ``deadline_s`` does not prolong the wait, which might otherwise never end.
+        The workloads and pods in ``left_out`` are not waited for.
         """
         grouped = pods_by_workload(self._objects)
         ignored = {*left_out, *(name_of(p) for name in left_out for p in grouped.get(name, ()))}
@@ -99,7 +100,7 @@ class Probation:
         return max(ends_s) - now_s
 
     def _since_s(self, server: _Server, now_s: float) -> float | None:
-        """Return since when a restarted container is watched for crashes; None if it is not."""
+        """Return when a restarted container began to be watched for crashes; None if unwatched."""
         running = server.status["state"].get("running")
         if running is None:
             return now_s if any(server.states()) else None

@@ -1,4 +1,7 @@
-"""Finds the faults that can reach real pods, and sets up volumes that can lose unsynced writes."""
+"""Finds which faults can be injected into real pods, and sets up their volumes.
+
+The volumes can lose unsynced writes, as a disk does in a power cut.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, Literal
@@ -36,13 +39,13 @@ def real_nodes(cluster: Cluster) -> list[NodeSpec]:
 
 
 def pod_network_of(plan: Plan, network: PodNetworkName) -> PodNetworkName | PreferPrivate:
-    """Return the cluster's ``pod_network``, chosen to suit the IP addresses in the plan."""
+    """Return the cluster's ``pod_network``, avoiding the IP addresses that the plan mentions."""
     inputs = (plan.always, plan.expect, plan.schedule, plan.probes, plan.write_check, plan.charts)
     return prefer_private(network, objects_of(plan.manifests), inputs, plan.cluster.get("images"))
 
 
 def lacks_of(cluster: Cluster) -> dict[str, str]:
-    """Return the features for real pods that this machine lacks, each with the reason."""
+    """Return the features that real pods may need but the host machine lacks, with the reasons."""
     nodes = [node for node in real_nodes(cluster) if node.runtime != "cri"]
     needed = [NAMESPACES] if any(node.isolation != "none" for node in nodes) else []
     needed += [NFTABLES] if nodes and cluster.wiring.fabric is None else []
@@ -56,7 +59,7 @@ def lacks_of(cluster: Cluster) -> dict[str, str]:
 
 
 def pod_faults(cluster: Cluster) -> frozenset[str]:
-    """Return the names of the faults inside a pod that reach this cluster's real pods."""
+    """Return the names of the in-pod faults that can be injected into this cluster's real pods."""
     nodes, names = real_nodes(cluster), set[str]()
     if nodes and cluster.wiring.fabric is not None:
         names |= {"partition", "loss", "delay"}
@@ -69,8 +72,9 @@ def pod_faults(cluster: Cluster) -> frozenset[str]:
 def choose_disks(plan: Plan, nodes: Sequence[NodeSpec]) -> str | NoDisks:
     """Return the provisioner for volumes that lose unsynced writes, or why none is available.
 
-    Without such a provisioner, PVCs get plain directories. FUSE is slower than ext4. So it is used
-    only for disk faults, or to check data where ext4 is not available.
+    Without such a provisioner, PVCs get plain directories. The volumes are backed by ext4 or by
+    FUSE. FUSE is slower, so it is used only for disk faults, or to check data where ext4 is not
+    available.
     """
     from kube_actors.node.runtimes import disks_unavailable
 
@@ -91,7 +95,10 @@ def choose_disks(plan: Plan, nodes: Sequence[NodeSpec]) -> str | NoDisks:
 
 
 def disks_of(plan: Plan) -> str | NoDisks | None:
-    """Return what ``choose_disks`` will choose for a plan; None if some nodes are simulated."""
+    """Predict which volume provisioner ``choose_disks`` will return for a plan.
+
+    Returns None if some nodes are simulated.
+    """
     arguments: dict[str, Any] = {"nodes": plan.nodes, "pod_network": plan.pod_network}
     cluster = Cluster(**arguments | dict(plan.cluster))
     nodes = real_nodes(cluster)
@@ -101,7 +108,10 @@ def disks_of(plan: Plan) -> str | NoDisks | None:
 async def use_disks(
     client: Client, manifests: Sequence[Object], provisioner: str
 ) -> NoDisks | None:
-    """Switch the default StorageClass to ``provisioner``; return None, or why it was kept."""
+    """Switch the default StorageClass to ``provisioner``.
+
+    Returns None on success, or else the reason why the class was left unchanged.
+    """
     names = {(obj.get("kind"), (obj.get("metadata") or {}).get("name")) for obj in manifests}
     if ("StorageClass", DEFAULT_CLASS) in names:
         return NoDisks("own class")
@@ -116,8 +126,9 @@ async def use_disks(
 async def write_back(cluster: Cluster, task_status: TaskStatus[None]) -> None:
     """Flush the disk volumes now, and then as often as Linux would. Runs until cancelled.
 
-    The kernel's own writeback is on the machine's clock. On skipped time, a power cut would
-    otherwise lose data that is minutes old, such as a database's first configuration.
+    The kernel's own writeback is on the machine's clock. When the cluster's clock jumps over idle
+    time, a power cut would otherwise lose data that is minutes old, such as a database's first
+    configuration.
     """
 
     async def flush() -> None:

@@ -35,8 +35,8 @@ class RecoveringRun(ApplicationRun):
     """Checks that the application recovers from the faults that a subclass injects.
 
     The subclass calls ``_begin_probation`` before the first fault, and ``_follow_recovery`` after
-    each change of the pods. ``reads_left_s`` says when the final reads of the plan's client may
-    end.
+    each change of the pods. ``reads_left_s`` says for how much longer to read the data back after
+    the faults.
     """
 
     def __init__(self, plan: Plan, seed: int, reads_left_s: ReadsLeft) -> None:
@@ -46,11 +46,11 @@ class RecoveringRun(ApplicationRun):
         self._refusing: set[str] = set()
 
     def _begin_probation(self) -> None:
-        """From now on, require each server that restarts to stay up for a while."""
+        """From now on, a restarted container must stay up a while to count as recovered."""
         self._probation = Probation(self._mirror.objects(), anyio.current_time(), self._may_crash)
 
     def _follow_recovery(self, objects: Objects) -> None:
-        """Track restarted servers, and members that keep failing to start on a damaged disk."""
+        """Track restarted containers, and pods that keep failing to start on a damaged disk."""
         self._probation.follow(objects, anyio.current_time())
         for member, keeps_failing in self._damage.unready(objects).items():
             if keeps_failing and self._phase == "recovery":
@@ -72,7 +72,7 @@ class RecoveringRun(ApplicationRun):
         await self._await_probation()
 
     async def _await_damaged(self) -> None:
-        """Wait until each member with a damaged disk is ready, or has refused to start."""
+        """Wait until each pod with a damaged disk is ready, or has repeatedly failed to start."""
 
         async def undecided() -> list[RefusedStart]:
             unready = self._damage.unready(self._mirror.objects())
@@ -104,7 +104,10 @@ class RecoveringRun(ApplicationRun):
         await writer.read_back(plan.read_timeout_s, self._reads_left_s)
 
     async def _await_rollouts(self) -> None:
-        """Wait until the rollouts end, or make no progress for ``recover_s``, as kubectl does."""
+        """Wait until the rollouts finish, or make no progress for the plan's ``recover_s`` seconds.
+
+        kubectl waits for a rollout in the same way.
+        """
 
         async def steps_left() -> dict[str, int]:
             steps = rollout_steps_left(self._mirror.objects())
@@ -119,9 +122,10 @@ class RecoveringRun(ApplicationRun):
             fewest |= moved
 
     async def _await_probation(self) -> None:
-        """Wait until the restarted servers have stayed up, and the application is healthy.
+        """Wait until restarted containers have stayed up a while, and the application is healthy.
 
-        A server that is still down or crashes again after ``recover_s`` has not recovered.
+        A container that is still down or crashes again after the plan's ``recover_s`` has not
+        recovered.
         """
         plan, probation = self._plan, self._probation
         deadline_s = anyio.current_time() + plan.recover_s
@@ -138,6 +142,6 @@ class RecoveringRun(ApplicationRun):
             await self._settle(plan.expect)
 
     def _may_crash(self, pod: Object, image: str) -> bool:
-        """Check whether a container can end by itself: it is a program, or is scripted to end."""
+        """Check whether a container can exit by itself: it runs a program, or simulates an exit."""
         annotations = pod["metadata"].get("annotations", ())
         return not self._dialer.is_scripted(pod, image) or any(a in annotations for a in _ENDS)

@@ -1,4 +1,4 @@
-"""Tracks the responses of one target of the load, to decide whether it has recovered."""
+"""Tracks the responses of one Service or workload, to decide whether it has recovered."""
 
 import math
 from collections import Counter, deque
@@ -18,7 +18,7 @@ _OVERDUE: Final = 1.5
 
 @define
 class Responses:
-    """The responses that one target of the load has given.
+    """The responses that one Service or workload has given to the load generator.
 
     Attributes:
         is_partial: True if some endpoints did not answer before the faults.
@@ -43,7 +43,7 @@ class Responses:
     """The times of the last server errors that followed a success."""
 
     def for_next_run(self) -> "Responses":
-        """Return a copy for the next run, without this run's requests."""
+        """Return a copy of this response tracker for the next run, without this run's requests."""
         return Responses(self.is_partial, has_changed=self.has_changed, lost_pages=self.lost_pages)
 
     def add_failure(self, number: int, failure: Failure, usual_streak: int) -> None:
@@ -59,7 +59,7 @@ class Responses:
             self._failed_s, self._reason = now_s, failure.reason
 
     def compare(self, page: Page, answer: Answer) -> str:
-        """Note a page's response, and return how it differs from the usual response, or ""."""
+        """Record a page's response; return how it differs from that before the faults, or ""."""
         change = page.change(answer.status, answer.path)
         # A page whose redirect never repeats may have a token in its path, so ignore the change.
         if change and page.path not in self.has_changed and answer.status < _BAD_REQUEST:
@@ -71,10 +71,13 @@ class Responses:
         return change
 
     def recent_failure(self, within_s: float, changed_s: float) -> str:
-        """Return the reason of the latest unusual failure if it is recent, or "".
+        """Return the error of the latest failed request, if it failed in the last ``within_s``.
 
-        Server errors that recur while nothing has changed since ``changed_s``, as from one dead
-        connection in a pool, are over only once the next error is overdue.
+        Returns "" otherwise. Failures that also happen without faults are ignored.
+
+        Server errors may recur at intervals, as from one dead connection in a pool. If two came
+        after ``changed_s``, the time of the last change in the cluster, ``within_s`` is extended
+        until the next such error is overdue.
         """
         if len(self._errors_s) == 2 and self._errors_s[0] > changed_s:
             within_s += _OVERDUE * (self._errors_s[1] - self._errors_s[0])

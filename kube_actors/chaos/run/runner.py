@@ -57,8 +57,8 @@ _CRASHES: Final = ("kill", "container-exit", "oom-kill", "disk-corrupt")
 class ChaosRun(RecoveringRun):
     """Injects the faults of a plan or an ``experiment``, and records the run without judging it.
 
-    A run that is forked from the checkpoint gets its experiment there. ``reads_left_s`` says when
-    the final reads of the plan's client may end.
+    Several runs may be forked from one started application. Each then gets its experiment when it
+    is forked. ``reads_left_s`` says for how much longer to read the data back after the faults.
     """
 
     def __init__(
@@ -98,7 +98,7 @@ class ChaosRun(RecoveringRun):
         await self.play(schedule, schedule.end_s + (plan.duration_s if endless else _TAIL_S))
 
     def _start_for_run(self, work: Callable[[], Awaitable[None]]) -> None:
-        """Start a task that ends with this run, although the cluster may go on to another."""
+        """Start a task that is cancelled when this run ends, even if the cluster is then reused."""
 
         async def run(scope: anyio.CancelScope) -> None:
             with scope:
@@ -122,7 +122,7 @@ class ChaosRun(RecoveringRun):
         )
 
     async def lead_up_to(self, entry: Entry) -> float:
-        """Prepare for a fault: find the current primary again, and write just before a crash.
+        """Before injecting a fault, find the current primary again; before a crash, also write.
 
         The writes give a store that syncs with a delay some data to lose. Nothing is done during or
         right after another fault: a write could hang, and so separate faults that were meant to

@@ -59,7 +59,11 @@ class SeriesRun(ChaosRun):
         self.stop()
 
     async def play(self, schedule: Schedule, end_s: float) -> None:
-        """Inject the scheduled faults, but end a lone kill or drain once the pods have settled."""
+        """Inject the scheduled faults.
+
+        If the only fault is a node kill or a drain, end it early once the pods have been
+        rescheduled.
+        """
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(self._end_when_spent, schedule, tasks.cancel_scope)
             await super().play(schedule, end_s)
@@ -84,7 +88,9 @@ class SeriesRun(ChaosRun):
         return is_spent(handle.fault, handle.targets, lasted_s, self._mirror.objects())
 
     async def go_on(self) -> bool:
-        """Pass the finished run's record to ``hand_over``, and prepare the experiment it returns.
+        """Pass the finished run's record to the ``hand_over`` callback, and prepare the next run.
+
+        The callback returns the experiment for that run.
 
         Returns False if there is no further experiment.
         """
@@ -106,7 +112,10 @@ class SeriesRun(ChaosRun):
         return True
 
     async def resume_writes(self, audit: WriteAudit | None) -> bool:
-        """After lost or duplicated writes, check that writes work again. Call in ``hand_over``."""
+        """After a run lost or duplicated writes, check that new writes work again.
+
+        Call this method from the ``hand_over`` callback, between two runs.
+        """
         wrong = (*audit.lost, *audit.duplicated) if audit else ()
         writer = self._writer
         return await writer.resume(wrong) if wrong and isinstance(writer, Writer) else True
@@ -139,7 +148,10 @@ class SeriesRun(ChaosRun):
             self._writer.carry_over()
 
     def _entries(self) -> list[Entry]:
-        """Return this run's faults as injected, timed from the start of the first run."""
+        """Return the faults that this run injected, as schedule entries.
+
+        Their times count from the start of the first run on this application.
+        """
         entries = []
         for each in self.injections.values():
             fault, at_s = each.handle.fault, round(each.handle.began_s - self._first_s, 2)
@@ -150,7 +162,7 @@ class SeriesRun(ChaosRun):
         return entries
 
     def outcome(self) -> Record:
-        """Return the run's record, including the faults of the earlier runs."""
+        """Return the run's record, including the faults of earlier runs on the same application."""
         series = Schedule([*self._earlier, *self._entries()]) if self._earlier else None
         return evolve(super().outcome(), series=series)
 

@@ -1,7 +1,8 @@
-"""Detects whether a store with standby replicas rejects more writes after the faults than before.
+"""Detects whether a data store rejects more writes after the faults than before them.
 
-Only the share of rejected writes is compared, since another pod may have become the primary, and
-since the pod that a client file reaches through a Service is not known.
+Standby replicas reject writes even when the store is healthy. Only the share of rejected writes is
+compared, not the pods that reject them: another pod may have become the primary, and it is not
+known which pod a client file reaches through a Service.
 """
 
 import math
@@ -38,7 +39,10 @@ class Standbys:
         self._shortfall = ""
 
     async def learn(self, write: Write, pods: int, *, is_round_robin: bool) -> None:
-        """Measure the share of refused writes, if the writes are spread over several pods."""
+        """Before the faults, measure the share of writes that standby replicas refuse.
+
+        This is done only if the writes are spread over several pods.
+        """
         pilot, per_pod = _IN_TURN if is_round_robin else _AT_RANDOM
         if pods < 2 or not any(map(_is_refusal, await _sample(write, pilot * pods))):
             return
@@ -57,11 +61,14 @@ class Standbys:
         return self._streak if reason in self._reasons else 0
 
     def doubt(self) -> None:
-        """Note a fault, after which the share of refused writes must be measured again."""
+        """After a fault, mark the measured share of refused writes as outdated."""
         self._due_s = -math.inf
 
     async def shortfall(self) -> str:
-        """Describe how more writes fail than before the faults, or return "". May send writes."""
+        """Return a message if more writes fail now than before the faults, or else "".
+
+        This may send writes to measure their failure rate.
+        """
         if self._write and anyio.current_time() >= self._due_s:
             outcomes = await _sample(self._write, self._size)
             self._due_s, self._shortfall = math.inf, ""

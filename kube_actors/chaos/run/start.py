@@ -98,7 +98,7 @@ class ApplicationRun(ClusterRun[Record]):
             self._placement = Placement(Rehearsal(seed, cluster.config.nodes, plan).execute())
 
     def execute(self) -> Record:
-        """Execute the run, and then remove its shared volume directories."""
+        """Execute the run, and then remove the host directories that backed its shared volumes."""
         try:
             return super().execute()
         finally:
@@ -108,7 +108,7 @@ class ApplicationRun(ClusterRun[Record]):
         self._record = evolve(self._record, **observations)
 
     def make_cluster(self) -> Cluster:
-        """Return the plan's cluster."""
+        """Create the cluster that the plan describes."""
         arguments = self._cluster_arguments()
         if ours := [*chart_admission(self._plan), *self._storage.admission()]:
             arguments["admission"] = [*ours, *arguments.get("admission", ())]
@@ -142,7 +142,7 @@ class ApplicationRun(ClusterRun[Record]):
                 super().drive(main)
 
     def logged(self, record: logging.LogRecord) -> None:
-        """Handle a log record, and also keep notices about what virtual time cannot simulate."""
+        """Handle a log record, saving any warning that virtual time cannot simulate something."""
         super().logged(record)
         if text := getattr(record, "not_simulated", ""):
             self._notes.append(Notice(text))
@@ -197,7 +197,7 @@ class ApplicationRun(ClusterRun[Record]):
         self._add(scripted=self._scripted())
 
     async def _install(self) -> None:
-        """Install the application, and begin to follow its objects."""
+        """Install the application, and start watching its API objects."""
         plan, client, storage = self._plan, self.cluster.client, self._storage
         objects, charts = all_objects(plan), plan.installed_charts
         await storage.prepare(client, [objects[n] for chart in charts for n in chart.span])
@@ -248,7 +248,8 @@ class ApplicationRun(ClusterRun[Record]):
     async def _await_services(self) -> tuple[set[str], set[str]]:
         """Wait until the Services answer.
 
-        Returns the Services to leave out, and the Services of which only some endpoints answered.
+        Returns the Services that the load generator must leave out, and the Services of which only
+        some endpoints answered.
         """
         plan, objects = self._plan, self._mirror.objects
         subjects = choose_subjects(plan, objects(), self._dialer)
@@ -308,7 +309,10 @@ class ApplicationRun(ClusterRun[Record]):
         return writer
 
     async def _prepare_faults(self) -> None:
-        """Find the replica groups and their primaries. The run's clock restarts after this."""
+        """Before the faults, find the replica groups and their primaries from the pods' traffic.
+
+        The run's clock restarts from 0 after this.
+        """
         writer, survey = self._writer, self._survey
         app = self._record.application
 
@@ -356,7 +360,10 @@ class ApplicationRun(ClusterRun[Record]):
             await anyio.sleep_forever()
 
     def _lost_pods(self, objects: Objects) -> list[str]:
-        """Return the pods without a controller that faults deleted; recovery ignores them."""
+        """Return the pods without a controller that faults deleted.
+
+        Nothing recreates these pods, so the run does not wait for them to recover.
+        """
         counts = replica_counts(objects) if self._record.group else self._timelines.ready
         return [n for n in self._timelines.ready if n not in counts and n.startswith("pod/")]
 

@@ -63,7 +63,7 @@ def _is_foreign(found: Object) -> bool:
 
 
 def _claim_specs(value: Any) -> Iterator[Object]:
-    """Yield each claim's spec that names a class: in templates and custom resources too."""
+    """Yield each PVC spec that names a StorageClass, also within templates and custom resources."""
     if isinstance(value, dict) and isinstance(value.get("storageClassName"), str):
         yield value
     elif isinstance(value, dict | list):
@@ -72,7 +72,7 @@ def _claim_specs(value: Any) -> Iterator[Object]:
 
 
 def undefined_classes(objects: Sequence[Object]) -> list[Object]:
-    """Create a StorageClass for each name that claims use, but no class or volume defines."""
+    """Build a StorageClass for each class name that PVCs use, but no StorageClass or PV defines."""
     taken = {"", DEFAULT_CLASS}
     for obj in objects:
         if obj.get("kind") == "StorageClass":
@@ -100,11 +100,13 @@ def undefined_classes(objects: Sequence[Object]) -> list[Object]:
 
 
 class Storage:
-    """Makes the claims of ``objects`` bind. Call ``prepare`` before they are applied.
+    """Provides volumes for the PVCs in ``objects``, in place of their cloud provisioners.
+
+    Call ``prepare`` before the objects are applied.
 
     Simulated pods get simulated volumes. For real pods, an admission function replaces a class's
-    provisioner by a built-in provisioner. A rehearsal has simulated pods, but places their volumes
-    as it would for real pods.
+    provisioner by a built-in provisioner. A dry run that plans the pod placement has simulated
+    pods, but places their volumes as it would for real pods.
 
     Attributes:
         notes: What has been substituted.
@@ -160,7 +162,9 @@ class Storage:
         self.notes.append(SimulatedClass(found["metadata"]["name"], provisioner, kind))
 
     async def prepare(self, client: Client, of_charts: Sequence[Object] = ()) -> None:
-        """Create the undefined classes, and let the manifests override the built-in default class.
+        """Create the StorageClasses that PVCs name but no manifest defines.
+
+        Also let a default class in the manifests override the built-in default class.
 
         ``of_charts`` are the objects that Helm will create.
         """
@@ -187,7 +191,7 @@ class Storage:
                 self._note(found, _annotations(found)[SIMULATED_VOLUMES])
 
     async def simulate(self, client: Client, *, has_programs: bool) -> None:
-        """For simulated pods, give simulated volumes to StorageClasses that nothing provisions."""
+        """For simulated pods, provide simulated volumes for classes that nothing provisions."""
         classes = [each for each in self._foreign if SIMULATED_VOLUMES not in _annotations(each)]
         if classes and has_programs:
             active = await _active_provisioners(client)
@@ -200,7 +204,8 @@ class Storage:
     def provision(self, client: Client, tasks: TaskGroup) -> None:
         """For real pods, start the tasks that provide volumes for cloud StorageClasses.
 
-        They replace each provisioner that stays idle, and create the shared volumes.
+        The tasks stand in for each provisioner that stays idle, and create the volumes that nodes
+        share.
         """
         for name in sorted(self._awaited):
             tasks.start_soon(self._replace_if_idle, client, name)
@@ -234,7 +239,7 @@ class Storage:
                         await client.apply(_shared_volume(claim, self._directory))
 
     def remove_files(self) -> None:
-        """Remove the shared directories, once the cluster has stopped."""
+        """Remove the host directories that back shared volumes, once the cluster has stopped."""
         if self._directory:
             remove_tree(self._directory)
 
@@ -246,7 +251,7 @@ async def _active_provisioners(client: Client) -> set[str | None]:
 
 
 def _shared_volume(claim: Object, directory: Path) -> Object:
-    """Make a claim's directory, and return its volume."""
+    """Create a host directory for a PVC, and return a hostPath PersistentVolume for it."""
     spec, path = claim["spec"], directory / f"pvc-{claim['metadata']['uid']}"
     path.mkdir(exist_ok=True)
     path.chmod(0o777)

@@ -1,4 +1,4 @@
-"""The Services that a chaos test measures, and the wait until they answer."""
+"""Chooses the Services that a chaos test measures, and waits for them to answer requests."""
 
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
@@ -39,7 +39,8 @@ def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
     """Choose the Services to measure: all but external, excluded and intentionally empty ones.
 
     Raises:
-        ValueError: An excluded Service does not exist, or has a probe or the writes.
+        ValueError: An excluded Service does not exist, or is the target of a ``--probe`` or of the
+            test's writes.
     """
     app, notes = Application.of(objects), list[Note]()
     probed = {probe.service_name for probe in plan.probes}
@@ -78,8 +79,8 @@ def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
 def patience_s(plan: Plan, probe: Probe | None, silence: Silence) -> float:
     """Return how long to wait for a Service's first answer.
 
-    Waiting for a running program is slow, so the Service gets all of ``--recover`` only if a check
-    needs the answer.
+    The full ``--recover`` timeout applies only if a check needs the answer, because waiting for a
+    running program is slow.
     """
     if probe or silence.is_scripted:
         return plan.recover_s
@@ -92,7 +93,10 @@ def patience_s(plan: Plan, probe: Probe | None, silence: Silence) -> float:
 async def await_answers(
     plan: Plan, subjects: Sequence[Subject], load: Load, objects: Callable[[], Objects]
 ) -> tuple[dict[Subject, Silence], float]:
-    """Wait until each endpoint has answered. Returns the silent Services and the time waited."""
+    """Wait until each endpoint of the measured Services has answered a request.
+
+    Returns the Services that did not answer in time, and the time waited.
+    """
     began_s, waited_s = anyio.current_time(), 0.0
     while True:
         current = objects()
@@ -114,7 +118,10 @@ async def await_answers(
 async def explore_services(
     plan: Plan, names: Sequence[str], load: Load, objects: Objects
 ) -> dict[str, Visit]:
-    """Return what the load will send to each of these Services whose pods run a program."""
+    """Find the HTTP pages that the load generator will fetch from each Service in ``names``.
+
+    Services whose pods run no program are left out.
+    """
     app, found = Application.of(objects), dict[str, Visit]()
     written = plan.requests and not plan.client and plan.requests.write.target.service_name
 

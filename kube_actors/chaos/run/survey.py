@@ -16,7 +16,9 @@ _ECHO_S: Final = 0.2
 
 
 class Survey:
-    """Counts packets between pods while no fault is active. The loopback network is not counted.
+    """Counts the packets between pods while no fault is active, to infer who talks to whom.
+
+    Packets on the loopback network are not counted.
 
     Attributes:
         ever: The packets of the start and of every ``measure``.
@@ -33,7 +35,7 @@ class Survey:
         self.lately: Packets = {}
 
     async def start(self) -> None:
-        """Begin to count from zero. The first call must precede the pods."""
+        """Start counting packets from zero. The first call must come before any pod starts."""
         self._counted = self._simulated()
         await start_counting(self._nodes)
 
@@ -42,7 +44,10 @@ class Survey:
         self.lately = await self._collect()
 
     async def measure(self, burst: Callable[[], Awaitable[None]] | None) -> None:
-        """Count the packets of a burst of writes or, without one, of a few quiet seconds."""
+        """Count the packets between pods while ``burst`` sends writes.
+
+        Without ``burst``, count them for a few seconds.
+        """
         await self.start()
         if burst:
             await burst()
@@ -73,7 +78,10 @@ class Survey:
         return packets
 
     def written_to(self, app: Application) -> str:
-        """Return the Service or workload whose pods sent the most replies during the last burst."""
+        """Guess which Service or workload receives the client's writes.
+
+        It is the one whose pods sent the most packets to clients during the last burst of writes.
+        """
 
         def answers(name: str) -> int:
             pods = map(name_of, app.workloads[name].pods)

@@ -1,4 +1,4 @@
-"""Timelines of the workloads, the API's latency and the drains, while a run injects faults."""
+"""Records pod states, API latency and drain delays over time, while a run injects faults."""
 
 from contextlib import suppress
 from typing import Final, TypeVar
@@ -28,7 +28,10 @@ _CANARY: Final = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": 
 
 
 class Timelines:
-    """Collects the timelines of a run, in attributes that are named like those of ``Record``."""
+    """Collects a run's pod states, API latency and drain delays over time.
+
+    Its attributes are named like the corresponding fields of ``Record``.
+    """
 
     def __init__(self) -> None:
         self.ready: dict[str, list[tuple[float, int]]] = {}
@@ -48,7 +51,10 @@ class Timelines:
                 _append(self.pods.setdefault(name, []), now_s, states)
 
     async def time_api(self, run: ClusterRun[Record], *, skip_idle: bool) -> None:
-        """Measure the latency of an API write every 10 s, and every second after a master fault."""
+        """Measure the latency of a write to the Kubernetes API every 10 s.
+
+        After a fault of a control-plane node, measure it every second.
+        """
         series = self.requests["API"] = []
         first_s = anyio.current_time()
         while True:

@@ -1,4 +1,4 @@
-"""Learns before the faults how each Service answers HTTP, and then fetches the load's pages."""
+"""Fetches HTTP pages for the load generator, after learning each Service's usual responses."""
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, NamedTuple
@@ -43,9 +43,10 @@ class Answer(NamedTuple):
 
 
 class Visitor:
-    """Gets pages from the pods of the Service ``name``.
+    """Fetches HTTP pages from the pods of the Service ``name``, for the load generator.
 
-    A request without a backend goes to ``address``, the Service's IP address and port.
+    A request that names no pod (``backend``) goes to ``address``, the Service's IP address and
+    port.
     """
 
     def __init__(self, dialer: Dialer, name: str, address: tuple[str, int] | None = None) -> None:
@@ -58,7 +59,7 @@ class Visitor:
         is_harmless: Callable[[Page, Answer], Awaitable[bool]],
         succeeded: Callable[[Page, Answer], None],
     ) -> str:
-        """Get each page in turn, and return why the first of them failed, or "".
+        """Fetch the pages of ``visit`` in order; return the error of the first that fails, or "".
 
         ``is_harmless`` may excuse the failure of any page but the first. ``succeeded`` is called
         with each successful response.

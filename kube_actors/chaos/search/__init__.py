@@ -1,4 +1,4 @@
-"""Chooses the runs of a chaos test, and has each planned, executed, judged and reported.
+"""Drives a whole chaos test: chooses its runs, then executes, judges and reports each run.
 
 It runs each single fault (the sweep) and random combinations of faults (the seeds), repeats and
 minimizes failures, and tries the suggested fixes.

@@ -1,7 +1,7 @@
 """Finds the Helm values that have the same effect as a suggested patch, by rendering the chart.
 
-A value's name only makes it a candidate. A value is offered if Helm then renders the patched
-object, and no other workload changes.
+Candidate values are found by their names. A candidate is offered only if Helm then renders the
+patched object, and no other workload changes.
 """
 
 import json
@@ -60,7 +60,7 @@ class _Renderer:
         self._chart, self._namespace = chart, namespace
 
     def values_for(self, patch: Object) -> tuple[str, ...]:
-        """Return the arguments of ``--set`` that carry out a patch, or () if there are none."""
+        """Return the Helm ``--set`` arguments with the same effect as a patch, or () if none."""
         target = patch["kind"], patch["metadata"]["name"]
         if target not in self._original:
             return ()
@@ -93,9 +93,10 @@ class _Renderer:
         return bool(_without_nulls(after) == _without_nulls(obj))
 
     def _keys(self, field: str, name: str) -> list[_Key]:
-        """Return the keys of the values that are named like a field, the likeliest first.
+        """Return the keys of the Helm values that may set a manifest field, the likeliest first.
 
-        A key is likelier if it is below a part of the values that is named like the object.
+        These are the keys that are named like ``field``. A key is likelier if one of its parent
+        keys is named like the object ``name``.
         """
         pattern = re.compile(_NAMES.get(field, f"{field.lower()}$"))
         keys = [key for key in _all_keys(self._values) if pattern.search(key[-1].lower())]
@@ -128,7 +129,10 @@ class _Renderer:
         return values
 
     def _render(self, path: Path, settings: Sequence[str]) -> dict[tuple[str, str], Object]:
-        """Return the objects by kind and name; none if Helm rejects the values."""
+        """Render the chart with ``settings``, and return its objects by kind and name.
+
+        Returns no objects if Helm rejects the settings.
+        """
         command = ["helm", "template", self._chart.release, str(path), *self._chart.options]
         command += ["--kube-version=1.36.0", *(f"--set={setting}" for setting in settings)]
         try:
@@ -215,7 +219,10 @@ def _without_nulls(value: object) -> object:
 
 
 def _pods_of(obj: Object) -> object:
-    """Return the fields that control a workload's pods; other fields may hold random passwords."""
+    """Return only those fields of a workload that control its pods, to compare two renderings.
+
+    Other fields may differ between renderings, for example by random passwords.
+    """
     spec = obj.get("spec") or {}
     pod = (spec.get("template") or {}).get("spec") or {}
     hooks = [

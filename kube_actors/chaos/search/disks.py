@@ -10,10 +10,10 @@ from kube_actors.host.features import FUSE
 
 
 def check_disks(plan: Plan) -> str:
-    """Return a warning about the faults that are left out, or "".
+    """Return a warning that names the disk faults and power cuts that cannot be injected, or "".
 
     Raises:
-        ValueError: The plan names a disk fault that cannot reach its pods.
+        ValueError: The plan names a disk fault that cannot be injected into the application's pods.
     """
     if CORRUPTION in plan.faults and not plan.real_time:
         raise ValueError(f"--fault {CORRUPTION} needs real pods: add --skip-idle")

@@ -1,6 +1,6 @@
 """Plans node and zone failures that follow a drain or rollout, which may bunch pods together.
 
-These runs are the second part of the sweep of single faults. Pure.
+These runs follow the runs that each inject a single fault (the sweep). Pure.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -32,7 +32,10 @@ _SETTLED_S: Final = 10.0
 
 
 class _Crowd(NamedTuple):
-    """A node or zone that hosts a workload's pods at ``time_s``, after the faults ``entries``."""
+    """A node or zone that hosts some of a workload's pods after a drain or rollout moved them.
+
+    ``entries`` are the faults that moved the pods, and ``time_s`` is when they were counted.
+    """
 
     workload: str
     domain: Domain
@@ -42,12 +45,12 @@ class _Crowd(NamedTuple):
 
 
 def moves_pods(group: str) -> bool:
-    """Check whether the experiments of a group (drains or rollouts) move pods to other nodes."""
+    """Check whether a kind of experiment, ``group``, moves pods: it is a drain or a rollout."""
     return group == "drain" or group.startswith("rollout")
 
 
 def more_rollouts(plan: Plan, results: Sequence[Result]) -> list[Experiment]:
-    """Return an experiment that rolls workloads out four more times, to see if their pods bunch up.
+    """Return an experiment with four more rollouts, to see if pods bunch up in a node or zone.
 
     It covers the workloads whose topology spread a rollout can undo. Workloads whose pods the first
     rollout already crowded together are left out.
@@ -74,7 +77,9 @@ def kills_after_moves(
     """Return experiments that move pods again, then kill the node or zone where they bunched up.
 
     The pods are moved by repeating a drain or a rollout. A run is deterministic, so the pods move
-    as before. When a remedy is tried, ``groups`` requests these experiments, and an experiment is
+    as before.
+
+    ``groups`` names the kinds of experiment to repeat when a suggested fix is tested. Those are
     returned even if no node or zone has too many pods.
     """
     if not is_wanted("kill", plan.faults):
@@ -103,7 +108,7 @@ def _same_kill(one: _Crowd, other: _Crowd) -> bool:
 
 
 def _crowds(result: Result) -> Iterator[_Crowd]:
-    """Yield each workload's node and zone with the most pods, after each drain or rollout."""
+    """Yield each workload's fullest node and fullest zone, after each drain or rollout."""
     if not moves_pods(result.group) or result.unfinished or result.violation:
         return
     entries, zones = result.schedule.entries, result.application.zones

@@ -20,7 +20,10 @@ _REPEATS: Final = 2
 
 
 class Interrupted(KeyboardInterrupt):
-    """The user pressed Ctrl-C while a failure was repeated or minimized; ``result`` is that run."""
+    """Ctrl-C was pressed while a failed run was being repeated or minimized.
+
+    ``result`` is the result of that failed run.
+    """
 
     def __init__(self, result: Result) -> None:
         super().__init__()
@@ -44,19 +47,23 @@ def run_once(plan: Plan, seed: int) -> Result:
 
 
 def new_run(plan: Plan, seed: int, experiment: Experiment | None = None) -> ChaosRun:
-    """Create a ``ChaosRun`` that uses the judge to decide when its final reads may end."""
+    """Create a ``ChaosRun`` whose reads after the faults go on until they are conclusive."""
     return ChaosRun(plan, seed, reads_left_s, experiment)
 
 
 def conclude(plan: Plan, record: Record, *, may_miss: bool = False) -> Result:
-    """Judge a record, and put the verdict into words. Raises ValueError as ``judge_run`` does."""
+    """Judge a run's record, and return the ``Result`` that the reports show.
+
+    Raises ValueError as ``judge_run`` does.
+    """
     return result_of(plan, record, judge_run(plan, record, may_miss=may_miss))
 
 
 def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
     """Run a chaos test with one seed and, if it fails, minimize its fault schedule.
 
-    Returns the smallest failing run that was found. A run in real time is repeated instead.
+    Returns the smallest failing run that was found. In real time, a failed run is repeated instead
+    of minimized.
     """
     result = run_once(plan, seed)
     result = repeated(plan, result, partial(run_once, plan, seed))

@@ -1,4 +1,7 @@
-"""Runs single-fault experiments on one running application, and reinstalls it after damage."""
+"""Runs single-fault experiments one after another on the same running application.
+
+The application is reinstalled if an experiment leaves it unfit for the next.
+"""
 
 from collections import Counter
 
@@ -59,7 +62,10 @@ class _Series:
         return verdict
 
     async def _await_end(self) -> None:
-        """Wait for the parent process to say stop, which is its only message during a run."""
+        """Wait for the parent process to tell this worker to stop.
+
+        The parent sends no other message during a run.
+        """
         await anyio.wait_readable(self._channel.fileno())
         self._experiment = self._channel.receive()
 

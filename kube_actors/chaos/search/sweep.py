@@ -47,10 +47,10 @@ def run_sweep(
 ) -> Runs:
     """Yield a run without faults and, if that passes, a run for each single-fault experiment.
 
-    ``groups`` limits the experiments. If no pod runs a process, all runs are forked from one
-    cluster. On skipped time, each job starts the application once and runs experiments on it in
-    turn, and results are yielded as they finish. ``planned`` is called with the total number of
-    runs whenever that grows.
+    ``groups`` names the kinds of experiment to run. If no pod runs a process, all runs are forked
+    from one cluster. With ``plan.skip_idle``, each worker starts the application once and runs
+    experiments on it in turn, and results are yielded as they finish. ``planned`` is called with
+    the total number of runs whenever that grows.
     """
     has_processes = plan.real_time or not all(
         map(callable, plan.cluster.get("images", {}).values())
@@ -102,8 +102,8 @@ def run_sweep(
 def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]:
     """Apply all suggested fixes, repeat the faults, and note in each row whether its fix helped.
 
-    The patches may move pods, so a fault of the sweep is repeated on every node or zone. The user's
-    checks are left out, because they may count replicas.
+    The fixes may place pods differently, so a single fault that hit one node or zone is repeated on
+    every node or zone. The user's checks are left out, because they may count replicas.
     """
     patches = patches_of(rows)
     manifests = patched(objects_of(plan.manifests), patches, plan.namespace)

@@ -27,7 +27,7 @@ class FailedRequests:
 
 @frozen
 class LostMargin:
-    """A workload kept a ready pod, but lost its quorum or exceeded a PodDisruptionBudget."""
+    """A workload still had a ready pod, but lost its quorum or broke a PodDisruptionBudget."""
 
     without_majority_s: float
     budgets: tuple[tuple[Object, float], ...]
@@ -35,14 +35,17 @@ class LostMargin:
 
 @frozen
 class HeldReplacement:
-    """A replacement pod was delayed. ``waited_s`` is None if the workload never recovered."""
+    """The replacement of a workload's lost pod was delayed.
+
+    ``waited_s`` is None if the workload never recovered.
+    """
 
     waited_s: float | None
 
 
 @frozen
 class StrandedPod:
-    """A pod on a dead node was not replaced in the usual time."""
+    """A Deployment was unusually slow to replace a pod whose node had died."""
 
 
 @frozen
@@ -90,19 +93,19 @@ class SingleEndpoint:
 
 @frozen
 class EveryNode:
-    """The faults took down every node, so no application could have stayed available."""
+    """A root cause: the faults took down every node, so no application could stay available."""
 
 
 @frozen
 class RolloutPace:
-    """The workload's own strategy let a rollout stop too many pods at once."""
+    """A root cause: the workload's update strategy let a rollout stop too many pods at once."""
 
 
 @frozen
 class Colocated:
-    """A node or zone failed that hosted several of the workload's pods.
+    """A root cause: several of the workload's pods ran on the node or in the zone that failed.
 
-    ``moved_by`` has the earlier faults that had moved the pods there.
+    ``moved_by`` lists the earlier faults, such as drains, that had moved the pods there.
     """
 
     pods: int
@@ -121,12 +124,12 @@ class SeveralHit:
 
 @frozen
 class EvenQuorum:
-    """The workload's quorum needs all of its replicas, so it tolerates no failure."""
+    """A root cause: the workload's quorum needs all of its replicas, so none may fail."""
 
 
 @frozen
 class UnlimitedDrains:
-    """Several drains evicted all pods, and no PodDisruptionBudget selects the pods."""
+    """A root cause: several drains evicted all of a workload's pods, which no PDB protects."""
 
 
 @frozen
@@ -143,12 +146,12 @@ class Dependency:
 
 @frozen
 class EarlyStop:
-    """Pods that were being deleted stopped serving while they were still endpoints."""
+    """A root cause: terminating pods stopped serving while they were still Service endpoints."""
 
 
 @frozen
 class EarlyStart:
-    """Pods without a probe became endpoints before they listened."""
+    """A root cause: pods without a readiness probe got requests before their port was open."""
 
 
 @frozen
@@ -158,7 +161,7 @@ class PublishedUnready:
 
 @frozen
 class StaleEndpoint:
-    """A pod died without warning, and stayed an endpoint until the cluster noticed."""
+    """A root cause: a pod died suddenly, and stayed a Service endpoint until that was noticed."""
 
 
 @frozen
@@ -185,7 +188,11 @@ class SlowStop:
 
 @frozen
 class NoRoom:
-    """A rollout's new pod cannot be placed until an old pod stops, which the strategy forbids."""
+    """A root cause: a rollout is deadlocked, because there is no room for its new pod.
+
+    The new pod cannot be scheduled until an old pod stops, and the update strategy forbids stopping
+    an old pod first.
+    """
 
 
 @frozen
@@ -233,7 +240,7 @@ class Diagnosis:
         workloads: The workloads behind the subject; the workload that the cause is about comes
             first.
         cause: None unless a chain of recorded events shows a cause.
-        faults: The faults of that chain or, without a chain, the faults at the time of the harm.
+        faults: The faults that led to the cause or, without a cause, those at the time of the harm.
         obstacles: What the cluster reported about the pods that it removed or could not start.
         waits: What the pods waited for during an outage, besides the obstacles.
         crashes: The containers of the workloads that ended by themselves during the harm.

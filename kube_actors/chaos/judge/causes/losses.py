@@ -108,10 +108,10 @@ def _fault_behind(
 def losses_of_all_pods(
     record: Record, workloads: Sequence[str], losses: Sequence[Loss], outage_s: float
 ) -> list[Loss]:
-    """Return the period of downtime of each pod that served before the outage at ``outage_s``.
+    """Return the downtime of each pod of ``workloads`` during an outage in which all were down.
 
-    The list is empty if any of these pods stayed in service, because pod losses then do not explain
-    the outage.
+    Only pods that served before the outage at ``outage_s`` count. The list is empty if any of these
+    pods stayed in service, because pod losses then do not explain the outage.
     """
     # A request that is sent just before a fault may time out during the fault.
     latest_s = outage_s + REQUEST_S
@@ -135,7 +135,10 @@ def is_during(loss: Loss, begin_s: float, end_s: float) -> bool:
 
 
 def _short_since_s(record: Record, workload: str, time_s: float) -> float:
-    """Return since when the workload lacked ready pods at ``time_s``; infinity if it did not."""
+    """Return when the workload's shortage of ready pods at ``time_s`` began.
+
+    Returns infinity if the workload had enough ready pods at that time.
+    """
     since_s, replicas = math.inf, record.application.workloads[workload].replicas
     for at_s, pods in (change for change in record.pods[workload] if change[0] <= time_s):
         since_s = min(since_s, at_s) if count_ready(pods) < replicas else math.inf

@@ -87,7 +87,7 @@ class Obstacle(NamedTuple):
 
     @property
     def key(self) -> str:
-        """A key that obstacles with the same cause share, across pods and runs."""
+        """A key that is equal for two blocked pods with the same cause, even in different runs."""
         return "|".join(name or each.name for each, name in self.blockers) or self.signal.reason
 
     def has(self, *blockers: Blocker) -> bool:
@@ -96,7 +96,7 @@ class Obstacle(NamedTuple):
 
     @property
     def is_intended(self) -> bool:
-        """True if the pod is Pending as expected: a rule ties it to a node, or no node is left."""
+        """True if the pod is expected to be Pending: it is tied to one node, or no node is left."""
         return self.has(*_TIES_TO_NODE) or (self.signal.reason == SCHEDULING and not self.blockers)
 
     @property
@@ -107,7 +107,7 @@ class Obstacle(NamedTuple):
 
 
 def find_obstacles(record: Record, signals: Sequence[Signal]) -> list[Obstacle]:
-    """Return the Events and conditions that show why a pod was removed or started very late."""
+    """Return the Events and pod conditions that show why a pod was removed or started very late."""
     obstacles = []
     for signal in signals:
         text = f"{signal.reason}: {signal.message}"
@@ -168,8 +168,8 @@ def obstacles_in(
 def final_obstacles(name: str, record: Record) -> tuple[Application, list[Obstacle], list[Signal]]:
     """Find what still blocks a workload, or the pods of a Service, at the end of a run.
 
-    Returns the application at that time, the obstacles, and all signals about these pods that last
-    until the end.
+    Returns a snapshot of the application at that time, the Events and pod conditions that name a
+    cause (the obstacles), and all unresolved Events and conditions of these pods.
     """
     app, current = Application.of(record.objects, with_empty=True), pods_by_workload(record.objects)
     pods: dict[str, PodTimeline] = {

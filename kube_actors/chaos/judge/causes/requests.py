@@ -75,7 +75,8 @@ class _Chain:
     """The failed requests of one Service, probe or workload, and when its pods were down.
 
     Attributes:
-        lost: In an outage, the loss of every pod that had served. Empty if any pod still answered.
+        lost: In an outage, the downtime of every pod that had served. Empty if any pod still
+            answered.
     """
 
     def __init__(self, record: Record, subject: str, obstacles: Sequence[Obstacle]) -> None:
@@ -110,7 +111,10 @@ class _Chain:
         return bool(self.lost) and all(loss.by for loss in self.lost)
 
     def diagnose(self, others: Iterable["_Chain"]) -> Diagnosis:
-        """Diagnose the failed requests. A cause is named only if recorded events prove it."""
+        """Diagnose this Service's failed requests; ``others`` are the Services that it may need.
+
+        A root cause is named only if recorded events prove it.
+        """
         cause: Cause | None
         if self.is_taken_by_faults:
             faults = _faults_of(self.lost)
@@ -175,7 +179,7 @@ class _Chain:
         return [each for each in others if is_sole and touched <= set(each.names)]
 
     def _why_some_failed(self) -> tuple[Cause | None, list[Hit]]:
-        """Return the cause of a partial failure and its faults, judging by the pods that were down.
+        """Return why some, but not all, requests failed, and the faults that were responsible.
 
         The cause is None if the downtime of pods does not account for most failed requests.
         """
@@ -217,20 +221,20 @@ class _Chain:
         return any(found.keys() & {"readinessProbe", "startupProbe"} for found in containers)
 
     def _follows_a_start(self) -> bool:
-        """Check whether the failures began when a pod or a container had just been replaced."""
+        """Check whether requests began to fail just when a pod or container was replaced."""
         first_s = self.harm.begin_s
         return any(
             is_during(loss, first_s - _ROUTING_S, first_s + _ROUTING_S) for loss in self._losses
         )
 
     def _faults_at_the_time(self) -> list[Hit]:
-        """Return the faults that were active during the failures, or else the previous fault."""
+        """Return the faults active while requests failed, or else the last earlier fault."""
         earlier = [hit for hit in self._record.hits if hit.begin_s <= self.harm.end_s]
         active = [hit for hit in earlier if hit.end_s >= self.harm.begin_s - LAG_S]
         return active or sorted(earlier, key=lambda hit: hit.end_s)[-1:]
 
     def _with_later_faults(self, faults: Sequence[Hit]) -> tuple[Hit, ...]:
-        """Add the faults that prolonged an outage, and put all faults in order."""
+        """Return ``faults`` and the later faults that prolonged the outage, in order of time."""
 
         def prolongs(hit: Hit) -> bool:
             if hit.begin_s > self.harm.end_s or hit.end_s < self.harm.begin_s - LAG_S:
@@ -242,7 +246,10 @@ class _Chain:
         return tuple(hit for hit in self._record.hits if hit in faults or prolongs(hit))
 
     def _waits(self, faults: Sequence[Hit]) -> tuple[Wait, ...]:
-        """Return, in order, what delayed the pods' return for at least a tenth of the outage."""
+        """Return, in order, what the pods waited for before they could serve again.
+
+        A delay is listed only if it lasted at least a tenth of the outage.
+        """
         step_s = (self.harm.end_s - self.harm.begin_s) / _SAMPLES
         times = (self.harm.begin_s + (index + 0.5) * step_s for index in range(_SAMPLES))
         counts = Counter(self._wait_at(time_s, faults) for time_s in times)
@@ -284,7 +291,7 @@ def _faults_of(losses: Iterable[Loss]) -> list[Hit]:
 
 
 def _one_name_each(chains: Iterable[_Chain]) -> tuple[str, ...]:
-    """Return the names of the failing Services, keeping one of those that share their workloads."""
+    """Return the names of the failing Services; of those with the same workloads, the shortest."""
     names: dict[tuple[str, ...], str] = {}
     for chain in sorted(chains, key=lambda each: len(each.subject)):
         names.setdefault(chain.names, chain.subject.partition(":")[0])
@@ -292,7 +299,7 @@ def _one_name_each(chains: Iterable[_Chain]) -> tuple[str, ...]:
 
 
 def _rings(links: Mapping[str, Sequence[str]], workloads: Sequence[str]) -> Iterator[set[str]]:
-    """Yield the workloads that talk to ``workloads``, breadth-first, as one set per distance."""
+    """Yield the set of workloads that ``workloads`` talk to, then those two hops away, etc."""
     seen, ring = set(workloads), set(workloads)
     while ring := {other for name in ring for other in links.get(name, ())} - seen:
         seen |= ring
@@ -313,14 +320,14 @@ def _leaves_gap(workload: Workload) -> bool:
 
 
 def _hits_every_replica(hit: Hit) -> bool:
-    """Check whether a fault selects all replicas, so that adding a replica cannot help."""
+    """Check whether a fault selects all replicas of a workload, so that more would not help."""
     texts = (*getattr(hit.fault, "targets", ()), *getattr(hit.fault, "peers", ()))
     selectors = [selector for text in texts for selector in parse_selectors(text)]
     return all(s.pattern.startswith("pod/") and not (s.count or s.is_name) for s in selectors)
 
 
 def colocated(record: Record, workload: Workload, hit: Hit, count: int) -> kinds.Colocated | None:
-    """Return the cause "``count`` pods shared the failed node or zone", if the fault hit one.
+    """Return the root cause ``Colocated``: ``count`` pods shared the node or zone that failed.
 
     Returns None if the fault's targets are neither a single node nor nodes of a single zone.
     """

@@ -120,7 +120,7 @@ def _moved_on_s(timeline: PodTimeline, about: str, reason: str, last_s: float) -
 
 
 def _of_states(workload: str, timeline: PodTimeline) -> Iterator[Signal]:
-    """Yield each period in which a pod was unschedulable, or a container could not start."""
+    """Yield each period in which a pod was unschedulable, or its container could not start."""
     waiting: dict[tuple[str, str], Signal] = {}
     for time_s, pods in (*timeline, (math.inf, ())):
         now = {

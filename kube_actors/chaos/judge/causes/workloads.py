@@ -86,7 +86,7 @@ class _WorkloadRun:
         return total_s if total_s >= _SHORT_MIN_S else 0.0
 
     def _lost_margin(self, hit: Hit) -> Iterator[Diagnosis]:
-        """Diagnose a fault that left a ready pod, but broke a quorum or a disruption budget."""
+        """Diagnose a fault that broke a quorum or a PodDisruptionBudget, but left a pod ready."""
         workload, names = self._workload, [self._name]
         count = len(victims(self._record.pods, names, hit))
         if not count or self._time_below_s(names, 1, hit.begin_s):

@@ -106,7 +106,7 @@ def _uncorrelated(details: Fields) -> Fields:
 
 
 def _bytes_per_s(details: Fields) -> float:
-    """Read a rate in the units of tc(8), where ``bps`` stands for bytes."""
+    """Read a Chaos Mesh bandwidth limit, in the units of tc(8): ``bps`` means bytes per second."""
     text = details.take("rate", str)
     if not (found := re.fullmatch(r"([0-9]{1,15}) *([kmgt]?)(bit|bps)", text.strip().lower())):
         raise details.error("rate", f"expected a rate such as 1mbps or 8mbit, got {shown(text)}")

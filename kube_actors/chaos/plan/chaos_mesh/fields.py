@@ -37,7 +37,7 @@ class Fields:
         return f"{self.path}.{name if name.isprintable() else shown(name)}".strip(".")
 
     def error(self, name: str, problem: str) -> Malformed:
-        """Return an error about a field, which names the field's path."""
+        """Return an exception that reports ``problem`` with the full path of the field ``name``."""
         return Malformed(self._below(name), problem)
 
     def warn(self, name: str, problem: str) -> None:
@@ -47,11 +47,11 @@ class Fields:
             self.warnings.append(self.error(name, problem))
 
     def skip(self, *names: str) -> None:
-        """Accept fields that do not affect the faults."""
+        """Mark fields that do not affect the faults as read, so that they cause no error."""
         self._read.update(names)
 
     def take(self, name: str, kind: type, default: Any = None) -> Any:
-        """Return a field of the given type."""
+        """Return the value of the field ``name``, which must be of the type ``kind``."""
         self.skip(name)
         value = self._values[name] if name in self else default
         if value is None:
@@ -63,13 +63,13 @@ class Fields:
         return value
 
     def strings(self, name: str) -> list[str]:
-        """Return an optional list of strings."""
+        """Return the field ``name`` as a list of strings; empty if the field is absent."""
         if not all(isinstance(item, str) for item in self.take(name, list, [])):
             raise self.error(name, "expected a list of strings; put other values in quotes")
         return list(self.take(name, list, []))
 
     def mapping(self, name: str) -> dict[str, str]:
-        """Return an optional mapping of strings."""
+        """Return the optional field ``name`` as a mapping of strings."""
         found = self.take(name, dict, {})
         if not all(isinstance(item, str) for item in (*found, *found.values())):
             raise self.error(name, "expected a mapping of strings; put other values in quotes")
@@ -82,16 +82,16 @@ class Fields:
         return str(value)
 
     def child(self, name: str) -> "Fields":
-        """Return a nested mapping."""
+        """Return a ``Fields`` reader for the nested mapping in the field ``name``."""
         return Fields(self.take(name, dict), self._below(name), self)
 
     def children(self, name: str) -> list["Fields"]:
-        """Return an optional list of mappings."""
+        """Return a ``Fields`` reader for each mapping in the optional list field ``name``."""
         items = enumerate(self.take(name, list, []))
         return [Fields(item, f"{self._below(name)}[{index}]", self) for index, item in items]
 
     def seconds(self, name: str, default: float | None = None, *, signed: bool = False) -> float:
-        """Return a duration, which is written as in Go."""
+        """Return the field ``name``, a Go duration such as ``1m30s``, in seconds."""
         if default is not None and name not in self:
             return default
         text = str(self.take(name, object))
@@ -105,14 +105,17 @@ class Fields:
         return duration_s
 
     def share(self, name: str, default: int | None = None) -> float:
-        """Return a percentage as a number from 0 to 1."""
+        """Return the field ``name``, a percentage, as a number from 0 to 1."""
         text = str(self.take(name, object, default)).removesuffix("%")
         if not re.fullmatch(r"[0-9]{1,3}(\.[0-9]+)?", text) or float(text) > 100:
             raise self.error(name, f"expected a percentage from 0 to 100, got {shown(text)}")
         return float(text) / 100
 
     def finish(self) -> None:
-        """Raise Malformed for the first field, here or in a child, that has not been read."""
+        """Reject unsupported fields: raise Malformed for the first field that was never read.
+
+        The fields of nested mappings are checked too.
+        """
         for name in (name for name in self._values if name not in self._read):
             similar = get_close_matches(name, self._known - {name}, 1)
             remedy = f"did you mean {similar[0]}?" if similar else "remove it"

@@ -23,7 +23,10 @@ _PHASES: Final = ("Pending", "Running", "Succeeded", "Failed", "Unknown")
 
 
 def pod_selector(spec: Fields, namespace: str) -> str:
-    """Return the selector of an experiment's pods; ``namespace`` is the experiment's own."""
+    """Translate a Chaos Mesh experiment's choice of pods into a kube_actors target selector.
+
+    ``namespace`` is the namespace of the experiment object.
+    """
     sample, selector = _sample(spec), spec.child("selector")
     namespaces = _names(selector, "namespaces", selector.strings("namespaces") or [namespace])
     brackets = [_labels(selector), *(f"where {condition}" for condition in _conditions(selector))]

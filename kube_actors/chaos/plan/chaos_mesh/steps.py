@@ -1,4 +1,4 @@
-"""Reads the ``spec`` of an experiment, Schedule or Workflow into a tree of steps."""
+"""Parses the ``spec`` of a Chaos Mesh experiment, Schedule or Workflow into a tree of steps."""
 
 import math
 import re
@@ -45,7 +45,10 @@ def _experiment(kind: str, spec: Fields, namespace: str) -> Experiment:
 
 
 def _field_of(kind: str) -> str:
-    """Return the field that embeds an object of this kind, such as ``dnsChaos``."""
+    """Return the name of the field in which a Schedule or Workflow embeds a Chaos Mesh kind.
+
+    For example, the kind ``DNSChaos`` is embedded as ``dnsChaos``.
+    """
     return re.sub(r"^[A-Z]+(?=Chaos)|^.", lambda found: found[0].lower(), kind)
 
 

@@ -1,4 +1,4 @@
-"""The steps of Chaos Mesh's Schedules and Workflows, and how they unroll into schedule entries."""
+"""The steps of Chaos Mesh's Schedules and Workflows, and their expansion into timed faults."""
 
 import math
 from collections.abc import Callable
@@ -15,7 +15,10 @@ _STEPS_MAX: Final = 10 * ENTRIES_MAX
 
 @frozen
 class Experiment:
-    """Faults that begin together, on the same pods. An experiment without faults is a pause."""
+    """A Chaos Mesh experiment: faults that begin together, on the same pods.
+
+    An experiment without faults only waits for ``duration_s``.
+    """
 
     faults: tuple[Fault, ...]
     duration_s: float
@@ -32,12 +35,12 @@ class Group:
 
 @frozen
 class Recurrence:
-    """A step that repeats.
+    """A step that repeats, as the experiment of a Chaos Mesh Schedule does.
 
     Attributes:
         next_s: Returns the first due time after the given time; infinity if there is none.
-        may_overlap: If false, a run that is due waits for the previous run to end.
-        lateness_s_max: A run that would start later than this is left out.
+        may_overlap: If false, a repetition that is due waits for the previous one to end.
+        lateness_s_max: A repetition that would be more seconds late than this is skipped.
     """
 
     step: "Step"
@@ -61,7 +64,10 @@ class Timeline:
         self._draws, self._steps = count(1), count()
 
     def add(self, step: Step, start_s: float = 0.0, deadline_s: float = math.inf) -> float:
-        """Add the entries of a step, and return when it ends. Raises Malformed."""
+        """Add a step's timed faults to ``self.entries``, and return when the step ends.
+
+        Raises Malformed.
+        """
         self._check_size()
         if start_s >= deadline_s:
             return deadline_s

@@ -1,6 +1,6 @@
-"""Puts the judge's diagnoses into words, with a remedy for each cause. Pure.
+"""Describes the root cause of each outage or other harm, and suggests a fix. Pure.
 
-Nothing here decides on a cause. A harm without a cause is worded as its evidence alone.
+Nothing here decides on a cause. For a harm without a known cause, only the evidence is described.
 """
 
 from kube_actors.chaos.report.causes.sentences import describe_state

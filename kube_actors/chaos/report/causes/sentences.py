@@ -1,4 +1,4 @@
-"""The wording of each kind of cause, of its remedy, and of what pods waited for. Pure."""
+"""The report's sentences for each root cause, for its fix, and for what delayed a pod. Pure."""
 
 import math
 from collections.abc import Collection
@@ -99,7 +99,7 @@ def word_wait(wait: kinds.Wait, workload: Workload) -> str:
 
 
 def describe_state(pod: PodState) -> str:
-    """Complete the sentence "the pod is …"."""
+    """Describe a pod's state in words that complete the sentence "the pod is …"."""
     state = f"in {pod.state}" if pod.state[0].isupper() else pod.state
     return f"{state} ({pod.message})" if pod.message and "BackOff" not in state else state
 
@@ -159,7 +159,7 @@ def _assumption(workload: Workload, scripted: Collection[str]) -> str:
 
 
 def _pace(workload: Workload) -> str:
-    """Quote the fields that set the pace of a workload's rollout."""
+    """Quote the manifest fields that set how many pods a workload's rollout replaces at once."""
     strategy = workload.strategy
     pace = fields(strategy.get("rollingUpdate", {}), "maxSurge", "maxUnavailable")
     return pace or f"type: {strategy.get('type')}"

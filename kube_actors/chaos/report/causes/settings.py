@@ -42,7 +42,7 @@ class _Wording(NamedTuple):
 
 
 class Quotation(NamedTuple):
-    """The description of what blocked a pod.
+    """The report's text on what blocked a pod, with ``advice`` on how to fix that.
 
     ``text`` quotes the Event and the manifest fields involved, and ``settings`` only the fields.
     """

@@ -1,4 +1,4 @@
-"""Turns each diagnosis of a run into a ``Weakness``, which is one row of the verdict. Pure."""
+"""Turns each diagnosed harm of a run into a ``Weakness``, a row of the final table. Pure."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -135,7 +135,10 @@ def _of_requests(result: Result, diagnosis: Diagnosis, harm: kinds.FailedRequest
 
 
 def _count_requests(result: Result, subject: str, harm: kinds.FailedRequests) -> str:
-    """Describe the most frequent failure, with its count and the count of all failures."""
+    """Describe the most frequent error of a Service's failed requests.
+
+    The text has the count of that error, and the count of all failed requests.
+    """
     traffic = result.traffic[subject]
     count = traffic.reasons[harm.reason] or traffic.outage_reasons[harm.reason]
     text = f"{count:,} of {traffic.sent:,} requests {harm.reason}"
@@ -205,7 +208,11 @@ def _subject(result: Result, workload: str) -> str:
 
 
 def _log_lines(result: Result, diagnosis: Diagnosis) -> tuple[tuple[str, str], ...]:
-    """Return the end of the last crash's log, or the first new errors of pods that kept running."""
+    """Return the log lines to quote as evidence for a diagnosis.
+
+    These are the end of the last crashed container's log, or else the first new errors of pods that
+    kept running.
+    """
     if diagnosis.crashes:
         return tuple((diagnosis.crashes[-1].name, line) for line in diagnosis.crashes[-1].lines)
     harm = diagnosis.harm

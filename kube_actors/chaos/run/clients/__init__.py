@@ -1,4 +1,4 @@
-"""The clients whose data is checked: HTTP requests, or the functions of a user's file."""
+"""The test clients that write data and read it back: by HTTP, or with a user's Python file."""
 
 from kube_actors.chaos.run.clients.copies import BrokenClient, open_copies
 from kube_actors.chaos.run.clients.file_client import FileClient

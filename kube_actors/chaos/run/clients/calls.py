@@ -1,4 +1,4 @@
-"""Turns a workload's request into a call of a client file, and its result into an outcome. Pure."""
+"""Maps generated operations to calls of the ``--client`` file, and results to outcomes. Pure."""
 
 import re
 from collections.abc import Callable
@@ -16,7 +16,7 @@ class WrongResult(ValueError):
 
 
 class Opaque(NamedTuple):
-    """A result that JSON cannot carry, represented by its ``repr``."""
+    """A client function's result that JSON cannot carry, represented by its ``repr``."""
 
     text: str
 
@@ -33,7 +33,9 @@ class FileCall(NamedTuple):
 
 
 def call_of(request: Request, functions: Functions) -> FileCall:
-    """Return the call for a request. Raises ValueError if the file has no function for it.
+    """Return the call of the ``--client`` file that performs the operation ``request``.
+
+    Raises ValueError if the file has no function for the operation.
 
     A function of a custom workload is passed ``key``, ``value`` or both, according to its parameter
     names.
@@ -62,7 +64,7 @@ def call_of(request: Request, functions: Functions) -> FileCall:
 
 
 def is_read(request: Request) -> bool:
-    """Check whether a request changes nothing, so that a standby can answer it."""
+    """Check whether an operation only reads, so that a standby replica can answer it."""
     if request.function == "txn":
         return all(step[0] == "r" for step in request.value)
     return request.function == "read"
@@ -72,7 +74,10 @@ _DECIMAL: Final = re.compile(r"\s*-?[0-9]{1,18}\s*")
 
 
 def _number(value: Any, expected: str) -> Any:
-    """Parse a stored value back into the integer that was written. Leave other text unchanged."""
+    """Parse a value that was read from the store back into the integer that was written.
+
+    A string that is not a decimal number is returned unchanged.
+    """
     if isinstance(value, str):
         return int(value) if _DECIMAL.fullmatch(value) else value
     if type(value) is int or (type(value) is float and value.is_integer()):

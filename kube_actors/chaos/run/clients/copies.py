@@ -36,7 +36,7 @@ class BrokenClient(ValueError):
 
 
 class Copy:
-    """A process that runs the client file.
+    """A process that runs the user's ``--client`` file.
 
     If a call hangs, the process is replaced, because the call might otherwise continue later.
     """
@@ -66,7 +66,9 @@ class Copy:
         reload: bool = False,
         address: str = "",
     ) -> dict[str, Any] | Rejection:
-        """Call a function of the file, and return the driver's reply. Raises BrokenClient.
+        """Call a function of the ``--client`` file in its process, and return the process's reply.
+
+        Raises BrokenClient.
 
         If ``address`` has changed, the file is reloaded, and its ``connect`` gets the new address.
         """
@@ -93,7 +95,7 @@ class Copy:
         return reply
 
     async def end(self) -> None:
-        """Kill the process. The next call starts a new process."""
+        """Kill the process that runs the ``--client`` file. The next call starts a new process."""
         if self._process:
             self._scope.cancel()
             await self._ended.wait()
@@ -175,7 +177,10 @@ async def open_copies(
 
 
 def _write_resolver_files(directory: Path, server: str, namespace: str) -> dict[str, str]:
-    """Write DNS resolver files like a pod's. Returns them by the path that each replaces."""
+    """Write DNS resolver files like those of a pod.
+
+    Returns the new files, keyed by the system path that each replaces.
+    """
     searches = (f"{namespace}.svc.cluster.local", "svc.cluster.local", "cluster.local")
     for path, content in (files := resolver_files(server, searches)).items():
         (directory / Path(path).name).write_bytes(content)

@@ -59,7 +59,10 @@ class Copy:
         self._loop.remove_reader(descriptor)
 
     def answer(self, name: str, arguments: list[Any], reload: bool, address: str) -> dict[str, Any]:
-        """Call one of the file's functions, connected to ``address``, and return the reply."""
+        """Call the function ``name`` of the ``--client`` file, and return the reply for the caller.
+
+        ``address`` is the member of the data store that the file must be connected to.
+        """
         try:
             if reload or address != self._address:
                 self._drop()
@@ -173,7 +176,11 @@ class Copy:
 
 
 def _plain(value: Any) -> Any:
-    """Convert a result to JSON data. Raises TypeError if it has no comparable value."""
+    """Convert a client function's result to JSON data.
+
+    Raises TypeError for an object without its own ``__str__`` and ``__eq__``, since its value
+    cannot be compared with other results.
+    """
     if value is None or isinstance(value, (bool, float, str)):
         return value
     if isinstance(value, Integral) or (isinstance(value, Decimal) and value == int(value)):
@@ -199,7 +206,7 @@ def _reply_with(result: Any) -> dict[str, Any]:
 
 
 def main(path: str, interface: str) -> None:
-    """Answer calls until standard input ends."""
+    """Serve calls of the client file's functions, read from standard input until it ends."""
     calls, replies = open(os.dup(0), "rb"), open(os.dup(1), "wb")  # noqa: SIM115
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)

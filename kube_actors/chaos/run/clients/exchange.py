@@ -12,14 +12,17 @@ _BODY_BYTES_MAX: Final = 64 << 20
 
 
 class Exchange:
-    """A request with a value filled in. ``status`` and ``body`` hold what has arrived so far."""
+    """One HTTP request of ``--requests``, with ``$VALUE`` filled in, and its response.
+
+    ``status`` and ``body`` hold as much of the response as has arrived.
+    """
 
     def __init__(self, request: Request, value: str) -> None:
         self._request, self._value = request, value
         self.status, self.body = 0, bytearray()
 
     async def talk(self, stream: ByteStream) -> str:
-        """Send the request. Return "" if the response is complete, or else the reason."""
+        """Send the HTTP request and read the response; return why that failed, or ""."""
         connection = h11.Connection(h11.CLIENT)
         await stream.send(self._encode(connection))
         while len(self.body) <= _BODY_BYTES_MAX:

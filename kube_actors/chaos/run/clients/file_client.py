@@ -15,8 +15,9 @@ from kube_actors.chaos.run.clients.writer import READ_S, WRITE_S, WRITERS
 class FileClient:
     """Calls ``write`` and ``read`` of a client file, in several writer processes and one reader.
 
-    The writers keep their connections. While the writes of a burst hang, extra processes take over
-    the steady load. Otherwise the measured outage would last until those writes time out.
+    The writers keep their connections. Writes are sent both at a steady rate and in bursts. While
+    the writes of a burst hang, extra processes send the steady writes. Otherwise the measured
+    outage would last until those writes time out.
     """
 
     reads_all = True
@@ -55,7 +56,7 @@ class FileClient:
         return {name: why for name, why in unread.items() if name not in self._stores}
 
     async def write(self, value: str) -> Rejection | None:
-        """Write a value, unless too many writes are in flight."""
+        """Write a value once a writer process is free; return a timeout if none becomes free."""
         with anyio.move_on_after(REQUEST_S) as waiting:
             await self._free.acquire()
         if waiting.cancelled_caught:
@@ -66,7 +67,7 @@ class FileClient:
             self._free.release()
 
     async def write_now(self, value: str) -> Rejection | None:
-        """Write a value with the process that has been idle longest, or with a new process."""
+        """Write a value at once, with the longest-idle writer process, or else with a new one."""
         copy = self._idle.popleft() if self._idle else next(self._new)
         self._has_written = True
         try:
@@ -76,7 +77,10 @@ class FileClient:
         return reply if isinstance(reply, Rejection) else None
 
     def replicas(self) -> list[str]:
-        """Return the pods to read with ``read_member``, after "" for the ordinary ``read``."""
+        """Return the pods to read with the client file's ``read_member`` after the faults.
+
+        The list begins with "", which stands for the file's ordinary ``read``.
+        """
         return ["", *self._addresses()]
 
     def _addresses(self) -> dict[str, str]:

@@ -13,17 +13,17 @@ _EXCERPT_CHARACTERS: Final = 120
 
 
 class HttpClient:
-    """Sends the writes and reads of ``--requests`` to the endpoints that a ``Load`` tracks."""
+    """Sends the HTTP writes and reads of the ``--requests`` file to a Service's endpoints."""
 
     def __init__(self, requests: Requests, load: Load) -> None:
         self._requests, self._load = requests, load
         self.reads_all = not requests.read.has_value
 
     async def prepare(self) -> None:
-        """Do nothing: requests need no set-up."""
+        """Do nothing: unlike a ``--client`` file, HTTP requests need no set-up."""
 
     async def find_replicas(self) -> dict[str, Rejection]:
-        """Do nothing: the Service's endpoints already are the replicas."""
+        """Do nothing: there are no replicas to discover besides the Service's endpoints."""
         return {}
 
     async def write(self, value: str) -> Rejection | None:

@@ -1,4 +1,4 @@
-"""Assigns clients to pods, if the client file's ``connect`` takes an address."""
+"""Assigns test clients to the data store's pods, if the client file connects by pod address."""
 
 from collections.abc import Callable, Iterable
 from typing import Final, NamedTuple
@@ -7,7 +7,7 @@ from kube_actors.chaos.plan import Objects, name_of, pods_by_workload
 
 
 class Member(NamedTuple):
-    """A pod, and its IP address."""
+    """A pod of the data store under test, and its IP address."""
 
     pod: str
     address: str
@@ -17,7 +17,7 @@ UNBOUND: Final = Member("", "")
 
 
 class Members:
-    """Looks up the store's pods for each operation, since faults replace pods.
+    """Looks up the data store's current pods for each operation, since faults replace pods.
 
     Attributes:
         stores: The workloads over whose pods the clients are spread.
@@ -40,6 +40,9 @@ class Members:
         return sorted(member for member in found if member.address)
 
     def of_client(self, number: int) -> Member:
-        """Return the pod that a client connects to, or ``UNBOUND``. Clients are numbered from 1."""
+        """Return the data store pod that client ``number``, counted from 1, connects to.
+
+        Returns ``UNBOUND`` if no pod of the store is known and running.
+        """
         members = self.of_workloads(self.stores) if self.stores else []
         return members[(number - 1) % len(members)] if members else UNBOUND

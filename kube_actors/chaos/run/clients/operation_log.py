@@ -1,4 +1,4 @@
-"""Generates the operations of a client workload, and records their history. It does no I/O."""
+"""Generates client operations (register, lock, queue, …) and records their history. No I/O."""
 
 from collections.abc import Sequence
 from itertools import count
@@ -45,12 +45,15 @@ class OperationLog:
 
     @property
     def functions(self) -> Sequence[str]:
-        """The operation types that must each succeed at least once."""
+        """The operation types that must each succeed at least once for the test to be valid."""
         return self._workload.functions
 
     @property
     def drains(self) -> bool:
-        """True if a final read removes what it returns, and is repeated until it returns None."""
+        """True if the reads after the faults consume the data, as a dequeue does.
+
+        Such a read is repeated until it returns None.
+        """
         return self._workload.drains
 
     def next_request(self, client: int) -> Request:
@@ -69,8 +72,8 @@ class OperationLog:
         """Check whether a request is a dequeue that should be skipped, because it may hide a loss.
 
         Each dequeue with an unknown outcome excuses one lost element. So a client dequeues only if
-        its last operation was answered. During faults, only client 1 dequeues, until its first
-        unknown outcome.
+        its last operation was answered. During faults, only client 1 dequeues, and it stops after
+        its first unknown outcome.
         """
         if self._class is not WORKLOADS["queue"] or request.function != "dequeue":
             return False
@@ -92,7 +95,10 @@ class OperationLog:
         return []
 
     def retire_registers(self) -> None:
-        """Switch all registers but one to new keys, so no later write can hide a lost write."""
+        """Move the clients to new register keys, so that no later write can hide a lost write.
+
+        One register keeps its key.
+        """
         if self._class.generate is _REGISTERS:
             self._move_keys(KEYS - 1)
 
@@ -101,7 +107,7 @@ class OperationLog:
         self._workload.mix = evolve(mix, first_key=mix.first_key + count)
 
     def add_lock(self) -> int | None:
-        """Replace the oldest key of a lock workload by a new key, and return the new key.
+        """In a test of locks, replace the oldest lock's key by a new key, and return the new key.
 
         An older lock may be stuck after a failover, if its release did not reach the new primary.
         """
@@ -115,7 +121,7 @@ class OperationLog:
         return self._workload.held_by(client) if isinstance(self._workload, LockWorkload) else None
 
     def invoke(self, client: int, member: str, request: Request, now_s: float, final: bool) -> int:
-        """Add an operation with an unknown outcome, and return its number."""
+        """Record the start of an operation, whose outcome is not yet known; return its number."""
         value = (request.expected, request.value) if request.function == "cas" else request.value
         call = client, member, request.function, request.key, value
         position = next(self._positions)
@@ -145,7 +151,7 @@ class OperationLog:
     def begin_final_round(self, count: int) -> None:
         """Start a round of ``count`` reads that check the data after the faults.
 
-        The reads of earlier rounds lose their ``final`` mark.
+        The reads of earlier rounds become ordinary reads: they lose their ``final`` mark.
         """
         self._final_count = count
         self.operations = [
@@ -153,7 +159,7 @@ class OperationLog:
         ]
 
     def history(self, subject: str, origin_s: float) -> OperationHistory:
-        """Return the current run's history, in seconds since ``origin_s``."""
+        """Return the current run's client operations, with times in seconds since ``origin_s``."""
 
         def shifted(operations: Sequence[Operation]) -> tuple[Operation, ...]:
             return tuple(
@@ -168,9 +174,9 @@ class OperationLog:
     def carry_over(self) -> None:
         """Start the next run's history, keeping only the operations that its checker needs.
 
-        Workloads with keys move to new keys and keep nothing. Unique IDs are kept, since new IDs
-        must differ from them. Enqueues are kept, since an old element may still be delivered. A
-        custom workload keeps its whole history.
+        Client workloads that use keys switch to new keys, and keep no operations. Unique IDs are
+        kept, since new IDs must differ from them. Enqueues are kept, since an old element may still
+        be delivered. A custom workload keeps its whole history.
         """
         self.begin_final_round(0)
         done, self.operations = self.operations, []
@@ -187,7 +193,7 @@ class OperationLog:
 
 
 def _guarded(function: Any, *arguments: object) -> Any:
-    """Call a workload's method, and turn an error in the user's code into ValueError."""
+    """Call a method of the operation generator, raising ValueError if the user's code fails."""
     try:
         return function(*arguments)
     except USER_ERRORS as error:

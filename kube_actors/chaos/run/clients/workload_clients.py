@@ -34,7 +34,10 @@ _NO_MEMBER: Final = Rejection("found no pod with an address")
 
 @define(eq=False)
 class _Client:
-    """A client process, with one operation at a time. ``member`` is the pod that it last used."""
+    """A client process, which runs one operation at a time.
+
+    ``member`` is the data store pod that the client last used.
+    """
 
     number: int
     copy: Copy
@@ -52,7 +55,8 @@ class WorkloadClients:
 
     Attributes:
         subject: The Service or workload that gets the operations.
-        unread: The workloads of which no pod answered a bound client, with the reasons.
+        unread: The workloads of which no pod answered a client connected to its address, with the
+            reasons.
     """
 
     def __init__(
@@ -88,7 +92,10 @@ class WorkloadClients:
     # -- the start
 
     async def begin(self, timeout_s: float) -> NoFirstResponse | None:
-        """Call ``setup``, find the members, and send bursts until each function has succeeded.
+        """Prepare the clients before any fault, and check that each of their functions works.
+
+        This calls the client file's ``setup``, finds the data store's pods, and sends bursts of
+        operations until each function has succeeded.
 
         Returns the call that did not succeed within ``timeout_s``, if any.
         """
@@ -115,7 +122,11 @@ class WorkloadClients:
             await anyio.sleep(POLL_S)
 
     async def _set_up(self) -> Rejection | None:
-        """Call ``setup`` once. With member addresses, try each pod: only a primary may accept."""
+        """Call the client file's ``setup`` once.
+
+        If the file connects by pod address, try each pod, because perhaps only the primary accepts
+        the call.
+        """
         pods, rejection = self._members.of_workloads(self._members.workloads()), _NO_MEMBER
         for _, address in pods if self._file.takes_address else [UNBOUND]:
             reply = await self._clients[0].copy.call("setup", (), START_S, address=address)
@@ -164,7 +175,9 @@ class WorkloadClients:
     # -- the load
 
     async def write(self) -> str:
-        """Make one update, as a request of the load. Return why it was not answered, or "".
+        """Send one update to the data store, as part of the steady load.
+
+        Returns why the update was not answered, or "".
 
         After a quick failure at one member, the other members are tried, as a client with a list of
         servers does. While the regular clients hang in a burst, further clients take over.
@@ -172,7 +185,10 @@ class WorkloadClients:
         return await self._update(set())
 
     async def _update(self, refusing: set[str]) -> str:
-        """Send an update to a member not in ``refusing``, and add each member that refuses."""
+        """Send an update to a data store member that is not in ``refusing``.
+
+        Each member that refuses the update is added to ``refusing``.
+        """
         if self._bursts:
             # The clients of a burst may block each other on locks, which must not count as an
             # outage.
@@ -198,7 +214,7 @@ class WorkloadClients:
             self._steps -= 1
 
     def _free_client(self, tried: set[str]) -> _Client | None:
-        """Return the next idle client whose member is not in ``tried``."""
+        """Return the next idle client that is not connected to one of the pods in ``tried``."""
         self._turn += 1
         first = self._turn % len(self._clients)
         in_turn = (*self._clients[first:], *self._clients[:first])
@@ -206,7 +222,7 @@ class WorkloadClients:
         return next((each for each in free if self._member_of(each).pod not in tried), None)
 
     async def burst(self) -> None:
-        """Send updates back to back, so that the packet counts reveal the primary.
+        """Send updates back to back, so that the primary stands out by its count of packets.
 
         A standby gets only one update, or its refusals would make it look like the busiest member.
         """
@@ -232,7 +248,10 @@ class WorkloadClients:
         self._log.retire_registers()
 
     async def _answering_members(self) -> set[str]:
-        """Send a burst, and return the members that answered; "" stands for unbound clients."""
+        """Send a burst of operations, and return the data store members that answered.
+
+        "" stands for the clients that are not connected to a particular member.
+        """
         answering: set[str] = set()
 
         async def take_turns(client: _Client, was_finishing: bool) -> None:
@@ -295,7 +314,10 @@ class WorkloadClients:
     async def _operate(
         self, client: _Client, request: Request, member: Member, *, final: bool = False
     ) -> Answer:
-        """Call the client file's function for a request, and log it. Raises BrokenClient."""
+        """Perform an operation with the client file, and add it to the history.
+
+        Raises BrokenClient.
+        """
         client.member, address = member
         if self._file.takes_address and not address:
             client.rejection = _NO_MEMBER
@@ -346,10 +368,10 @@ class WorkloadClients:
 
         The steady load ends, and bursts of operations test the members.
 
-        An old primary may go on for a while, so a last burst follows after the file's ``WATCH``,
-        and only then are the kept locks released. Returns a member that does not answer within
-        ``timeout_s``, and why. Members in ``damaged`` need not answer; that set may grow during the
-        call.
+        A deposed primary may keep accepting writes for a while, so a last burst follows after the
+        client file's ``WATCH`` time. The locks that clients held through the faults are released
+        only after that burst. Returns a member that does not answer within ``timeout_s``, and why.
+        Members in ``damaged`` need not answer; that set may grow during the call.
         """
         self._is_finishing, self._key_to_keep = True, None
         while idle := next((client.idle for client in self._clients if client.idle), None):
@@ -377,7 +399,7 @@ class WorkloadClients:
                 return client.member or self.subject, client.rejection or _NO_MEMBER
 
     async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> None:
-        """Read the data back after the faults, in rounds, until it is conclusive or time is up."""
+        """After the faults, reread the data until the result is conclusive or time is up."""
         deadline_s = anyio.current_time() + timeout_s
         while requests := self._log.final_reads():
             readers = self._final_readers()
@@ -395,7 +417,11 @@ class WorkloadClients:
                 await self._answering_members()
 
     def _final_readers(self) -> list[_Client]:
-        """Return one client per member that has answered since the recovery, including standbys."""
+        """Return the clients that read the data back after the faults.
+
+        There is one client for each data store member that has answered since the recovery,
+        including standbys.
+        """
         if self._log.drains:
             # Any client may have prefetched elements. Skip failing clients: a failed dequeue
             # excuses a loss.
@@ -414,6 +440,6 @@ class WorkloadClients:
         return self._log.history(self.subject, origin_s)
 
     def carry_over(self) -> None:
-        """Begin the history of the next run."""
+        """Start a new history of operations, for the next run on the same application."""
         self._is_finishing = False
         self._log.carry_over()

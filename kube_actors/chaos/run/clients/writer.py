@@ -1,4 +1,4 @@
-"""Writes unique values with a client, and reads them during the faults and after them."""
+"""Writes unique values to the application, and reads them back during and after the faults."""
 
 import re
 from collections import Counter
@@ -41,7 +41,9 @@ _EARLIER_WRITES: Final = 20
 
 
 class StoreClient(Protocol):
-    """The interface for writing to and reading from the application; failures are ``Rejection``.
+    """The interface of a client that writes values to the application and reads them back.
+
+    A failed call returns a ``Rejection``.
 
     Attributes:
         reads_all: False if a read must name the values that it looks for.
@@ -53,16 +55,19 @@ class StoreClient(Protocol):
         """Do the set-up that must precede the first write. This is repeated until it succeeds."""
 
     async def find_replicas(self) -> dict[str, Rejection]:
-        """Find more pods to read from. Returns why each other workload could not be read."""
+        """Discover the pods that can be read one by one.
+
+        Returns the workloads whose pods could not be read, each with the reason.
+        """
 
     async def write(self, value: str) -> Rejection | None:
-        """Write a value once."""
+        """Write a value to the application, without retrying."""
 
     async def write_now(self, value: str) -> Rejection | None:
-        """Write a value once, without waiting for other writes."""
+        """Write a value without retrying, and without waiting for other writes to finish."""
 
     def replicas(self) -> list[str]:
-        """Return the pods to read from at the end; "" stands for an ordinary read."""
+        """Return the pods to read from after the faults; "" means a read from no particular pod."""
 
     async def read(self, replica: str, values: Sequence[str], *, anew: bool) -> bytes | Rejection:
         """Return a response with all stored values, or with those among ``values``.
@@ -102,7 +107,7 @@ class Writer:
         """Interns the values and results of reads, which mostly repeat, to save memory."""
 
     async def write(self) -> str:
-        """Write a new value. Return "" if the write was acknowledged, or else the reason."""
+        """Write a new unique value. Return "" if the write was acknowledged, or else the error."""
         rejection = await self._write()
         return rejection.reason if rejection else ""
 
@@ -152,7 +157,7 @@ class Writer:
         return None
 
     async def burst(self, count: int = _BURST_WRITES) -> None:
-        """Write values back to back, so that the packet counts reveal the primary."""
+        """Write values back to back, so that the primary stands out by its count of packets."""
         for _ in range(count):
             # A standby's refusal is quick, and the next write may reach the primary.
             if await self.write() in UNANSWERED:
@@ -176,7 +181,7 @@ class Writer:
                 tasks.start_soon(write_some)
 
     def restart_clock(self) -> None:
-        """Shift the recorded times, because the run's clock is about to restart from zero."""
+        """Shift the times of the recorded writes and reads, as the run's clock restarts from 0."""
         origin_s = self._now_s()
         for value, write in self._writes.items():
             self._writes[value] = write._replace(sent_s=write.sent_s - origin_s)
@@ -185,8 +190,8 @@ class Writer:
     async def _await_first_write(self, deadline_s: float) -> Rejection | None:
         """Before the faults, wait until a read returns the latest write.
 
-        A worker pod may be ready before it processes any write. If the write stays missing, the
-        final reads report it.
+        A pod that applies writes in the background may be ready before it has applied any. If the
+        write stays missing, the final reads report it.
         """
         value = next(reversed(self._writes))
         while True:
@@ -202,7 +207,7 @@ class Writer:
             await anyio.sleep(1)
 
     async def _await_replicas(self) -> None:
-        """Wait until each replica serves a read, so that no slow replica is taken for a standby."""
+        """Wait until each replica serves a read, so no slow replica is mistaken for a standby."""
         deadline_s, value = anyio.current_time() + LAG_S, next(reversed(self._writes))
         while True:
             self.unread = await self._client.find_replicas()
@@ -238,7 +243,10 @@ class Writer:
                 pause_s = min(max(POLL_S, took_s / _READING_SHARE), READ_S)
 
     async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> WriteHistory:
-        """Read all replicas in rounds, until ``reads_left_s`` returns 0 or the timeout expires."""
+        """After the faults, read all replicas repeatedly until the result is final or time is up.
+
+        ``reads_left_s`` returns 0 when the result is final.
+        """
         self._is_reading_back = True
         async with self._reading:
             self._watching.cancel()
