@@ -1,8 +1,9 @@
 """Portable access to the operating system and to the Python process in which a cluster runs.
 
-Calls that differ between Linux, macOS and Windows have one portable form here, and descriptors that
-are registered here are closed in a forked child. ``time_skipping`` lets processes skip their idle
-time. This package imports no other package of the project.
+Calls that differ between Linux, macOS and Windows have one portable form here, and file descriptors
+that are given to ``close_on_fork`` are closed in a forked child. ``time_skipping`` advances the
+clock whenever all traced processes are waiting. This package imports no other package of the
+project.
 
 The package covers file syncs, file locks, resource limits and the exit codes of child processes. It
 also has the init process of ``kube-actors run``, which redirects a command's connections to pods.

@@ -1,4 +1,4 @@
-"""Starts child processes whose results do not depend on this process's signal handling.
+"""Starts child processes, and gets their exit codes however this process handles signals.
 
 If SIGCHLD is ignored, or other code calls ``waitpid(-1)``, a child's exit status is gone before we
 ask, and ``subprocess`` then reports 0. Ignored and blocked signals are also inherited across exec.
@@ -59,7 +59,7 @@ class ReportingCommand:
         self.argv = [*shell, *argv] if self.has_shell else argv
 
     def result(self, returncode: int, stdout: bytes) -> tuple[int, bytes]:
-        """Extract the command's own exit code and output from the result of running ``argv``."""
+        """Extract the wrapped command's exit code and output from those of the wrapper shell."""
         if not self.has_shell:
             return returncode, stdout
         output, mark, rest = stdout.rpartition(_MARK.encode())

@@ -12,7 +12,7 @@ from typing import Any
 
 
 def _fresh_time_module() -> Any:
-    """Instantiate ``time`` again: the imported module may have been patched already."""
+    """Return a new instance of the ``time`` module, since tests may have patched the usual one."""
     if (spec := BuiltinImporter.find_spec("time")) is None:
         return time
     module = module_from_spec(spec)

@@ -31,7 +31,8 @@ def init_command(
     """Return the command line that runs ``command`` as a child of this script.
 
     ``signals`` is the descriptor of a pipe, in which each byte is a signal to forward. ``holder``
-    and ``routes`` are for ``redirect.Supervisor``. The script must inherit both descriptors.
+    (also a descriptor) and ``routes`` are passed to ``redirect.Supervisor``, which redirects the
+    command's connections to pods. The script must inherit ``signals`` and ``holder``.
     """
     return [sys.executable, "-I", "-S", __file__, json.dumps([signals, holder, routes]), *command]
 

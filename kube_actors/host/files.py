@@ -1,4 +1,4 @@
-"""Portable positional I/O and durability. Every function raises OSError."""
+"""Portable file I/O at given offsets, and syncing to disk. Every function may raise OSError."""
 
 import errno
 import os

@@ -1,7 +1,8 @@
 """Fork safety: a child process keeps none of a cluster's ports, connections and locks.
 
-A child inherits every descriptor but only the forking thread. An unused copy of a descriptor would
-keep a port bound, a connection open or a directory locked after the parent has closed its own.
+A forked child inherits every descriptor but only the forking thread. An unused copy of a descriptor
+would keep a port bound, a connection open or a directory locked after the parent has closed its
+own.
 """
 
 import ctypes
@@ -54,7 +55,7 @@ def keep_on_fork(owner: object) -> None:
 
 
 def close_descriptor(descriptor: int) -> None:
-    """Close a descriptor that may have been given to ``close_on_fork``."""
+    """Close a file descriptor, and undo its registration with ``close_on_fork``, if any."""
     _descriptors.discard(descriptor)
     os.close(descriptor)
 

@@ -1,4 +1,4 @@
-"""Listening sockets that other code in this process owns, such as the host's web server."""
+"""Finds listening sockets that other code in this process owns, such as an application's server."""
 
 import os
 import socket

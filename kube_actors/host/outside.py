@@ -1,4 +1,4 @@
-"""Starts programs as the real user, although this process has entered a user namespace.
+"""Starts programs outside the user namespace that this process has entered, as the real user.
 
 Inside the namespace, Podman would believe that it runs as root, and sudo and keyrings would not
 work. So an agent process, forked before entering the namespace, stays outside and starts programs
@@ -23,7 +23,7 @@ _agents: Final[list[socket.socket]] = []
 
 
 class Child(Protocol):
-    """A running program. Used as a context manager, it waits for the program's exit."""
+    """A program that ``start_outside`` started. Leaving its ``with`` block waits for its exit."""
 
     def __enter__(self) -> Self: ...
 
@@ -81,14 +81,17 @@ def start_outside(
 
 
 def use_agent(channel: socket.socket) -> None:
-    """Start programs through the helper process at ``channel``, from now on and in forks too."""
+    """Make ``start_outside`` send its requests over ``channel``, also in forked children.
+
+    At the other end is the helper process that has stayed outside the user namespace.
+    """
     _agents[:] = [channel]
 
 
 def serve(channel: socket.socket) -> NoReturn:
-    """Run the helper process: start programs on request until the channel closes.
+    """Start programs outside the user namespace, on request, until ``channel`` closes.
 
-    All signals are blocked in that process.
+    This is the main loop of a helper process, in which all signals are blocked.
     """
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
@@ -106,7 +109,7 @@ def serve(channel: socket.socket) -> NoReturn:
 
 
 def _supervise(received: list[int], mask: set[int | signal.Signals]) -> None:
-    """Run one program, kill it on request, and report its end."""
+    """Run one requested program, kill it if the requester asks, and send back its exit code."""
     link, file, *given = received
     argv, env, directory, places = marshal.loads(os.pread(file, os.fstat(file).st_size, 0))
     os.chdir(directory)

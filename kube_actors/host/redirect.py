@@ -94,7 +94,7 @@ def install_filter() -> int:
 
 
 class Supervisor:
-    """Answers the ``connect`` calls that ``install_filter`` suspends.
+    """Handles ``connect`` calls that ``install_filter`` suspends, and redirects those to pods.
 
     ``routes`` maps CIDRs to numbers of namespaces, and ``holder`` is a channel to the process that
     creates sockets in them. Both come from ``ClusterNetwork``.
@@ -107,7 +107,7 @@ class Supervisor:
             self._host_namespace = _namespace_of(probe)
 
     def run(self) -> None:
-        """Answer ``connect`` calls until every process with the filter has exited."""
+        """Answer ``connect`` calls until all processes under the seccomp filter have exited."""
         poller = select.poll()
         poller.register(self._listener, select.POLLIN)
         while poller.poll()[0][1] & select.POLLIN:
@@ -197,10 +197,11 @@ def _copy_options(old: socket.socket, new: socket.socket) -> None:
 
 
 def redirect_this_thread(holder: socket.socket, routes: Mapping[str, int]) -> None:
-    """Redirect the connections of the calling thread and of its future threads and processes.
+    """Redirect this thread's connections to the addresses in ``routes`` into network namespaces.
 
-    The supervisor is a child process, which exits after all the redirected processes. It cannot be
-    a thread, because C code may call ``connect`` while it holds the GIL. Raises OSError.
+    Threads and processes that this thread starts later are redirected too. A child process, the
+    supervisor, does the redirecting, and exits after all the redirected processes. The supervisor
+    cannot be a thread, because C code may call ``connect`` while it holds the GIL. Raises OSError.
     """
     ours, theirs = socket.socketpair()
     with ours, theirs:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 
 def resolver_files(server: str, searches: Sequence[str]) -> dict[str, bytes]:
-    """Return the content of each resolver file, keyed by the path to mount it over."""
+    """Return the content of each name resolution file, keyed by the path to mount it over."""
     resolv_conf = f"nameserver {server}\nsearch {' '.join(searches)}\noptions ndots:5\n"
     files = {"/etc/resolv.conf": resolv_conf.encode()}
     # The machine's own configuration may send lookups to a local daemon instead.

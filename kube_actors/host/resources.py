@@ -32,7 +32,10 @@ def peak_memory_bytes() -> int:
 
 
 def is_readable(descriptor: int, timeout_s: float = 0) -> bool:
-    """Wait until a descriptor has data, or its peer or process has ended; False on a timeout."""
+    """Wait until a descriptor is readable, and return False on a timeout.
+
+    A descriptor is also readable once its peer has closed it, or the process behind it has ended.
+    """
     if not hasattr(select, "poll"):
         return bool(select.select([descriptor], [], [], timeout_s)[0])
     poller = select.poll()  # Unlike ``select``, ``poll`` accepts descriptors above 1023.
@@ -41,7 +44,7 @@ def is_readable(descriptor: int, timeout_s: float = 0) -> bool:
 
 
 def blocking_socket_pair(kind: int = socket.SOCK_STREAM) -> tuple[socket.socket, socket.socket]:
-    """Create a channel to a helper process, whatever ``socket.setdefaulttimeout`` has set."""
+    """Create a pair of blocking sockets, whatever ``socket.setdefaulttimeout`` has set."""
     pair = socket.socketpair(type=kind)
     for end in pair:
         end.setblocking(True)

@@ -1,4 +1,4 @@
-"""The user and group IDs that this process may use: all, subordinate IDs, or only its own."""
+"""Finds which user and group IDs this process may use: all, subordinate IDs, or only its own."""
 
 import os
 import shutil
@@ -28,7 +28,7 @@ def is_real_root() -> bool:
 
 
 def has_other_ids() -> bool:
-    """Check whether this process can give files and processes to other users."""
+    """Check whether this process can ``chown`` files to other users, and run processes as them."""
     return _is_root() and sum(count for _, count in mapped_ranges()) > 1
 
 
@@ -82,7 +82,7 @@ def _without(whole: Range, taken: list[Range]) -> list[Range]:
 
 
 def granted_ranges(kind: str) -> list[Range]:
-    """Return the subordinate "uid" or "gid" values of this user, also from a directory service."""
+    """Return this user's subordinate "uid" or "gid" ranges, including a directory service's."""
     name, text = user_name(), ""
     with suppress(OSError):
         text = Path(f"/etc/sub{kind}").read_text(errors="replace")
@@ -104,7 +104,10 @@ def mapping_command() -> str:
 
 
 def login_group() -> str | None:
-    """Return the user's primary group if the process has another group, as after ``newgrp``."""
+    """Return the name of the user's primary group, if this process runs under a different group.
+
+    That happens after ``newgrp``. Otherwise the result is None.
+    """
     import grp
     import pwd
 

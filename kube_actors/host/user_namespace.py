@@ -1,8 +1,8 @@
 """Moves a command's process into a user namespace with subordinate IDs, as rootless Podman does.
 
-The whole process enters the namespace, because the tracer of skipped time must be in the pods'
-namespace, and cannot trace a process outside its own namespace. So this module is for CLI commands,
-and never for an embedded cluster.
+The whole process enters the namespace, because the ptrace tracer that skips idle time must be in
+the pods' namespace, and cannot trace a process outside it. Only a CLI command may change its whole
+process like that, so a cluster that is embedded in another program never uses this module.
 """
 
 import atexit
@@ -73,7 +73,10 @@ def enter_user_namespace(clean_up: Callable[[], object]) -> str:
 
 
 def as_real_user(argv: Sequence[str]) -> list[str]:
-    """Wrap a command that must stay in the user namespace, so that it sees the user's own IDs."""
+    """Wrap a command so that it sees the user's real UID and GID instead of root.
+
+    This is for a command that must stay inside the user namespace that this process has entered.
+    """
     if not _real_ids:
         return list(argv)
     maps = (f"{number} 0 1" for number in _real_ids)
@@ -81,7 +84,10 @@ def as_real_user(argv: Sequence[str]) -> list[str]:
 
 
 class NamespaceRoot(NamedTuple):
-    """A command prefix that makes a program root of a user namespace, and that root's host IDs."""
+    """A command prefix that runs a program as root of a user namespace.
+
+    ``uid`` and ``gid`` are the IDs that this root user has on the host.
+    """
 
     words: tuple[str, ...]
     uid: int
@@ -89,11 +95,12 @@ class NamespaceRoot(NamedTuple):
 
 
 def as_namespace_root() -> NamespaceRoot | None:
-    """Return a command prefix that gives a program its own mounts, without set-user-ID helpers.
+    """Return a command prefix that runs a program as namespace root, in a new mount namespace.
 
-    The prefix is for ``start_outside``. If this process is already root of a user namespace, that
-    namespace is used with its subordinate IDs; a new namespace has none. Returns None for the
-    machine's root user, and if ``unshare`` is not installed.
+    The prefix is for ``start_outside``, and needs no set-user-ID helper. If this process is already
+    root of a user namespace, that namespace is used with its subordinate IDs; otherwise a new user
+    namespace is made, which has no subordinate IDs. Returns None for the machine's root user, and
+    if ``unshare`` is not installed.
     """
     uid, gid = _real_ids or (os.geteuid(), os.getegid())
     words: tuple[str, ...] = ("unshare", "--mount", "--map-root-user")
@@ -109,7 +116,7 @@ def _outer_id(kind: str) -> int:
 
 
 def _keep_only(kept: int) -> None:
-    """Release every descriptor except ``kept``, so that no pipe's reader waits for this process."""
+    """Close every descriptor except ``kept``, so that this process keeps no inherited pipe open."""
     null = os.open(os.devnull, os.O_RDWR)
     for descriptor in map(int, os.listdir("/proc/self/fd")):
         if descriptor not in (kept, null):

@@ -1,6 +1,6 @@
 """Detects two mistakes in a protocol: handlers that never return, and state shared by nodes.
 
-Each check surrounds a whole run or search, and costs nothing per step.
+Each check wraps a whole run or search, and costs nothing per step.
 """
 
 import linecache
@@ -41,12 +41,12 @@ _UNSET: Final = _Unset.VALUE
 
 
 class _Interrupt(BaseException):
-    """Interrupts a handler, even if the handler catches ``Exception`` in its loop."""
+    """Raised inside a stuck protocol handler to end it; ``except Exception`` does not catch it."""
 
 
 @contextmanager
 def handler_watchdog(node: type[Node]) -> Iterator[None]:
-    """Raise LabError if a method or an invariant of a protocol does not return inside the block.
+    """Within the block, raise LabError if a protocol's method or invariant never returns.
 
     It needs a CPU timer, so it does nothing on Windows or outside the main thread.
     """
@@ -117,7 +117,7 @@ class _Variable(NamedTuple):
                 delattr(self.owner, self.name)
 
     def describe(self, node: type[Node]) -> str:
-        """Say where the variable is defined, and that handlers change it."""
+        """Return text for an error: where the variable is defined, and that handlers change it."""
         owner, name = self
         if not isinstance(owner, type):
             location = _locate_assignment(owner.__globals__.get("__file__", "?"), name)
@@ -134,8 +134,9 @@ class _Variable(NamedTuple):
 class SharedState:
     """The initial values of a protocol's globals, class attributes and default arguments.
 
-    A cache or a counter in such a variable is harmless. To distinguish it from state that nodes
-    share, repeat the run with a ``reset`` after each handler, and compare the effects.
+    A cache or a counter in such a variable is harmless. State that the nodes share through it is a
+    bug. To tell the two apart, repeat the run with a ``reset`` after each handler, and compare the
+    handlers' effects in the two runs.
     """
 
     def __init__(self, node: type[Node]) -> None:
@@ -145,7 +146,7 @@ class SharedState:
         self._resets: dict[_Variable, object] = {}
 
     def changed(self) -> list[_Variable]:
-        """Return the variables that no longer have their initial value."""
+        """Return the protocol's global and class variables whose values have changed."""
         return [
             variable
             for variable in dict.fromkeys([*self._first, *_variables(self._node)])
@@ -156,9 +157,10 @@ class SharedState:
     def isolated(self, *, from_start: bool = False) -> Iterator[str]:
         """Within the block, reset the global and class variables that handlers have changed.
 
-        Yields an error message that names these variables, or "" if there are none. Unless
-        ``from_start`` is set, a small value stays as it is now, so that a constant which
-        ``on_start`` computes is still there. A large value, such as a log, is too slow to copy.
+        Yields an error message that names these variables, or "" if there are none. With
+        ``from_start``, each variable is reset to its initial value. Otherwise a small value is
+        reset to what it is now, which preserves a constant that ``on_start`` has computed. A large
+        value, such as a log, is too slow to copy, and is reset to its initial value.
         """
         current = {variable: variable.get() for variable in self.changed()}
         self._resets = _copy_values(current) if not from_start else {}
@@ -194,7 +196,10 @@ def _methods(owner: type) -> Iterator[FunctionType]:
 
 
 def _variables(node: type[Node]) -> Iterator[_Variable]:
-    """Yield the variables of a protocol's modules, their classes, and the protocol's bases."""
+    """Yield the global and class variables through which a protocol's nodes could share state.
+
+    They come from the protocol's modules, the classes in those modules, and its base classes.
+    """
     owners = list(node.__mro__[:-1])
     modules = {id(method.__globals__): method for method in _methods(node)}
     for method in modules.values():

@@ -32,7 +32,7 @@ class PeerMessage:
 
 @message("lab.peer_outcome")
 class PeerOutcome:
-    """A node's reply to, or rejection of, a request whose client waits at another node."""
+    """A node's reply or rejection, sent to the peer node to which the client is connected."""
 
     request: int
     value: bool | int | None
@@ -67,7 +67,7 @@ class Rejected(ActorError):
 
 
 class NodeActor(NodeDriver):
-    """Runs a node between its peers' actors, its clients and its data directory."""
+    """The actor that connects a protocol node to its peers, its clients and its data directory."""
 
     def __init__(self, actor: Actor, node: Node, disk: Disk, recovered: Recovered) -> None:
         super().__init__(actor, node)
@@ -103,11 +103,11 @@ class NodeActor(NodeDriver):
         await self._disk.save(None, entries)
 
     def reply(self, request_id: int, value: Any) -> None:
-        """Send a reply to a client, through the node at which the client waits."""
+        """Send a reply to a client, through the node to which the client sent its request."""
         self._complete(PeerOutcome(request_id, value, is_rejected=False))
 
     def reject(self, request_id: int) -> None:
-        """Reject a client's request, through the node at which the client waits."""
+        """Reject a client's request, through the node to which the client sent it."""
         self._complete(PeerOutcome(request_id, None, is_rejected=True))
 
     def _complete(self, outcome: PeerOutcome) -> None:

@@ -37,7 +37,10 @@ def find_parents(top: Path = CGROUP_ROOT) -> tuple[Path, ...]:
 
 
 def _can_delegate(top: Path) -> bool:
-    """Check whether the cgroup v2 root can delegate controllers; a container's must be empty."""
+    """Check whether the cgroup v2 root ``top`` can enable controllers for its child cgroups.
+
+    In a container, that requires the root cgroup to have no processes.
+    """
     if not has_controllers(top / "cgroup.controllers"):
         return False
     return not (top / "cgroup.type").exists() or not (top / "cgroup.procs").read_text()

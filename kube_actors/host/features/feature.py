@@ -27,7 +27,7 @@ class Feature:
 
     Attributes:
         name: The feature's name in messages.
-        cost: What does not work without the feature.
+        cost: What the user cannot do if the feature is missing.
     """
 
     def __init__(self, name: str, cost: str, attempt: Callable[[], Lack | None]) -> None:
@@ -46,7 +46,7 @@ class Feature:
         return lack
 
     def obstacle(self) -> str:
-        """Return the reason and the remedy for use in a message; "" if the feature works."""
+        """Return a message on why the feature is missing and how to fix that; "" if it works."""
         return str(self.lack() or "")
 
 
@@ -56,7 +56,7 @@ def find_program(name: str) -> str | None:
 
 
 def install(*packages: str) -> str:
-    """Return the command that installs packages, by their names in Debian and Ubuntu."""
+    """Return the shell command that installs packages, given their Debian and Ubuntu names."""
     return f"sudo apt-get install {' '.join(packages)}"
 
 

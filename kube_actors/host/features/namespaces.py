@@ -1,4 +1,7 @@
-"""Checks for the features that real pods need: namespaces, nftables, subordinate IDs and FUSE."""
+"""Checks for the features that pods need to run as real processes.
+
+These are namespaces, nftables, subordinate IDs and FUSE.
+"""
 
 import os
 import subprocess
@@ -47,7 +50,8 @@ _FIRST_ID, _IDS = 100_000, 65_536
 def _try(*arguments: str, meanwhile: Callable[[int], str] | None = None) -> str:
     """Run the namespace test script ``trial.py``, and return what failed, or "".
 
-    If the script pauses, ``meanwhile`` is called with its process ID.
+    If the script pauses, for example to have its user IDs mapped, ``meanwhile`` is called with the
+    script's process ID.
     """
     command = [sys.executable, "-I", "-S", str(Path(__file__).with_stem("trial")), *arguments]
     pipe = subprocess.PIPE

@@ -1,4 +1,4 @@
-"""The table of all features, and the checks for ptrace, loop devices and an OCI runtime."""
+"""The table of all optional Linux features, with checks for ptrace, loop devices and runc/crun."""
 
 import os
 from typing import Final
@@ -64,7 +64,10 @@ def _loop_devices() -> Lack | None:
 
 
 def oci_program(handler: str) -> str | None:
-    """Return the path of the OCI runtime for ``runc``, ``crun`` or ``oci`` (either), or None."""
+    """Return the path of the OCI runtime that ``handler`` names, or None if it is not installed.
+
+    ``handler`` is ``runc``, ``crun``, or ``oci`` for either of the two.
+    """
     found = (find_program(name) for name in ("runc", "crun") if handler in (name, "oci"))
     return next(filter(None, found), None)
 

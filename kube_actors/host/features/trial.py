@@ -79,7 +79,10 @@ def _nftables(ip: str, nft: str) -> None:
 
 
 def _other_ids() -> None:
-    """Wait until the parent has mapped the subordinate IDs, and switch to a subordinate ID."""
+    """Test that this process can switch to a subordinate user ID in a new user namespace.
+
+    Before switching, it waits for its parent to write the namespace's ID maps.
+    """
     _call("unshare", _USER)
     os.write(1, b"\n")
     os.read(0, 1)

@@ -1,10 +1,10 @@
 """Skipped time: the clock runs normally while any process works, and jumps ahead while all wait.
 
 ``skipped_time`` starts a tracer, which follows this process (the root) and its descendants with
-ptrace. The tracer adds an offset to the clocks in their vDSO, which gives the shared clock. It
-reads each thread's deadline from /proc, and ends the waits and fires the timers that a jump has
-made due. Any wait that the tracer does not understand holds the clock, that is, prevents jumps. The
-package needs Linux on x86-64, but no root privileges.
+ptrace. The tracer adds an offset to the clocks in their vDSO, and the result is called the shared
+clock. The tracer reads each thread's deadline from /proc, and ends the waits and fires the timers
+that a jump has made due. Any wait that the tracer does not understand holds the clock, that is,
+prevents jumps. The package needs Linux on x86-64, but no root privileges.
 """
 
 from kube_actors.host.time_skipping.session import (

@@ -33,7 +33,10 @@ class MachineCounter:
         return duration_ns * self._rate >> 32 if duration_ns else 0
 
     def _sample(self) -> tuple[int, int]:
-        """Return a (time, cycle count) pair: of several attempts, the one read closest together."""
+        """Read the monotonic time and the cycle counter at nearly the same instant; return both.
+
+        Of several attempts, the fastest is used.
+        """
         attempts = [(time.monotonic_ns(), self.read(), time.monotonic_ns()) for _ in range(8)]
         before_ns, count, after_ns = min(attempts, key=lambda each: each[2] - each[0])
         return (before_ns + after_ns) // 2, count

@@ -2,8 +2,8 @@
 
 With PR_SET_TSC, the instructions RDTSC and RDTSCP raise SIGSEGV, and the tracer supplies their
 results. Threads inherit that setting, and keep it across ``exec``. A program's counter gains the
-time that is skipped after its start. So until the first jump after its start, a program that reads
-the counter often may read the machine's counter directly.
+time that is skipped after its start. Until the first jump after its start, its counter therefore
+equals the machine's, and a program that reads the counter often is allowed to do so directly.
 
 If the reading thread blocks or ignores SIGSEGV, the kernel unblocks the signal and resets its
 action before the tracer is notified. The tracer therefore records the action, and restores the
@@ -52,7 +52,7 @@ class _Program:
 
     Attributes:
         start_ns: The time that had been skipped when the program started.
-        is_free: Whether some of its threads may read the machine's counter.
+        is_free: Whether some of its threads may read the CPU's real counter, without a trap.
         trapped: While ``is_free``, the threads whose reads are known to raise SIGSEGV.
         own_traps: The threads that have enabled the trap themselves, with PR_SET_TSC.
         filters: The number of seccomp filters that the program started with.
@@ -72,7 +72,7 @@ class _Program:
 
 
 class CycleCounters:
-    """The cycle counters of all traced processes, except the process that started the tracer.
+    """Emulates the CPU's cycle counter in every traced process except the tracer's parent.
 
     Methods raise OSError and ThreadEnded.
 
@@ -110,7 +110,7 @@ class CycleCounters:
             program.is_free = not _set_mode(process, pid, _TRAPPED)
 
     def executed(self, thread: Thread) -> None:
-        """Reset the counter's state for a process that has stopped in ``exec``."""
+        """Reset the emulated cycle counter of a process that is at its ptrace stop for ``exec``."""
         process = thread.process
         if not (before := self._programs.get(process.pid)):
             return
@@ -126,11 +126,14 @@ class CycleCounters:
             program.is_free = False
 
     def forget(self, process: Process) -> None:
-        """Drop a process that has ended."""
+        """Discard the emulated cycle counter of a process that has ended."""
         self._programs.pop(process.pid, None)
 
     def answer(self, thread: Thread, registers: ptrace.Registers) -> None:
-        """Record a ``sigaction`` for SIGSEGV, or emulate a ``prctl`` about the cycle counter."""
+        """Handle a system call that concerns the emulation of the cycle counter.
+
+        A ``sigaction`` for SIGSEGV is recorded, and PR_GET_TSC or PR_SET_TSC is emulated.
+        """
         clocks = thread.process.clocks
         if not (program := self._programs.get(thread.process.pid)):
             return
@@ -149,7 +152,10 @@ class CycleCounters:
             registers.finish(0)
 
     def absorbs(self, thread: Thread, threads: Collection[Thread]) -> bool:
-        """Handle a thread's SIGSEGV. Return False if the program must receive the signal."""
+        """Handle a SIGSEGV that a read of the cycle counter may have raised.
+
+        Returns False if the signal must be delivered to the program.
+        """
         process = thread.process
         if not (process.is_shifted and (program := self._programs.get(process.pid))):
             return False
@@ -181,7 +187,7 @@ class CycleCounters:
         return os.WSTOPSIG(status) != signal.SIGSEGV
 
     def prepare_jump(self, process: Process, threads: Collection[Thread]) -> str:
-        """Make a process's counter reads raise SIGSEGV again, before the clock jumps.
+        """Before the clock jumps, make a process's reads of the cycle counter trap again.
 
         Returns why the clock must not jump yet, or "".
         """
@@ -229,7 +235,7 @@ class CycleCounters:
         registers.store()
 
     def _free_unreadable(self, pid: int) -> None:
-        """Let a new program read the machine's counter if the tracer cannot access its memory.
+        """Stop trapping a new program's cycle counter reads, if its memory is inaccessible.
 
         The tracer runs ``prctl`` in place of the program's first system call, and then repeats that
         call. Until then only the dynamic loader reads the counter, with RDTSC.
@@ -255,14 +261,15 @@ def _set_mode(process: Process, thread: int, mode: int) -> bool:
 def _filters(thread: Thread) -> bytes:
     """Count a thread's seccomp filters.
 
-    A filter that the program has added might kill the program for an injected ``prctl``.
+    The count shows if the program has added its own filter, which might kill the program when the
+    tracer injects a ``prctl`` call.
     """
     status = read_file(f"/proc/{thread.number}/status")
     return status.partition(b"Seccomp_filters:")[2].partition(b"\n")[0]
 
 
 def _stop_running(threads: Iterable[Thread]) -> None:
-    """Interrupt the threads that are running, and wait up to a second for them to stop."""
+    """Interrupt the running threads with ptrace, and wait up to a second for them to stop."""
     running = [thread for thread in threads if thread.is_running()]
     for thread in running:
         ptrace.resume(ptrace.INTERRUPT, thread.number, 0)

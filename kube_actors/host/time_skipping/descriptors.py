@@ -36,7 +36,7 @@ def _network_of(opened: socket.SocketType) -> bytes:
 
 
 class _Socket:
-    """A socket, and one of the descriptors that refer to it."""
+    """A socket of a traced process, and one of the file descriptors that refer to it."""
 
     def __init__(self, process: Process, descriptor: int) -> None:
         self.process, self.descriptor = process, descriptor
@@ -55,7 +55,10 @@ class _Socket:
         return timers is not None and (timers.holds or timers.due_ns != NEVER)
 
     def standing(self) -> tuple[object, ...]:
-        """Return the port, peer and timer state, which decide if the socket blocks clock jumps."""
+        """Return the socket's port, its peer, and whether a kernel TCP timer is pending.
+
+        These three values decide whether the socket prevents clock jumps.
+        """
         return self.port, self.peer, self.awaits_kernel
 
 
@@ -63,7 +66,7 @@ class Descriptors:
     """Tracks the sockets of all traced processes.
 
     Args:
-        root: The process that asked for skipped time, whose timers stay in the kernel.
+        root: The process that started the tracer. Its timers are left to the kernel.
         foreign: The descriptors that the root had before tracing began.
         traced: Every process ID that has been traced.
     """
@@ -86,7 +89,7 @@ class Descriptors:
         self.due_ns = NEVER
 
     def forget(self, process: Process) -> None:
-        """Drop a process that has ended."""
+        """Stop tracking the sockets of a process that has ended."""
         for name in self._held.pop(process.pid, {}):
             self._release(name, process.pid)
         for table in (self._rings, self._scans, self._processes):
@@ -109,7 +112,10 @@ class Descriptors:
                     known.connection.links_changed(opened, now_ns)
 
     def hold(self, processes: Iterable[Process], now_ns: int) -> str:
-        """Return why sockets forbid a clock jump, or ""; set ``due_ns`` to the next TCP timer."""
+        """Return why the traced sockets prevent a clock jump, or "" if they do not.
+
+        Also sets ``self.due_ns`` to the time of the next TCP timer.
+        """
         for process in processes:
             if process.has_run:
                 try:
@@ -148,7 +154,7 @@ class Descriptors:
         return any(row[_BACKLOG].strip(b"0") for row in rows)
 
     def _refresh(self, process: Process, now_ns: int) -> None:
-        """Update the sockets of a process that has run, and scan for new sockets if necessary."""
+        """Reread the known sockets of a process that has run, and look for new ones if needed."""
         count, scanned_ns = self._scans.get(process.pid, (0, 0))
         period_ns = _ROOT_SCAN_NS if process.pid == self._root else _SCAN_NS
         is_recent = count and now_ns < scanned_ns + period_ns and not process.has_connected
@@ -158,7 +164,7 @@ class Descriptors:
             process.has_connected = False
 
     def _read_connections(self, process: Process, now_ns: int) -> bool:
-        """Read a process's known connections. Return False if any descriptor has been closed."""
+        """Reread the state of a process's known TCP connections; False if any has been closed."""
         for name, number in self._held[process.pid].items():
             if (known := self._sockets[name]).connection:
                 known.process, known.descriptor = process, number

@@ -38,7 +38,7 @@ class LockRequest(NamedTuple):
     last: int = _END_OF_FILE
 
     def is_blocked_by(self, holder: Process, descriptor: int) -> bool:
-        """Check whether ``holder`` has a conflicting lock through one of its descriptors."""
+        """Check whether the process ``holder`` has a file lock that conflicts with this request."""
         try:
             info = read_file(f"/proc/{holder.pid}/fdinfo/{descriptor}")
         except OSError:
@@ -54,9 +54,10 @@ class LockRequest(NamedTuple):
         )
 
     def _is_owner(self, holder: Process, descriptor: int) -> bool:
-        """Check whether ``holder`` is the requester itself, whose own locks do not block it.
+        """Check whether the locks on ``holder``'s descriptor belong to this request's owner.
 
-        A POSIX lock belongs to a process, and the other kinds belong to an open file.
+        An owner's locks never block its own request. A POSIX lock belongs to a process, and the
+        other kinds belong to an open file.
         """
         if self.kind == _POSIX:
             return holder is self.process
@@ -102,7 +103,7 @@ class FileLocks:
         self._holders: dict[LockRequest, tuple[Process, int]] = {}
 
     def hold(self, requests: Iterable[LockRequest]) -> str:
-        """Return why the clock must not jump while threads wait for these locks, or ""."""
+        """Return why the threads' waits for file locks prevent a clock jump; "" if they do not."""
         before, self._holders = self._holders, {}
         for request in requests:
             holder = before.get(request)

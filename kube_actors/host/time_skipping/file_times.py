@@ -40,7 +40,10 @@ class FileTimes:
         self._named: dict[int, None] = {}
 
     def jumped(self, skipped_ns: int) -> None:
-        """Record a clock jump, which happens while all threads sleep."""
+        """Record a clock jump, so that later file timestamps can be corrected for it.
+
+        A jump happens only while all traced threads sleep.
+        """
         now_ns, step_ns = time.time_ns(), skipped_ns - self._skipped_ns[-1]
         self._jumped_ns.append(now_ns)
         self._skipped_ns.append(skipped_ns)
@@ -50,13 +53,16 @@ class FileTimes:
             time.sleep(0.0002)
 
     def shared(self, stamp_ns: int) -> int:
-        """Add to a file's timestamp the time that had been skipped when the kernel set it."""
+        """Return a file's timestamp plus the idle time skipped before the kernel wrote it."""
         if stamp_ns in self._named or stamp_ns > time.time_ns():
             return stamp_ns
         return stamp_ns + self._skipped_ns[bisect_right(self._jumped_ns, stamp_ns)]
 
     def note_named(self, process: Process, registers: ptrace.Registers) -> None:
-        """Remember the timestamps that ``utimensat`` sets: they already include skipped time."""
+        """Remember the timestamps that a program passes to ``utimensat``, to leave them as is.
+
+        They come from the program's own clock, which already includes the skipped idle time.
+        """
         address = registers.arguments[2]
         for seconds, rest_ns in _STAMP.iter_unpack(
             process.clocks.read(address, 32) if address else b""
@@ -67,7 +73,7 @@ class FileTimes:
             del self._named[next(iter(self._named))]
 
     def correct(self, process: Process, registers: ptrace.Registers) -> None:
-        """Correct the timestamps in the result of a call in ``STATS``. Raises OSError."""
+        """Add skipped idle time to the file timestamps in a ``stat`` result. Raises OSError."""
         call = registers.words[ptrace.ORIG_RAX]
         if call not in _RESULTS or registers.words[ptrace.RAX]:
             return

@@ -25,7 +25,7 @@ class FileServers:
         os.close(stdin)
 
     def forget(self, pid: int) -> None:
-        """Drop a process that has ended, if it is a server."""
+        """Stop tracking a FUSE server that has exited; any other process is ignored."""
         self._sources.pop(pid, None)
 
     def synced(self, thread: int, descriptor: int | None) -> None:

@@ -1,4 +1,4 @@
-"""Corrects the times in the results of system calls, which the kernel takes from its own clock."""
+"""Adds skipped idle time to the timestamps that system calls return from the kernel's clock."""
 
 import socket
 import struct

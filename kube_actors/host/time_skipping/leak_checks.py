@@ -37,7 +37,7 @@ class LeakChecks:
         self.stopped: set[int] = set()
 
     def answer(self, helper: Process, registers: ptrace.Registers) -> None:
-        """Emulate a helper's ``ptrace`` or ``wait4`` call, or leave the call to the kernel."""
+        """Emulate a ``ptrace`` or ``wait4`` call of LeakSanitizer, or leave it to the kernel."""
         first, second, third, fourth, *_ = registers.arguments
         is_wait = registers.words[ptrace.ORIG_RAX] == Syscall.WAIT4
         if not (number := self._find(helper, (first if is_wait else second) & 0xFFFFFFFF)):
@@ -65,7 +65,10 @@ class LeakChecks:
             registers.finish(0)
 
     def forget(self, number: int) -> None:
-        """Forget a thread that has ended. If it was a helper, resume the threads it stopped."""
+        """Forget a thread that has ended.
+
+        If it was LeakSanitizer's helper, the threads that it stopped are resumed.
+        """
         for attached, helper in list(self.helpers.items()):
             if number in (attached, helper):
                 self._detach(attached)
@@ -77,7 +80,10 @@ class LeakChecks:
             ptrace.resume(ptrace.CONT, number, 0)
 
     def _find(self, helper: Process, inner_id: int) -> int:
-        """Translate a thread ID in the helper's PID namespace to the tracer's; 0 if not found."""
+        """Translate a thread ID from the PID namespace of LeakSanitizer's helper to the tracer's.
+
+        Returns 0 if the thread is not found.
+        """
         for thread in self._threads if helper.shares_memory else ():
             if thread.process is not helper and helper.has_memory_of(thread.number):
                 ids = thread.status().partition(b"\nNSpid:")[2].partition(b"\n")[0].split()
@@ -87,7 +93,10 @@ class LeakChecks:
 
 
 def _copy_registers(thread: int, kind: int, helper: Process, vector_at: int) -> int:
-    """Make a PTRACE_GETREGSET for the helper, and return the result of its system call."""
+    """Read a thread's registers with PTRACE_GETREGSET on behalf of LeakSanitizer's helper.
+
+    The registers are copied into the helper's memory. Returns 0, or a negative errno.
+    """
     address, size = _VECTOR.unpack(helper.clocks.read(vector_at, _VECTOR.size))
     buffer = ctypes.create_string_buffer(min(size, _REGISTERS_MAX))
     vector = (ctypes.c_uint64 * 2)(ctypes.addressof(buffer), len(buffer))

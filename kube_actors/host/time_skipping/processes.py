@@ -52,7 +52,7 @@ def unpacked(data: bytes, unit_ns: int = 1) -> int:
 
 
 class SharedClock:
-    """The machine's clocks, plus all the time that has been skipped."""
+    """The clock that all traced processes share: the machine's time plus the skipped idle time."""
 
     def __init__(self) -> None:
         self.skipped_ns = 0
@@ -71,7 +71,7 @@ class Process:
         counted_ns: The CPU time that readings of its threads have shown, in all.
         uncounted_ns: The CPU time beyond ``counted_ns`` when all threads were last read, or None.
         has_run: Whether the process has run since its descriptors were last read.
-        has_connected: Whether the process has called ``connect`` since then.
+        has_connected: Whether the process has called ``connect`` since that same reading.
         shares_memory: Whether its clocks are its parent's, as between ``vfork`` and ``exec``.
     """
 
@@ -88,7 +88,10 @@ class Process:
         self._pidfd = ptrace.checked(ptrace.libc.syscall(Syscall.PIDFD_OPEN, pid, 0))
 
     def shift_clocks(self, parent: "Process | None" = None) -> None:
-        """Add the skipped time to a process's clocks at its start or ``exec``; keep its skew."""
+        """Set a process's clocks ahead by the skipped idle time, at its start or ``exec``.
+
+        Any clock skew of the process is kept.
+        """
         kept, self._pending = self._pending or self.adjustment, None
         self._release_memory()
         inherited = parent.clocks if parent and parent.is_shifted else None
@@ -99,7 +102,10 @@ class Process:
             self.clocks.adjust(kept)
 
     def adjust(self, offset_s: float, rate: float) -> float:
-        """Set the process's clock skew and drift; return the factor by which its waits lengthen."""
+        """Set the process's clock skew and drift.
+
+        Returns the old clock rate divided by the new, the factor by which pending waits lengthen.
+        """
         before = self.adjustment
         changed = before.changed(self.shared.skipped_ns, offset_s, rate)
         if self.shares_memory:
@@ -127,7 +133,10 @@ class Process:
         return self.adjustment.read(shared_ns, is_wall=is_wall)
 
     def after(self, duration_ns: int) -> int:
-        """Return the shared clock's time once ``duration_ns`` has passed on the process's clock."""
+        """Return when ``duration_ns`` will have passed on this process's clock, which may drift.
+
+        The result is a time on the shared clock, which all traced processes have in common.
+        """
         if duration_ns > _FOREVER_NS:
             return NEVER
         return self.shared.now() + int(duration_ns / self.adjustment.rate) + 1
@@ -137,7 +146,10 @@ class Process:
         return int((due_ns - self.shared.now()) * self.adjustment.rate)
 
     def read_time(self, address: int, unit_ns: int = 1) -> int:
-        """Read a ``timespec`` or ``timeval`` from the process's memory. Also raises ValueError."""
+        """Read a ``timespec`` or ``timeval`` from the process's memory.
+
+        Raises OSError, or ValueError if the value is invalid.
+        """
         return unpacked(self.clocks.read(address, _PAIR.size), unit_ns)
 
     def has_memory_of(self, other: int) -> bool:
@@ -145,7 +157,7 @@ class Process:
         return bool(ptrace.libc.syscall(Syscall.KCMP, self.pid, other, _KCMP_VM, 0, 0) == 0)
 
     def shares_file(self, descriptor: int, other: int, other_descriptor: int) -> bool:
-        """Check whether a descriptor here and a descriptor in ``other`` are the same open file."""
+        """Check whether descriptors of this process and of ``other`` are the same open file."""
         arguments = (self.pid, other, _KCMP_FILE, descriptor, other_descriptor)
         return bool(ptrace.libc.syscall(Syscall.KCMP, *arguments) == 0)
 

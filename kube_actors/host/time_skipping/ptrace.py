@@ -49,12 +49,12 @@ def request(number: int, thread: int, data: int = 0, address: int = 0) -> None:
 
 
 def resume(number: int, thread: int, delivered: int) -> None:
-    """Resume a stopped thread, with a signal or 0. A thread that has been killed is ignored."""
+    """Resume a stopped thread, delivering a signal unless it is 0. A killed thread is ignored."""
     _ptrace(number, thread, 0, delivered)
 
 
 def event_message(thread: int) -> int:
-    """Return the detail of the event at which a thread has stopped, such as a child's ID."""
+    """Return the PTRACE_GETEVENTMSG value of a stopped thread, such as a new child's ID."""
     message = ctypes.c_long()
     request(_GETEVENTMSG, thread, ctypes.addressof(message))
     return message.value

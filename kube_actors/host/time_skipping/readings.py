@@ -1,4 +1,4 @@
-"""Emulates the system calls that read the kernel's clock, to give the process its own time."""
+"""Emulates the system calls that read the clock, so that their results include skipped time."""
 
 import ctypes
 from typing import Final
@@ -12,7 +12,10 @@ READS: Final = (Syscall.CLOCK_GETTIME, Syscall.GETTIMEOFDAY, Syscall.TIME)
 
 
 def read_clock(process: Process, registers: ptrace.Registers) -> None:
-    """Emulate a call in ``READS``, which reads the clock without the vDSO. Raises OSError."""
+    """Emulate ``clock_gettime``, ``gettimeofday`` or ``time`` with the process's shifted clock.
+
+    This serves programs that bypass the vDSO. Raises OSError.
+    """
     call, (first, second, *_) = registers.words[ptrace.ORIG_RAX], registers.arguments
     clock = ctypes.c_int(first).value if call == Syscall.CLOCK_GETTIME else 0
     now_ns = process.reading(clock, is_wall=clock in WALL_CLOCKS)

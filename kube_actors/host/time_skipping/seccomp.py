@@ -1,7 +1,7 @@
 """The seccomp filter that stops a process at the few system calls that the tracer must see.
 
 All other calls run at full speed. A filter is inherited and cannot be removed, so only descendants
-get the filter, never the process that asked for skipped time.
+get the filter, never the process that started the tracer.
 """
 
 import errno
@@ -66,13 +66,20 @@ _Line = tuple[int, str, str, int]
 
 
 def _testing(call: int, index: int, tests: list[_Line]) -> list[_Line]:
-    """Return the filter instructions that test the low 32 bits of an argument of ``call``."""
+    """Return BPF instructions that apply ``tests`` to the argument ``index`` of a system call.
+
+    Only the low 32 bits of the argument are tested.
+    """
     load = (_LOAD, "", "", _FIRST_ARGUMENT + 8 * index)
     return [(_IF_EQUAL, "", f"skip {1 + len(tests)}", call), load, *tests]
 
 
 def _poll_lines(call: int) -> list[_Line]:
-    """Return the filter instructions that trace a poll-like call if it has a relevant timeout."""
+    """Return BPF instructions that stop a process at a poll-like call, depending on its timeout.
+
+    A timeout in milliseconds must be finite and at least ``_POLL_MIN_MS``. A timeout that is passed
+    by address must not be NULL.
+    """
     if call in _BY_ADDRESS:
         return _testing(call, _BY_ADDRESS[call], [(_IF_EQUAL, "allow", "trace", 0)])
     tests = [(_IF_AT_LEAST, "allow", "", 1 << 31), (_IF_AT_LEAST, "trace", "allow", _POLL_MIN_MS)]
@@ -111,7 +118,10 @@ def _program() -> bytes:
 
 
 def install_filter(pid: int, clocks: ShiftedClocks) -> None:
-    """Install the filter in a new process at its first stop. Raises OSError and ThreadEnded."""
+    """Install the tracer's seccomp filter in a new process, at its first ptrace stop.
+
+    Raises OSError and ThreadEnded.
+    """
     program = _program()
     address = ptrace.Registers(pid).words[ptrace.RSP] - ptrace.BELOW_RED_ZONE
     clocks.write(address, struct.pack("<H6xQ", len(program) // 8, address + 16) + program)

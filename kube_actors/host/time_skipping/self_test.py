@@ -15,7 +15,10 @@ _PATIENCE_S: Final = 20
 
 
 def main() -> None:
-    """Print "skipped" if the wait for a child's alarm was skipped, or exit with the reason."""
+    """Test time skipping on a child process that waits for an alarm signal.
+
+    Prints "skipped" if the clock jumped over that wait, and otherwise exits with the reason.
+    """
     try:
         os.close(Process(os.getpid(), SharedClock()).borrow(1))
     except OSError as error:

@@ -62,7 +62,10 @@ def _helper(module: str, argument: str = "") -> list[str]:
 
 
 class Session:
-    """Skips the idle time of this process and of all that it starts. Raises OSError."""
+    """A running tracer that makes the clock jump whenever this process and its descendants wait.
+
+    Raises OSError.
+    """
 
     def __init__(self) -> None:
         self._channel, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -88,7 +91,7 @@ class Session:
 
     @property
     def is_active(self) -> bool:
-        """True if the session is open and belongs to this process, not to its parent."""
+        """True if the tracer session is open, and was not merely inherited through a fork."""
         return self._pid == os.getpid() and self._channel.fileno() >= 0
 
     def tell(self, *request: object, descriptors: Sequence[int] = ()) -> None:
@@ -109,7 +112,7 @@ class Session:
         return Status(*(self._ask("status") or (0.0, 0, {"the tracer has failed": math.inf})))
 
     def close(self) -> None:
-        """Kill the processes started during the session, and return to the machine's clock."""
+        """Stop skipping idle time: kill the traced descendants, and restore the machine's clock."""
         if self.is_active:
             with closing(ShiftedClocks(self._pid)) as clocks:
                 self._end_tracer()
@@ -138,7 +141,10 @@ def _is_traced() -> bool:
 
 
 def skipping_obstacle() -> str:
-    """Return why this process cannot skip time, or "" if it can. The first call tests this."""
+    """Return why this process cannot skip idle time, or "" if it can.
+
+    The first call runs a self-test to find out.
+    """
     if is_skipping():
         return ""
     if obstacle := shifting_obstacle():
@@ -169,8 +175,8 @@ def skipped_time(warn: Callable[[str], object], *, relaxed: bool = False) -> Ite
 
     At the end, the descendants are killed, and this process's clocks step back to the machine's
     time. A nested block has no effect of its own. Where time cannot be skipped, ``warn`` gets the
-    reason and the block runs in real time. A ``relaxed`` tracer looks at working threads less
-    often, so a wait that begins meanwhile may end 40 ms late instead of 8.
+    reason and the block runs in real time. With ``relaxed``, the tracer polls busy threads less
+    often, so a wait that begins between two polls may end 40 ms late instead of 8 ms.
     """
     with ExitStack() as stack:
         if not (is_skipping() or (obstacle := skipping_obstacle())):
@@ -192,14 +198,14 @@ def _tell(*request: object) -> None:
 
 
 def skipping_status() -> Status:
-    """Return the totals of the current ``skipped_time`` block, or zeros outside such a block."""
+    """Return how much time the current ``skipped_time`` block has skipped; zeros outside it."""
     session = _current()
     return session.status() if session else Status(0.0, 0, {})
 
 
 @contextmanager
 def real_time_only(reason: str = "") -> Iterator[None]:
-    """Prevent jumps of the clock during the block. A ``reason`` appears in the status."""
+    """Prevent clock jumps during the block. ``skipping_status`` reports any ``reason``."""
     _tell("hold", reason, 1)
     try:
         yield
@@ -209,7 +215,10 @@ def real_time_only(reason: str = "") -> Iterator[None]:
 
 @contextmanager
 def coarse_jumps(stride_s: float) -> Iterator[None]:
-    """Make each clock jump in the block at least ``stride_s``; waits may end that much late."""
+    """Within the block, make the clock jump by at least ``stride_s`` whenever it skips idle time.
+
+    A process's timeouts may therefore fire up to ``stride_s`` late.
+    """
     _tell("stride", stride_s)
     try:
         yield
@@ -240,8 +249,9 @@ def start_file_server(
 ) -> "subprocess.Popen[bytes] | None":
     """Start the server of a FUSE file system. Raises OSError.
 
-    Returns the server's process, or None on skipped time, where the tracer starts the server. The
-    server then gets SIGURG when a program has synced a whole mount of ``source``.
+    Returns the server's process, or None inside ``skipped_time``, where the tracer starts the
+    server. In that case the server gets SIGURG when a program has synced a whole mount of
+    ``source``.
     """
     if session := _current():
         session.tell("serve files", list(argv), source, descriptors=[stdin])
@@ -252,7 +262,10 @@ def start_file_server(
 
 @contextmanager
 def delayed_by_fault(thread: int) -> Iterator[None]:
-    """Keep skipping time inside the block, while an injected FUSE delay blocks ``thread``."""
+    """Tell the tracer that an injected FUSE delay blocks ``thread`` for the length of the block.
+
+    The clock may then jump although the thread is in a file operation.
+    """
     _tell("delay", thread, True)
     try:
         yield

@@ -29,7 +29,7 @@ _KNOWN_MAX: Final = 100_000
 
 
 class StartTimes:
-    """Adds to a process's start time the time that had been skipped before the process started."""
+    """Shifts the start time in ``/proc/PID/stat`` by the idle time skipped before that start."""
 
     def __init__(self, history: FileTimes) -> None:
         self._history = history
@@ -37,9 +37,10 @@ class StartTimes:
         """A corrected time must not change, since programs detect reused PIDs by it."""
 
     def correct(self, process: Process, thread: int, registers: ptrace.Registers) -> None:
-        """After a ``stat`` call on ``/proc/PID/stat``, swap in a copy with a corrected start time.
+        """Correct the start time in ``/proc/PID/stat`` when a program calls ``fstat`` on it.
 
-        Raises OSError and ThreadEnded.
+        The program's descriptor is replaced by that of a copy, in which the start time includes the
+        skipped idle time. Raises OSError and ThreadEnded.
         """
         call, arguments = registers.words[ptrace.ORIG_RAX], registers.arguments
         if call not in _RESULTS or registers.words[ptrace.RAX]:
@@ -53,9 +54,10 @@ class StartTimes:
             _replace(process, thread, descriptor, text, result_at + _SIZE_AT)
 
     def _corrected_text(self, process: Process, descriptor: int) -> bytes | None:
-        """Return the corrected content of an unread ``/proc/PID/stat``.
+        """Return the text of an open ``/proc/PID/stat``, with skipped time in its start time.
 
-        Returns None if the content needs no correction, or if the descriptor is another file.
+        The program must not have read from the file yet. Returns None if the content needs no
+        correction, or if the descriptor is another file.
         """
         try:
             if not _PATH.search(os.readlink(f"/proc/{process.pid}/fd/{descriptor}")):

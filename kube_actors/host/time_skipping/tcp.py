@@ -1,8 +1,9 @@
 """The timers of one TCP connection, which the kernel runs on the machine's clock.
 
-These timers matter only when a packet is lost. ``Connection`` keeps their schedule on the shared
-clock. At a moment at which the kernel should retransmit, probe or give up, ``Connection`` prevents
-jumps until the kernel has done so, and hurries the kernel where a socket option can.
+These timers matter only when a packet is lost. ``Connection`` computes when they are due on the
+clock that includes skipped idle time. At a moment at which the kernel should retransmit, probe or
+give up, ``Connection`` prevents jumps until the kernel has done so, and shortens the kernel's timer
+if a socket option allows that.
 """
 
 import socket
@@ -79,7 +80,11 @@ def defers_a_connection(listener: socket.SocketType, pid: int) -> bool:
 
 
 def next_retry_ns(first_ns: int, retry_ns: int, after_ns: int) -> int:
-    """Return the first retransmission after ``after_ns`` of a packet sent at ``first_ns``."""
+    """Return the time of a packet's first retransmission after ``after_ns``.
+
+    The packet was sent at ``first_ns``. The interval starts at ``retry_ns`` and doubles up to a
+    limit.
+    """
     while first_ns <= after_ns:
         first_ns, retry_ns = first_ns + retry_ns, min(2 * retry_ns, _RETRY_MAX_NS)
     return first_ns
@@ -89,7 +94,7 @@ class Connection:
     """Decides from successive ``TCP_INFO`` readings whether a socket must prevent clock jumps.
 
     Attributes:
-        holds: Whether the clock must wait for the kernel.
+        holds: Whether the clock must not jump until a TCP timer has fired in the kernel.
         due_ns: When to read the socket again, at the latest.
     """
 
@@ -106,7 +111,7 @@ class Connection:
         return not is_waiting and _read_info(connection) == self.info
 
     def links_changed(self, connection: socket.SocketType, now_ns: int) -> None:
-        """After a network change, await the next retransmission or keepalive probe."""
+        """After a network fault begins or ends, compute when TCP next retransmits or probes."""
         self._sent_before = self.info.sent
         if self.info.is_stalled:
             self._retry_ns = next_retry_ns(self._stalled_ns, self._first_retry_ns, now_ns)
@@ -118,7 +123,7 @@ class Connection:
         self.due_ns = min(self.due_ns, self._retry_ns, self._probe_ns)
 
     def update(self, connection: socket.SocketType, now_ns: int, *, is_cut: bool) -> None:
-        """Read the TCP state, and decide if the clock must wait and when to check again.
+        """Read the socket's TCP state; decide if it prevents clock jumps, and when to reread it.
 
         ``is_cut`` says that some link drops all its packets.
         """

@@ -42,8 +42,9 @@ _SLEEPS: Final = b"voluntary_ctxt_switches"
 class _State(Enum):
     """The state of a thread's wait, as the tracer knows it.
 
-    Finding the thread in a wait leads to ASLEEP, from any state but EXPIRING. A ptrace stop leads
-    to INTERRUPTED or UNKNOWN. Only ``expire`` leads to EXPIRING.
+    The state becomes ASLEEP when the tracer finds the thread in a blocking call, unless the state
+    is EXPIRING. A ptrace stop makes it INTERRUPTED or UNKNOWN. Only ``Thread.expire``, which times
+    out the call, sets EXPIRING.
     """
 
     UNKNOWN = auto()
@@ -57,7 +58,7 @@ class _State(Enum):
 
 
 class _JobControl(Enum):
-    """The job-control state of a thread. SIGSTOP and SIGCONT may end a wait permanently."""
+    """Whether SIGSTOP or SIGCONT has affected a thread. Either may abort a blocking system call."""
 
     NONE = auto()
     SIGNALLED = auto()
@@ -85,9 +86,9 @@ class Thread:
 
     Attributes:
         wait: What the thread was waiting for when its state was last read.
-        recency: A number that is higher for a thread of its process that has run more recently.
-        is_delayed: Whether the thread waits for a file operation that a fault delays on the shared
-            clock.
+        recency: Ranks the threads of one process; the thread that ran last has the highest value.
+        is_delayed: Whether the thread waits for a file operation that an injected fault delays.
+            That delay is measured on the clock that includes skipped time.
     """
 
     def __init__(self, process: Process, number: int, foreign: Collection[str]) -> None:
@@ -147,7 +148,7 @@ class Thread:
 
     @property
     def is_known(self) -> bool:
-        """True if the thread's recorded ``wait`` stays valid until the thread next runs."""
+        """True if the thread's recorded blocking call need not be reread until the thread runs."""
         return self._state is _State.ASLEEP and self.wait is self._last.wait and not self.wait.hold
 
     def read(self) -> Wait:
@@ -234,14 +235,15 @@ class Thread:
         return os.pread(self._files[2], 16384, 0)
 
     def may_be_interrupted(self) -> bool:
-        """Check that the thread's wait would continue unchanged after a ptrace stop."""
+        """Check that a ptrace stop would not change the outcome of the thread's blocking call."""
         return not self.is_paused and survives_interruption(self._call, self._last.arguments)
 
     def _is_last(self, call: int, arguments: Arguments, status: bytes, sleeps_max: int) -> bool:
-        """Check that the thread is still in its last wait, not in a new wait with equal arguments.
+        """Check that the thread is still in the same blocking call as when it was last read.
 
-        Unless the seccomp filter reports the call, a new wait shows only in the thread's count of
-        voluntary context switches. A ptrace stop adds one to that count.
+        It might have made a new call with equal arguments. Unless the seccomp filter reports that
+        call, it shows only in the thread's count of voluntary context switches. A ptrace stop adds
+        one to that count.
         """
         if arguments != self._last.arguments or self._last.wait.hold:
             return False
@@ -250,7 +252,7 @@ class Thread:
         return is_reported or self._sleeps <= before + sleeps_max
 
     def rescale(self, factor: float) -> None:
-        """Adjust the deadline after a new clock rate has stretched waits by ``factor``."""
+        """Multiply the rest of the thread's timeout by ``factor``, after its clock rate changed."""
         arguments, wait = self._last
         if wait.is_absolute:
             if self._state is not _State.EXPIRING:
@@ -268,7 +270,7 @@ class Thread:
         return bool(is_late) or self._skipped_ns != self.process.shared.skipped_ns
 
     def expire(self) -> None:
-        """Interrupt the thread's system call, whose timeout is due on the shared clock.
+        """Interrupt the thread's blocking call, because a clock jump has made its timeout due.
 
         The thread is left alone if the kernel is about to end the call anyway.
         """
@@ -278,7 +280,7 @@ class Thread:
             self._state = _State.EXPIRING
 
     def woke(self) -> None:
-        """Forget the thread's wait, because the thread has stopped at a different system call."""
+        """Forget the thread's last blocking call, since it has stopped at another system call."""
         self.wait, self._state, self._last = WORKING, _State.UNKNOWN, _NO_WAIT
 
     def enters_poll(self, arguments: Arguments) -> None:
@@ -289,7 +291,10 @@ class Thread:
         self._last, self._poll = last, arguments
 
     def stopped(self, number: int, *, is_delivery: bool) -> None:
-        """Handle a ptrace stop for a signal: time out the thread's call if due, or let it go on."""
+        """Handle a thread's ptrace stop for a signal.
+
+        The interrupted system call times out if its deadline has passed, and otherwise continues.
+        """
         before, self._state, self.wait = self._state, _State.UNKNOWN, WORKING
         if number in _STOP_SIGNALS and self._job_control is _JobControl.NONE:
             self._job_control = _JobControl.SIGNALLED
@@ -318,7 +323,10 @@ class Thread:
             self._state = _State.INTERRUPTED
 
     def discount_stops(self) -> None:
-        """Reread the thread's context switch count, so ptrace stops do not look like new waits."""
+        """Reread the thread's count of context switches, which ptrace stops have raised.
+
+        Otherwise the higher count would be mistaken for a new blocking call.
+        """
         self._sleeps = int(field(self.status(), _SLEEPS))
 
     def _time_out(self, registers: ptrace.Registers) -> None:
@@ -334,7 +342,7 @@ def read_threads(process: Process, threads: Collection[Thread], cpu_ns: int) -> 
     """Read the state of a process's threads that have run; return those that block a clock jump.
 
     ``cpu_ns``, the process's CPU time, is exactly the sum of its threads' CPU times. So once the
-    threads that have been read account for its growth, no other thread has run.
+    threads that have been read account for the growth of ``cpu_ns``, no other thread has run.
     """
     unknown = [thread for thread in threads if not thread.is_known]
     holding = [thread for thread in unknown if thread.read().hold]

@@ -1,7 +1,7 @@
 """Alarms, interval timers, POSIX timers and timerfds.
 
-The kernel would run a timer on the machine's clock, so the tracer tracks and fires timers itself.
-Timers of CPU time, and calls with wrong arguments, are left to the kernel.
+The kernel's timers would ignore the jumps by which idle time is skipped, so the tracer tracks and
+fires timers itself. Timers of CPU time, and calls with wrong arguments, are left to the kernel.
 """
 
 import ctypes
@@ -72,7 +72,7 @@ class _Signal:
         self.delivered_overruns = 0
 
     def send(self, times: int) -> None:
-        """Report ``times`` expirations: queue the signal, or add to its overrun count."""
+        """Report ``times`` expirations of a timer: queue its signal, or count them as overruns."""
         if self._is_silent:
             return
         self.notice_delivery()
@@ -88,13 +88,16 @@ class _Signal:
         ptrace.checked(ptrace.libc.syscall(*call, self._number, info))
 
     def deliver(self) -> int:
-        """Record that the program has received the signal, and return the overrun count."""
+        """Record that the program has received the timer's signal; return its overrun count."""
         if self.overruns is not None:
             self.delivered_overruns, self.overruns = self.overruns, None
         return self.delivered_overruns
 
     def notice_delivery(self) -> None:
-        """Detect that the program has received the signal without a stop, as through a signalfd."""
+        """Detect that the program got the timer's signal without a ptrace stop.
+
+        That happens if the program reads the signal from a signalfd, for example.
+        """
         if self.overruns is not None:
             status = read_file(f"/proc/{self._thread or self._pid}/status")
             pending = int(field(status, b"SigPnd" if self._thread else b"ShdPnd"), 16)
@@ -107,7 +110,10 @@ _Key = tuple[int, int]
 
 
 class Timers:
-    """The timers of all processes. ``processes`` returns the processes that may share a timerfd."""
+    """Emulates the timers of all traced processes, so that clock jumps make the timers fire.
+
+    The function ``processes`` returns the processes that may share a timerfd.
+    """
 
     def __init__(self, processes: Callable[[], Iterable[Process]]) -> None:
         self._processes = processes
@@ -135,14 +141,17 @@ class Timers:
         return bool(due)
 
     def forget(self, process: Process, *, keep_alarm: bool = False) -> None:
-        """Drop the timers of a process that has ended; ``exec`` keeps only its alarm."""
+        """Drop the timers of a process that has ended or called ``exec``.
+
+        ``keep_alarm`` is for ``exec``, across which a process keeps its alarm.
+        """
         self._signals.pop(process.pid, None)
         for pid, number in list(self._timers):
             if pid == process.pid and not (keep_alarm and number < 0):
                 del self._timers[pid, number]
 
     def rescale(self, process: Process, factor: float) -> None:
-        """Multiply the remaining time of a process's timers by ``factor``, after a rate change."""
+        """Multiply the time left on a process's timers by ``factor``, as its clock rate changed."""
         now_ns = process.shared.now()
         for timer in self._timers.values():
             if timer.process is process:
@@ -289,7 +298,10 @@ def _mark_of(timerfd: int) -> int:
 
 
 def _park(timerfd: int, mark: int) -> int:
-    """Set a timerfd to the far future, with the ID ``mark`` as its interval; return the old ID."""
+    """Keep the kernel from firing an emulated timerfd, by setting it to the far future.
+
+    Its interval stores ``mark``, the ID of the emulated timer. Returns the ID stored there before.
+    """
     old = _Setting()
     ptrace.checked(ptrace.libc.timerfd_settime(timerfd, 0, packed(mark) + _PARKED, old))
     return int(old[0] * SECOND + old[1])

@@ -1,4 +1,4 @@
-"""The tracer process, which advances the shared clock whenever every traced thread waits.
+"""The tracer process, which makes the clock jump ahead whenever every traced thread waits.
 
 The root is the process that asked to skip time. The tracer is its child, traces it, and reads its
 requests from a socket.
@@ -49,7 +49,8 @@ _HOLD_REQUESTED: Final = "asked"
 def _target(exact_ns: int, waits: list[Wait]) -> int:
     """Choose the time for the clock to jump to, so that one jump ends as many waits as possible.
 
-    The result is not after ``exact_ns``, and ends no wait later than that wait's slack allows.
+    The result is at most ``exact_ns``. Each thread's wait may end a little late (its slack), and
+    the result stays within every such limit.
     """
     target_ns = limit_ns = exact_ns
     for wait in sorted(waits, key=_DUE):
@@ -61,7 +62,7 @@ def _target(exact_ns: int, waits: list[Wait]) -> int:
 
 
 class Tracer:
-    """The loop that reads the threads' states, advances the clock, and ends due waits."""
+    """The loop that reads the traced threads' states, advances the clock, and fires timeouts."""
 
     def __init__(self, root: int, channel: socket.socket) -> None:
         self._channel, self._clock = channel, SharedClock()
@@ -106,7 +107,7 @@ class Tracer:
         tree.handle_events()
 
     def _await_quiet_root(self) -> bool:
-        """Wait briefly until all threads of the tracer's parent sleep, so its vDSO can change."""
+        """Wait briefly until all threads of the tracer's parent sleep, to patch its vDSO safely."""
         for _ in range(200):
             self._tree.handle_events()
             with suppress(FileNotFoundError, ProcessLookupError):
@@ -116,7 +117,10 @@ class Tracer:
         return False
 
     def _still_works(self, *, has_resumed: bool) -> bool:
-        """Check cheaply whether any thread is still running; False if it is time to reread all."""
+        """Check cheaply whether a traced thread is still running.
+
+        Also returns False when it is time to reread the states of all threads.
+        """
         periods = 1 if self._clock.now() >= self._due_ns else self._relaxation
         if time.monotonic_ns() >= self._read_ns + periods * _READ_ALL_NS:
             return False
@@ -145,7 +149,10 @@ class Tracer:
         return hold
 
     def _read_threads(self) -> str:
-        """Read the thread states of each process that has run. Return what blocks a jump, or ""."""
+        """Reread the threads of each process that has run; return what prevents a clock jump.
+
+        Returns "" if nothing does.
+        """
         self._read_ns, self._working, reason = time.monotonic_ns(), [], ""
         for pid, process in self._tree.processes.items():
             try:
@@ -175,10 +182,10 @@ class Tracer:
         return tree.descriptors.hold(tree.processes.values(), self._clock.now())
 
     def _all_still_sleep(self) -> bool:
-        """Check that no thread has woken since the threads were read.
+        """Check that no traced thread has woken since the threads' states were read from /proc.
 
-        Threads are read one by one, so a thread may have woken another meanwhile. Its process has
-        then used CPU time.
+        Threads are read one by one, so a thread may have woken another meanwhile. That shows as a
+        rise in the CPU time of the waking thread's process.
         """
         tree = self._tree
         try:

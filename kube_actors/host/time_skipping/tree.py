@@ -77,7 +77,10 @@ class Tree:
             thread.is_delayed, thread.process.cpu_ns = is_delayed, -1
 
     def prepare_counters(self) -> str:
-        """Prepare each process's cycle counter for a clock jump. Return what blocks it, or ""."""
+        """Prepare each process's cycle counter for a clock jump; return what prevents the jump.
+
+        Returns "" if nothing does.
+        """
         for process in self.processes.values():
             try:
                 if hold := self.counters.prepare_jump(process, self.threads[process.pid].values()):
@@ -180,7 +183,7 @@ class Tree:
         return ptrace.CONT
 
     def _correct(self, thread: Thread, registers: ptrace.Registers) -> None:
-        """Add the skipped time to any timestamps in the result of a finished system call."""
+        """Add the skipped idle time to any timestamps in the result of a finished system call."""
         call, process = registers.words[ptrace.ORIG_RAX], thread.process
         # This syscall stop takes the place of the stop for PTRACE_INTERRUPT.
         if registers.words[ptrace.RAX] in INTERRUPTIONS:

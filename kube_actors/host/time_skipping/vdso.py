@@ -73,7 +73,7 @@ class Adjustment(NamedTuple):
 
     @property
     def rate(self) -> float:
-        """The seconds on the process's clock per second on the shared clock."""
+        """The speed of the process's clocks relative to the other processes'; 1 means no drift."""
         return 1 + self.drift / _ONE
 
     def read(self, shared_ns: int, *, is_wall: bool) -> int:
@@ -122,7 +122,10 @@ def _layout() -> _Layout:
 
 
 def shifting_obstacle() -> str:
-    """Return why this machine cannot shift the clocks of a process; "" if it probably can."""
+    """Return why this machine cannot shift a process's clocks by patching its vDSO.
+
+    Returns "" if patching will probably work.
+    """
     if sys.platform != "linux" or os.uname().machine != "x86_64" or sys.maxsize < _ONE:
         return "it needs Linux on x86-64"
     try:
@@ -151,8 +154,8 @@ class ShiftedClocks:
 
     Args:
         pid: The process.
-        parent: The clocks that the process has probably inherited, which saves searching its memory
-            map.
+        parent: The parent process's clocks. If the process has inherited them, the vDSO need not be
+            searched for in its memory map.
 
     Attributes:
         adjustment: The skew and drift of the process.
@@ -172,7 +175,10 @@ class ShiftedClocks:
         self.syscall_at, self.scratch_at = self._stub + _SYSCALL, self._stub + _SCRATCH
 
     def _inherit(self, parent: "ShiftedClocks") -> bytes:
-        """Return the clock stub and its data, if inherited from ``parent``; else empty bytes."""
+        """Return the code and data of the vDSO patch, if the process inherited it from ``parent``.
+
+        Otherwise the result is empty.
+        """
         self._start: int = parent._start
         self._stub: int = parent._stub
         with suppress(OSError):
@@ -181,7 +187,10 @@ class ShiftedClocks:
         return b""
 
     def _install(self, pid: int) -> bytes:
-        """Patch the vDSO's time functions to jump to our stub; return the stub and its data."""
+        """Patch the vDSO's time functions to jump to a stub that adds the skipped time.
+
+        Returns the stub's code and data.
+        """
         layout, self._start = _layout(), _mapping(pid).start
         if self.read(self._start, 64) != layout.image[:64]:
             raise OSError("the process is not a 64-bit one")
@@ -194,7 +203,10 @@ class ShiftedClocks:
         return found
 
     def skip_to(self, skipped_ns: int) -> None:
-        """Set the process's clocks ``skipped_ns`` ahead of the machine's. No thread may run."""
+        """Set the process's clocks ``skipped_ns`` ahead of the machine's.
+
+        No thread of the process may be running.
+        """
         os.pwrite(self._memory, skipped_ns.to_bytes(8, "little"), self._stub + _SKIPPED)
 
     def adjust(self, adjustment: Adjustment) -> None:
@@ -222,7 +234,7 @@ class ShiftedClocks:
         return data
 
     def read_some(self, address: int, size: int) -> bytes:
-        """Read up to ``size`` bytes, as far as they are mapped."""
+        """Read up to ``size`` bytes of the process's memory, stopping at an unmapped page."""
         return os.pread(self._memory, size, address)
 
     def write(self, address: int, data: bytes) -> None:

@@ -1,4 +1,4 @@
-"""Decodes a sleeping thread's system call into its deadline and the result of its timeout.
+"""Decodes a thread's blocking system call: when it times out, and what it then returns.
 
 Skipping time only moves the clock ahead, so the kernel's own timeout never fires too early. No
 argument has to be changed: the tracer only ends waits early.
@@ -80,7 +80,10 @@ WORKING: Final = Wait(hold=WORKS)
 
 
 def not_understood(process: Process, call: int, detail: str = "") -> Wait:
-    """Describe an unknown blocking call: it prevents clock jumps, so the kernel times it out."""
+    """Return the ``Wait`` for a blocking call that the tracer cannot decode.
+
+    Such a wait prevents clock jumps, so the kernel times the call out in real time.
+    """
     name = syscall_name(call)
     return Wait(hold=f"{process.name} waits in {name}{detail}, which is not understood")
 
@@ -239,9 +242,10 @@ def restarted_call(sleeps_in: bytes, arguments: Arguments) -> int:
 
 
 def decode(process: Process, call: int, arguments: Arguments, foreign: Collection[str]) -> Wait:
-    """Decode a blocking call that has just begun. Raises OSError or ValueError if it has ended.
+    """Decode a blocking system call that has just begun, to find its deadline.
 
     ``foreign`` names the pipes, sockets and terminals that lead outside the traced processes.
+    Raises OSError or ValueError if the call has already ended.
     """
     if call in _TIMED:
         return _TIMED[call](process, arguments)

@@ -72,8 +72,9 @@ class BreadthFirst:
     Attributes:
         depth: The depth of the deepest state found.
         violation: The number of the first state that violates an invariant, with the violation.
-        stall: The further steps from that state, if it violates an eventually property.
-        examples: For each sometimes property, the number of the first state that has it.
+        stall: For a liveness violation, the steps from the violating state to where it is stuck.
+        examples: For each reachability (``sometimes``) property, the number of the first state that
+            satisfies it.
     """
 
     def __init__(self, model: Model, visited: Visited, memory_before: int) -> None:
@@ -91,12 +92,15 @@ class BreadthFirst:
 
     @property
     def progress(self) -> Progress:
-        """The counts of states, the depth and the memory so far."""
+        """The search's progress so far: its numbers of states, its depth and its memory use."""
         memory = max(0, resident_bytes() - self._memory_before)
         return Progress(len(self._parents), len(self._queue), self.depth, memory)
 
     def run(self, limits: Limits, poll: Callable[[Progress], str | None]) -> str:
-        """Search until a violation or the end; return the reason if a limit came first."""
+        """Search until a violation is found or every state is visited.
+
+        If a limit ends the search earlier, the reason is returned.
+        """
         model = self._model
         queue = self._queue
         parents = self._parents
@@ -141,7 +145,10 @@ class BreadthFirst:
                 return f"the limit of {depth_max:,} steps was reached"
 
     def path(self, number: int) -> list[int]:
-        """Return a shortest path to a state, each step as its index among the possible steps."""
+        """Return a shortest path from the initial state to the state with the given number.
+
+        Each step of the path is an index into the steps that are possible at that point.
+        """
         positions = []
         while number:
             positions.append(self._positions[number])

@@ -31,7 +31,10 @@ def excluded_bounds(node: type[Node]) -> set[str]:
 
 
 def walk_bounds(first: Bounds, fixed: Collection[str]) -> Bounds:
-    """Return wide bounds for random walks; the fields in ``fixed`` are copied from ``first``."""
+    """Return generous limits on timeouts, requests and faults, for use in random walks.
+
+    The limits that ``fixed`` names are copied from ``first``.
+    """
     wide = Bounds(
         timeouts=40,
         requests=24,
@@ -45,7 +48,7 @@ def walk_bounds(first: Bounds, fixed: Collection[str]) -> Bounds:
 
 
 def covers(wide: Bounds, narrow: Bounds) -> bool:
-    """Check whether every run within ``narrow`` is also within ``wide``."""
+    """Check whether the bounds ``wide`` allow every run that the bounds ``narrow`` allow."""
     return (
         all(getattr(wide, name) >= getattr(narrow, name) for name in _COUNTS)
         and (narrow.ordered or not wide.ordered)
@@ -63,7 +66,7 @@ class Deepening:
     states explode does not starve the others.
 
     Most bugs need a change of leader, which takes more timeouts and is never the cheapest
-    direction. So the number of timeouts is raised out of turn, as long as those attempts have cost
+    direction. So attempts with more timeouts get priority, as long as they have cost
     no more than all others together.
 
     Args:
@@ -80,9 +83,9 @@ class Deepening:
         self._failover_credit = 0
 
     def next(self) -> tuple[Bounds, int | None] | None:
-        """Return the next bounds to search, and their budget of states.
+        """Return the next bounds to search, and the number of states that the search may visit.
 
-        There is no budget if no other bounds are waiting.
+        That number is None (unlimited) if no other bounds are ready to be searched.
         """
         unfinished = [*self._budgets, *self._abandoned]
         minimal = [
@@ -97,7 +100,7 @@ class Deepening:
         return bounds, self._budgets[bounds] if len(minimal) > 1 else None
 
     def postpone(self, bounds: Bounds) -> None:
-        """Record that a search ran out of its budget of states, so that it is retried later."""
+        """Record that the search of some bounds hit its limit on states, to retry it later."""
         self._charge(bounds, self._budgets[bounds])
         self._budgets[bounds] *= _GROWTH
 
@@ -109,8 +112,8 @@ class Deepening:
     def complete(self, bounds: Bounds, states: int, *, served: bool) -> None:
         """Record that ``bounds`` were searched completely, and queue wider bounds.
 
-        ``served`` says that every kind of request got a reply. Until then, only the number of
-        timeouts is raised.
+        ``served`` says that every kind of request got a reply. While it is False, only the number
+        of timeouts is raised.
         """
         del self._budgets[bounds]
         self._charge(bounds, states)
@@ -133,7 +136,8 @@ class Deepening:
     def _cost(self, bounds: Bounds) -> int:
         """Estimate the cost of searching ``bounds``.
 
-        That is their budget of states, doubled for each timeout, request or fault that they allow.
+        The cost is the number of states that the search may visit, doubled for each timeout,
+        request or fault that the bounds allow.
         """
         events = sum(int(getattr(bounds, name)) for name in _COUNTS)
         return self._budgets[bounds] << events

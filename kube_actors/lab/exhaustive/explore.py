@@ -26,7 +26,7 @@ _SAMPLED: Final = "random walks visit only some of the states"
 
 @frozen
 class Exploration:
-    """The result of a search.
+    """The result of an exhaustive search, or of random walks, by ``explore``.
 
     Attributes:
         states: The number of different states found.
@@ -35,7 +35,8 @@ class Exploration:
         violation: The violation that ended the search.
         counterexample: A trace to the violation; from a search, a shortest trace within ``bounds``.
         counterexample_notes: A description of each of its steps.
-        examples: For each sometimes property, a shortest trace to it; None if none was found.
+        examples: For each reachability (``sometimes``) property, a shortest trace to it; None if
+            none was found.
         bounds: The bounds of a protocol; None for a plain model. After deepening, the bounds of the
             violation or of the largest complete search, which ``states`` and ``depth`` describe.
         exact: True if whole states were compared, and False for 64-bit fingerprints.
@@ -45,7 +46,7 @@ class Exploration:
         walks: The number of random walks.
         walk_steps: The total steps of all walks.
         unanswered: The kinds of request that never got a reply; empty with fixed, explicit bounds.
-        eventually: The names of the eventually properties that were checked.
+        eventually: The names of the liveness (``eventually``) properties that were checked.
         has_replies: False if clients sent requests, and no request ever completed.
         found_by_walk: A random walk found the violation, so a shorter counterexample may exist.
     """
@@ -82,7 +83,7 @@ class Exploration:
 
     @property
     def unreachable(self) -> list[str]:
-        """The declared sometimes properties that a complete search has not reached."""
+        """The reachability (``sometimes``) properties that a complete search never satisfied."""
         missing = [name for name, example in self.examples.items() if example is None]
         return [
             name for name in missing if self.complete and name != Space.request_completes.__name__
@@ -111,8 +112,9 @@ def explore(
         source: A built-in name, ``file.py:Class``, or a subclass of ``Node`` or ``Model``.
         nodes: The number of nodes.
         options: Values that replace the class's ``defaults``.
-        bounds: The runs of a protocol to cover. A plain model bounds itself. The default is
-            ``Bounds()``, followed by up to 20,000 states with two requests, for stale reads.
+        bounds: The limits on timeouts, requests and faults in a protocol's runs; not for a
+            ``Model``. The default is ``Bounds()``, followed by up to 20,000 states with two
+            requests, to find stale reads.
         limits: When to give up.
         symmetry: Count states that differ only by a renaming of the nodes as one state.
         exact: Compare whole states instead of fingerprints, which takes more memory.
@@ -122,8 +124,9 @@ def explore(
         poll: Called periodically. If it returns a reason, the search gives up.
         deepen: Widen a protocol's bounds for two thirds of ``limits.time_s``, which is then a
             minute by default, and take random walks in between for the rest.
-        walks: Take this many random walks instead of searching; with ``deepen``, after it.
-        seed: Decides the walks.
+        walks: Take this many random walks instead of searching; with ``deepen``, take them after
+            the search.
+        seed: The random seed of the walks.
 
     Raises:
         LabError: A setting is invalid, the protocol is not deterministic or not symmetric, or a
@@ -149,7 +152,7 @@ def explore(
 def _validate(
     start: Stepper, bounds: Bounds | None, symmetry: bool, walks: int | None, deepen: bool
 ) -> None:
-    """Raise LabError for too few walks, or for options that a plain model cannot take."""
+    """Raise LabError for too few random walks, or for options that do not apply to a ``Model``."""
     least = 0 if deepen else 1
     if walks is not None and walks < least:
         raise LabError(f"walks must be at least {least}, not {walks}")
@@ -163,7 +166,7 @@ def _validate(
 def _search(
     searcher: Searcher, bounds: Bounds | None, deepen: bool, walks: int | None, seed: int
 ) -> str:
-    """Run the phases of the chosen strategy; return the reason if the result is incomplete."""
+    """Run the requested searches and random walks; return why they are incomplete, if they are."""
     machine = searcher.start.machine
     first = bounds or STALE_READ
     is_model = isinstance(machine, ModelMachine)
@@ -207,8 +210,8 @@ def _search(
 def _run(start: Stepper, search: Callable[[], str]) -> str:
     """Run a search, and return why it is incomplete, or "" if it is not.
 
-    Ctrl-C, lack of memory and an undecided property are such reasons, so the results so far are
-    kept. Any other exception becomes a LabError.
+    Ctrl-C, lack of memory and a liveness property that cannot be decided are returned as such
+    reasons, which keeps the results so far. Any other exception becomes a LabError.
     """
     try:
         return search()
@@ -232,7 +235,8 @@ def _run(start: Stepper, search: Callable[[], str]) -> str:
 def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: bool) -> Exploration:
     """Build the ``Exploration`` that reports the result of a search.
 
-    After deepening without a violation, the result describes the largest complete search.
+    If the bounds were widened step by step and no violation was found, the result describes the
+    largest complete search.
 
     Unanswered requests are reported only after a complete search or enough walks.
     """
@@ -275,7 +279,7 @@ def _declares_cas(start: Stepper) -> bool:
 
 
 def _cas_caveat(searcher: Searcher) -> tuple[str, ...]:
-    """Return a caveat if the protocol supports compare-and-set, but the search sent none."""
+    """Return a note for the user if the protocol has compare-and-set, but the search sent none."""
     bounds = searcher.bounds
     if searcher.violation or not (bounds and bounds.requests) or bounds.functions:
         return ()
@@ -285,7 +289,10 @@ def _cas_caveat(searcher: Searcher) -> tuple[str, ...]:
 
 
 def _caveats(start: Stepper) -> tuple[str, ...]:
-    """Return caveats if the protocol used the clock or randomness, which no search varies."""
+    """Return notes for the user if the protocol reads the clock or draws random numbers.
+
+    The search does not explore different values of either.
+    """
     if isinstance(start.machine, ModelMachine):
         return ()
     driver = start.machine.driver
@@ -298,7 +305,10 @@ def _caveats(start: Stepper) -> tuple[str, ...]:
 
 
 def _disk_caveat(searcher: Searcher, deepen: bool) -> tuple[str, ...]:
-    """Return a caveat if the protocol writes to disk, but no explored crash could lose a write."""
+    """Return a note for the user if the search never tested the loss of a disk write in a crash.
+
+    There is no note for a protocol that does not write to disk.
+    """
     start = searcher.start
     searched: Iterable[Bounds | None] = searcher.completed or [searcher.bounds]
     if isinstance(start.machine, ModelMachine) or not start.machine.driver.has_written:

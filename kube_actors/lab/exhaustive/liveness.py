@@ -1,8 +1,8 @@
 """Checks ``eventually`` properties: from every state, a run without faults makes them true.
 
-The bounds end runs early, so a property that is false in a run's last state proves nothing. As in
-MaceMC (Killian et al., NSDI 2007), a state is judged by a long random walk from it, in which timers
-expire without bound.
+The search's limits on timeouts and requests end runs early, so a property that is false in a run's
+last state proves nothing. As in MaceMC (Killian et al., NSDI 2007), a state is judged by a long
+random walk from it, in which timers expire without bound.
 """
 
 from collections import deque
@@ -79,7 +79,7 @@ class Liveness:
         return bool(result)
 
     def _find_stall(self, holds: Callable[[Any], bool], start: Hashable) -> Stall | None:
-        """Return a violation if the property ``holds`` does not become true from ``start``.
+        """Return a liveness violation if the predicate ``holds`` stays false after ``start``.
 
         A fair random walk looks for a state with the property, and a breadth-first search continues
         from the end of the walk.

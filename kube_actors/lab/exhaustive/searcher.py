@@ -1,4 +1,4 @@
-"""Runs the searches and walks of one call of ``explore``, and collects what they find."""
+"""Runs the exhaustive searches and random walks of one ``explore`` call, and collects results."""
 
 import time
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -40,12 +40,12 @@ class Searcher:
     Attributes:
         search_share: The part of the time limit that searches may use; the rest is for walks.
         progress: The progress of the latest search.
-        completed: The progress of each complete search whose bounds no other search covers.
+        completed: The progress of each complete search, except those that a wider search includes.
         unanswered: The kinds of request that have got no reply in any state.
         served: A complete search has seen a reply to every kind of request.
         has_replies: Some state has a reply, or the runs have no requests to answer.
         stopped: Why the time limit or the caller ended the current phase.
-        end: The stepper at the end of the counterexample.
+        end: A ``Stepper`` that has replayed the counterexample to its last step.
     """
 
     def __init__(
@@ -86,7 +86,10 @@ class Searcher:
         )
 
     def search(self, bounds: Bounds | None, budget: int | None = None) -> str:
-        """Search breadth-first; return the reason if a limit or the state budget ends it."""
+        """Search breadth-first within ``bounds``, and return why the search gave up, if it did.
+
+        ``budget`` is an extra limit on the number of states.
+        """
         model = self._model(bounds)
         key: Callable[[Any], Any] | None = None
         if self._symmetry:
@@ -120,7 +123,10 @@ class Searcher:
     def deepen(
         self, first: Bounds, fixed: Collection[str], between: Callable[[], None] = lambda: None
     ) -> str:
-        """Search ever wider bounds; return the limit that ended the search, if any."""
+        """Search repeatedly, allowing more timeouts, requests and faults each time.
+
+        Returns the limit, such as time or memory, that ended the searches, if any.
+        """
         deepening = Deepening(first, fixed)
         limit = ""
         while not (self.violation or self.stopped) and (attempt := deepening.next()):
@@ -139,9 +145,10 @@ class Searcher:
         return self.stopped or limit
 
     def walk_a_share(self, bounds: Sequence[Bounds], seed: int) -> None:
-        """Take random walks until they have had their share of the time; searches get the rest.
+        """Take random walks between two searches, until walks have used their share of the time.
 
-        No walks precede the first searches, since those searches find the shortest counterexamples.
+        The searches' share is ``self.search_share``. No walks precede the first searches, since
+        those searches find the shortest counterexamples.
         """
         searched_s = time.monotonic() - self._began_s - self._walked_s
         due_s = (searched_s - _SEARCHES_ALONE_S) * (1 - self.search_share) / self.search_share
@@ -156,7 +163,7 @@ class Searcher:
             pass
 
     def _walk(self, bounds: Sequence[Bounds | None], seed: int) -> bool:
-        """Take the next walk, unless there is a violation or a limit is reached."""
+        """Take one random walk. Return False instead if a violation or limit has been reached."""
         memory = max(0, resident_bytes() - self._memory_before)
         if self.violation or self._poll(Progress(self.walk_steps, 0, 0, memory)):
             return False
@@ -187,7 +194,7 @@ class Searcher:
                 raise LabError(problem)
 
     def _walk_protocol(self, space: Space, liveness: Liveness, random: Random) -> None:
-        """Take one random walk, checking safety in each state and liveness in the last state."""
+        """Take a random walk of a protocol; check safety in each state and liveness at the end."""
         transitions = space.transitions
         driver = transitions.driver
         is_audited = self.walks <= _AUDITED_WALKS
@@ -234,7 +241,7 @@ class Searcher:
     def _model(self, bounds: Bounds | None) -> Model:
         """Return the ``Model`` to search within ``bounds``, and register its properties.
 
-        ``bounds`` also become the searcher's current bounds. Searches with and without crashes have
+        This also sets ``self.bounds``. Searches with and without crashes have
         separate caches of transitions, since only a search with crashes stores the nodes' disks.
         """
         machine = self._start(bounds).machine
@@ -270,7 +277,10 @@ class Searcher:
         return self.stopped
 
     def _record_replies(self, model: Model) -> bool:
-        """Note the kinds of request still without a reply; True if ``model`` answered all."""
+        """Record which kinds of request, such as ``read``, have had no reply in any search so far.
+
+        Returns True if every kind of request got a reply in ``model``.
+        """
         if (
             not isinstance(model, Space)
             or not model.bounds.requests
@@ -292,7 +302,7 @@ class Searcher:
         self.violation = self.end.violation
 
     def _record_violation(self, model: Model, steps: Iterable[Any], stall: Stall | None) -> Stepper:
-        """Replay a failing path in a stepper, store that as the counterexample, and return it.
+        """Replay a failing path in a ``Stepper``, and store and return it as the counterexample.
 
         Raises LabError if the replay shows no violation.
         """

@@ -52,14 +52,15 @@ _UNKNOWN: Final[Move] = (-1, (), 0)
 
 @frozen
 class Bounds:
-    """The runs that a search of a protocol covers. The counts are totals over all nodes.
+    """Limits on the runs that an exhaustive search explores. Counts are totals over all nodes.
 
     Attributes:
         timeouts: How many timers expire.
         requests: How many requests clients send, each to any node.
         crashes: How often a node crashes and restarts.
-        losses: How many messages are lost. For safety this adds runs only if links are
-            ``ordered``, because otherwise any message may stay in flight for ever.
+        losses: How many messages are lost. This matters to safety checks only if links are
+            ``ordered``. Otherwise a message may stay in flight for ever, which has the same effect
+            as its loss.
         duplicates: How many messages are delivered twice.
         terms: The highest term that a node's status may report; None for no bound.
         ordered: Each link delivers in the order sent, as TCP does.
@@ -89,7 +90,7 @@ class Bounds:
 
 @frozen
 class _Event:
-    """The part of a step that concerns the whole group rather than a single node.
+    """The effect of a search step on the safety checks and on the search's limits.
 
     ``bound`` names the limit that the step counts against, such as ``crashes``. The other fields
     are input for the safety checks.
@@ -102,9 +103,10 @@ class _Event:
 
 
 class _Context:
-    """The part of a search state that belongs to no node: checker state and remaining bounds.
+    """The part of a search state that belongs to no node: checker state and unused limits.
 
-    ``after`` caches the context that follows each event.
+    The limits are the timeouts, requests and faults still allowed. ``after`` caches the
+    ``_Context`` that follows each ``_Event``.
     """
 
     def __init__(self, observer: Observer, remaining: Bounds) -> None:
@@ -130,8 +132,8 @@ class _Inbox:
 class Space(Model):
     """The state space of a protocol within ``Bounds``, as a ``Model`` that can be searched.
 
-    A step's label is an action and the index of its input. A step is pruned if it only consumes a
-    message or part of a bound, and enables no new behaviour.
+    A step's label is an action and the index of its input. A step is pruned if it enables no new
+    behaviour: it only uses up a message, or one of the allowed timeouts or faults.
     """
 
     def __init__(self, transitions: Transitions, bounds: Bounds) -> None:
@@ -251,7 +253,10 @@ class Space(Model):
         return self._successor(successor, node, move)
 
     def without_faults(self) -> "Space":
-        """Return a space with unlimited timeouts, and no faults, requests or safety checks."""
+        """Return a copy of this state space for liveness checks, in which timeouts are unlimited.
+
+        The copy has no faults, no new requests and no safety checks.
+        """
         space = copy.copy(self)
         space.bounds = Bounds(timeouts=1, requests=0, ordered=self.bounds.ordered)
         space._moves = {}
@@ -262,9 +267,9 @@ class Space(Model):
         return space
 
     def adopt(self, state: State) -> State:
-        """Convert a state to this fault-free space, from the space that it was derived from.
+        """Convert a state of the original state space into a state of this fault-free copy.
 
-        Call this on the result of ``without_faults``.
+        Call this method on the result of ``without_faults``.
         """
         return (0, *state[1:])
 
@@ -280,9 +285,10 @@ class Space(Model):
         return (self._context(Observer(), remaining), *map(transitions.number, processes), *inboxes)
 
     def must_recover(self, state: State) -> bool:
-        """Return True if liveness is required in a state.
+        """Return True if the liveness properties must be checked from a state.
 
-        It is required if the protocol promises to recover from faults, or no fault has happened.
+        That is so if the protocol declares that it recovers from faults, or if no crash or message
+        loss has happened.
         """
         remaining = self._contexts.values[state[0]].remaining
         bounds = self.bounds
@@ -299,7 +305,7 @@ class Space(Model):
         return any(kind == "ok" for kind, _, _ in self._contexts.values[state[0]].observer.history)
 
     def _successor(self, state: list[int], node: int, move: Move) -> State:
-        """Return the state after a node's step; the list ``state`` is modified in place."""
+        """Return the search state after one node's step; modifies the list ``state`` in place."""
         state[node], sends, event = move
         for slot, input_id in sends:
             inbox = self.inboxes.values[state[slot]]
@@ -312,7 +318,7 @@ class Space(Model):
         return tuple(state)
 
     def _add(self, inbox: _Inbox, input_id: int) -> int:
-        """Return the index of an inbox after adding a message, and cache the result.
+        """Add a message to a node's interned inbox; cache and return the new inbox's index.
 
         If ``input_id`` is ``_CRASH``, the messages that a crash loses are removed instead.
         """
@@ -342,7 +348,10 @@ class Space(Model):
         return state[slot] == (self._add(inbox, _CRASH) if after_crash is None else after_crash)
 
     def _spend(self, state: State, bound: str) -> list[int]:
-        """Return a copy of a state with one unit less of a bound, such as one crash less."""
+        """Return a copy of a state that allows one event fewer of the kind ``bound``.
+
+        For example, ``crashes`` uses up one of the crashes that the search allows.
+        """
         event = self._events.find(bound) or self._events.number(bound, _Event(bound))
         context_id = self._contexts.values[state[0]].after.get(event)
         if context_id is None:
@@ -350,7 +359,7 @@ class Space(Model):
         return [context_id, *state[1:]]
 
     def _observe(self, context_id: int, event_id: int) -> int:
-        """Compute and cache the checker state and remaining bounds after a step's event."""
+        """Compute and cache how an event changes the checkers' state and the search's limits."""
         context = self._contexts.values[context_id]
         event = self._events.values[event_id]
         observer, remaining = context.observer, context.remaining
@@ -378,7 +387,7 @@ class Space(Model):
         return self.bounds.ordered or is_local(source, target)
 
     def _queue_of(self, input_id: int) -> tuple[int, int]:
-        """Return a key that is equal for an inbox's messages that must arrive in send order."""
+        """Return the key of a message's queue: messages with equal keys arrive in send order."""
         return (self._source(input_id), 0) if self._is_in_order(input_id) else (0, input_id)
 
     def _heads(self, inbox: _Inbox) -> list[_Head]:
@@ -469,7 +478,8 @@ class Space(Model):
     def _compile(self, event: _Event, transition: Transition, has_changed: bool) -> Move:
         """Encode a handler's result as a ``Move``: the next node state, its sends and an event.
 
-        The event is 0 if the step affects neither the safety checks nor the remaining bounds.
+        The event is the step's effect on the safety checks and on the search's limits, or 0 if it
+        has none.
         """
         inputs = self.transitions.inputs.values
         output = transition.output
@@ -491,7 +501,7 @@ class Space(Model):
         ]
 
     def _check_safety(self, state: State) -> str | None:
-        """Describe a state's violation of a built-in check or an invariant; None if it has none.
+        """Return how a state violates a built-in check or an invariant; None if it violates none.
 
         Invariants see only the nodes, so the combinations of node states that pass are cached.
         """

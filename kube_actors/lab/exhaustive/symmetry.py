@@ -42,7 +42,7 @@ class Symmetry:
             self._record(starts, f"node {node} starts")
 
     def representative(self, state: State) -> Hashable:
-        """Return the canonical form of a state: the smallest of its node renamings."""
+        """Return the canonical form of a state: the smallest under all permutations of node IDs."""
         nodes = self._space.nodes
         inboxes = self._inboxes
         # A number of a process or an inbox implies its node, so sorting them loses nothing.
@@ -109,8 +109,8 @@ class Symmetry:
     def _record_orbit(self, known: dict[int, tuple[int, ...]], images: tuple[int, ...]) -> bool:
         """Record in ``known`` what a state or message becomes under each permutation of node IDs.
 
-        The same is recorded for each of its permuted forms, ``images``. Returns False if that
-        contradicts an earlier record.
+        ``images`` are its permuted forms, and each of them gets such an entry too. Returns False if
+        an entry contradicts an earlier record.
         """
         if images[0] in known:
             return known[images[0]] == images

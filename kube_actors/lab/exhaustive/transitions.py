@@ -1,7 +1,8 @@
 """Memoizes the protocol's handlers: each runs only once per node state and input.
 
-Node states and inputs are interned as integers. A group has vastly more states than its nodes have,
-so after a short while the search runs no protocol code and only looks up integers.
+Node states and inputs are interned as integers. The cluster as a whole has vastly more states than
+any single node has, so after a short while the search runs no protocol code and only looks up
+integers.
 """
 
 from collections.abc import Callable, Hashable
@@ -91,7 +92,7 @@ class Transitions:
             raise LabError(f"a message of {self.driver.node_class.__name__}: {error}") from error
 
     def start(self, node: int) -> Transition:
-        """Return the transition by which a node first starts."""
+        """Return the result of a node's first start: its state and the messages that it sends."""
         return self.after(self.number(Process(node)), self.input(node, "restart"))
 
     def after(self, process: int, given: int) -> Transition:
@@ -111,12 +112,12 @@ class Transitions:
         return transition
 
     def audited(self, process: Process, given: Input) -> tuple[Process, Output]:
-        """Apply an input to a node, checking as a search does that the handler is deterministic."""
+        """Apply an input to a node, and check that the node's handler is deterministic."""
         self.after(self.number(process), self.input(process.id, *given))
         return self.driver.apply(process, given)
 
     def repeat(self, reset: Callable[[], None]) -> bool:
-        """Rerun the first cached handler calls; return True if all give their cached results.
+        """Rerun the earliest cached handler calls; return True if all give their cached results.
 
         ``reset`` is called before each of them.
         """
@@ -129,7 +130,8 @@ class Transitions:
     def _run(self, process_id: int, input_id: int) -> Transition:
         """Run a handler, bypassing the cache, and intern the next state and the messages sent.
 
-        The status loses its leader and its uncommitted entries, which the checkers do not use.
+        The leader and the uncommitted entries are removed from the node's reported status, since
+        the checkers do not use them.
         """
         before = self.processes.values[process_id]
         process, output = self.driver.apply(before, self.inputs.values[input_id][1])

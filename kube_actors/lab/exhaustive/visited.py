@@ -39,7 +39,7 @@ class Visited:
 
     @property
     def is_exact(self) -> bool:
-        """True while whole states are compared."""
+        """True while visited states are stored whole, and False once only their hashes are."""
         return self._states is not None
 
     def bytes_to_grow(self, states: int) -> int:
@@ -47,9 +47,10 @@ class Visited:
         return 16 * len(self._table) if self._free <= states else 0
 
     def add(self, steps: Iterable[tuple[Any, Any]]) -> list[tuple[int, Any]]:
-        """Mark the states of (label, state) pairs as visited, and return those that are new.
+        """Mark the states in ``steps`` as visited, and return those that were not visited before.
 
-        Each is returned as (its position in ``steps``, state).
+        ``steps`` has (label, state) pairs. Each new state is returned as (its position in
+        ``steps``, state).
         """
         new = []
         key = self._key
@@ -98,7 +99,7 @@ class Visited:
             self._fill(fingerprints, 4 << len(states).bit_length())
 
     def _fill(self, fingerprints: Iterable[int], size: int) -> "array[int]":
-        """Replace the table with a table of ``size`` slots, which grows again when half full."""
+        """Rebuild the hash table of visited states with ``size`` slots; it grows when half full."""
         table = array("q", [0]) * size
         mask = size - 1
         free = size // 2

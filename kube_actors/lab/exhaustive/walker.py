@@ -55,7 +55,7 @@ _RATES: Final = {
 
 
 class Message(NamedTuple):
-    """A message in flight; ``serial`` is its place in the order of all sends."""
+    """A message in flight. ``serial`` numbers all messages in the order in which they were sent."""
 
     serial: int
     target: int
@@ -114,7 +114,7 @@ class Walk:
 
     @property
     def remaining(self) -> Bounds:
-        """The bounds, less the crashes and losses that the walk has used."""
+        """The walk's ``Bounds``, with the limits on crashes and losses reduced by those used."""
         return evolve(self._bounds, crashes=self._left("crashes"), losses=self._left("losses"))
 
     def __iter__(self) -> Iterator[None]:
@@ -141,7 +141,7 @@ class Walk:
         return bool(self._observer.violation or check_invariants(invariants, self.nodes))
 
     def _choose(self) -> _Step | None:
-        """Choose the walk's next step at random, and remove its message from the network."""
+        """Choose the walk's next step at random; if it takes a message, remove that from flight."""
         random, prompt = self._random, len(self._prompt)
         writers = [process.id for process in self.processes if process.writes]
         if not (prompt or writers):
@@ -199,7 +199,7 @@ class Walk:
     def _candidates(self, kind: str) -> list[Message]:
         """List the messages in flight that a kind of step, such as a drop, may act on.
 
-        Messages that the walk is deliberately delaying are the second choice.
+        The walk delays some messages on purpose, and prefers those that it does not delay.
         """
         if kind not in _FATES:
             return self._late if kind == "late" else self._prompt
@@ -221,7 +221,10 @@ class Walk:
         return bool(self._functions) and waiting < (self._bounds.clients or waiting + 1)
 
     def _new_request(self) -> Request:
-        """Draw a request whose value is its ID; a ``cas`` expects a recently written value."""
+        """Create a random client request. A write or ``cas`` stores the request's own ID.
+
+        A ``cas`` expects the value of a recent request.
+        """
         function = self._random.choice(self._functions)
         number = len(self._requests) + 1
         expected = None

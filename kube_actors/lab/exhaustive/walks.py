@@ -1,7 +1,7 @@
 """Random walks through a ``Model``.
 
-In a plain state machine, every possible step is a candidate. In a protocol, the choice
-favours message deliveries, so that the walk is fair.
+In a plain state machine, every possible step is a candidate. In a protocol, the choice favours
+message deliveries, so that timeouts do not starve the messages.
 """
 
 from collections.abc import Hashable, Iterator

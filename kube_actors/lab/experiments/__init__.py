@@ -1,8 +1,9 @@
-"""Experiments: measure protocols on virtual time, over a sweep of settings and many seeds.
+"""Experiments: measure protocols on virtual time, for many combinations of settings and seeds.
 
 An ``Experiment`` is read from a file or a dict, and ``compare`` turns it into ``Results``: each
 metric with a 95 % confidence interval over the seeds, as a table, CSV, JSON or a plot. The figures
-depend only on the experiment, never on the machine. ``shipped`` holds the built-in experiments.
+depend only on the experiment, never on the machine. The directory ``shipped`` holds the built-in
+experiments.
 """
 
 from kube_actors.lab.experiments.client_counts import ClientCounts

@@ -15,7 +15,7 @@ _AVAILABILITY_GAP_MIN: Final = 10
 
 @define
 class Attempt:
-    """A request. Its outcome is ``ok``, ``rejected``, ``timeout``, or empty while it is open."""
+    """A client's request. Its outcome is ``ok``, ``rejected``, ``timeout``, or "" while pending."""
 
     client: int
     sent_s: float
@@ -37,11 +37,11 @@ class Span:
         return max(round((self.end_s - self.begin_s) / self.window_s), 1)
 
     def window(self, time_s: float) -> int:
-        """Return the index of the availability window that contains, or is nearest to, a time."""
+        """Return the index of the time window that contains a time, or is nearest to it."""
         return min(max(int((time_s - self.begin_s) / self.window_s), 0), self.windows - 1)
 
     def within(self, from_s: float, until_s: float) -> range:
-        """Return the indexes of the windows that lie completely between two times."""
+        """Return the indexes of the time windows that lie completely between two times."""
         first = math.ceil((from_s - self.begin_s) / self.window_s)
         return range(first, self.windows if until_s >= self.end_s else self.window(until_s))
 
@@ -55,8 +55,8 @@ class ClientCounts:
         rejected: The requests that a node rejected.
         unanswered: The requests that timed out, or were overdue when the run ended.
         in_flight: The other requests that were open when the run ended.
-        unserved_runs: The runs in which the client was never served.
-        availability: The percentage of windows that were available to the client.
+        unserved_runs: The runs in which none of the client's requests succeeded.
+        availability: The percentage of time windows in which the client had no outage.
     """
 
     answered: int
@@ -147,7 +147,7 @@ def add_runs(runs: Iterable[Sequence[ClientCounts]]) -> tuple[ClientCounts, ...]
 
 
 def describe_unserved(runs: Sequence[Sequence[ClientCounts]]) -> str:
-    """Say how many clients were never served, and in how many runs; "" if all were served."""
+    """Say how many clients never got a reply, and in how many runs; "" if there were none."""
     unserved = [count for run in runs if (count := sum(client.unserved_runs for client in run))]
     if not unserved:
         return ""
@@ -159,7 +159,7 @@ def describe_unserved(runs: Sequence[Sequence[ClientCounts]]) -> str:
 def describe_failures(
     runs: Sequence[Sequence[ClientCounts]], is_open_loop: bool, *, is_brief: bool = False
 ) -> str:
-    """Describe the failed requests behind a row of results; "" if they are negligible.
+    """Summarize the client requests that failed in ``runs``; "" if they are negligible.
 
     With ``is_brief``, describe only the most serious kind of failure.
     """

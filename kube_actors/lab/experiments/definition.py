@@ -91,8 +91,8 @@ class ClusterSize:
 class Point:
     """One combination of the settings that an experiment varies; ``labels`` has their values.
 
-    If a cluster runs on its default store instead of a lab protocol, ``protocol`` holds that
-    store's options.
+    An experiment may measure a Kubernetes cluster on its built-in store, without a lab protocol.
+    The field ``protocol`` then holds that store's options.
     """
 
     labels: Mapping[str, str]
@@ -120,7 +120,7 @@ class Experiment:
     def read(cls, source: str | Path, protocols: Sequence[str] = ()) -> "Experiment":
         """Read a YAML or JSON file, or a built-in experiment by name.
 
-        ``protocols`` replace the experiment's protocols, as the axis ``protocol`` of the sweep.
+        If ``protocols`` are given, the experiment compares them instead of its own protocols.
 
         Raises:
             LabError: The experiment is invalid; the message has the file and the line.
@@ -137,9 +137,10 @@ class Experiment:
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any]) -> "Experiment":
-        """Build an experiment from a dict like the file's. Raises LabError.
+        """Build an experiment from a dict with the keys of an experiment file. Raises LabError.
 
-        ``protocol`` may also be a class, ``seeds`` a range and ``faults`` a ``Schedule``.
+        In the dict, ``protocol`` may also be a class, ``seeds`` a range and ``faults`` a
+        ``Schedule``.
         """
         try:
             return _parse(dict(data), Path())
@@ -149,7 +150,7 @@ class Experiment:
 
 @contextmanager
 def _errors_at(path: str) -> Iterator[None]:
-    """Report a ValueError in the block as an error at a field path of the experiment."""
+    """Convert a ValueError in the block to an error at a field path in the experiment's file."""
     try:
         yield
     except Malformed as error:
@@ -188,7 +189,7 @@ def _check_panel(name: Any, metrics: Sequence[str]) -> None:
 
 
 def _parse(data: Any, directory: Path, protocols: Sequence[str] = ()) -> Experiment:
-    """Validate an experiment's data, and expand its sweep into one point per combination.
+    """Validate an experiment's data, and build a ``Point`` for each combination of its settings.
 
     Protocol files are relative to ``directory``. Raises Malformed.
     """
@@ -253,10 +254,10 @@ def _flatten_settings(settings: Any, path: str) -> Given:
 
 
 def _axis(name: str, values: Any) -> list[tuple[str, Given]]:
-    """Parse one entry of an experiment's ``sweep``; return a label and settings per value.
+    """Parse one varied setting from an experiment's ``sweep`` section.
 
     The entry lists the values of a setting or of a protocol option, or it names several cases, each
-    with its own settings.
+    with its own settings. Returns a label and the settings for each value or case.
     """
     path = f"sweep.{name}"
     if isinstance(values, dict) and values:
@@ -307,7 +308,10 @@ def _require_count(value: Any, path: str, least: int, most: int) -> int:
 
 
 def _point(labels: Mapping[str, str], settings: _Settings, directory: Path) -> Point:
-    """Validate one combination of settings. Its runs last for the warm-up plus ``duration_s``."""
+    """Validate one combination of an experiment's settings, and return it as a ``Point``.
+
+    Each run with these settings lasts for the warm-up plus the setting ``duration_s``.
+    """
     warmup_s = number(*settings["warmup_s"], 0, 1e5, "s")
     setup = _setup(settings, warmup_s + number(*settings["duration_s"], 0.001, 1e5, "s"))
     return Point(
@@ -324,7 +328,10 @@ def _point(labels: Mapping[str, str], settings: _Settings, directory: Path) -> P
 
 
 def _cluster(settings: _Settings, masters: int) -> ClusterSize | None:
-    """Read the setting ``cluster``, and reject other settings that a cluster would ignore."""
+    """Parse the setting ``cluster``, which makes an experiment run on a Kubernetes cluster.
+
+    Settings that would have no effect on a cluster are rejected.
+    """
     given, path = settings["cluster"]
     if given is False:
         return None
@@ -372,7 +379,10 @@ def _protocol(settings: _Settings, nodes: int, directory: Path) -> Protocol | Ra
 
 
 def _default_store(settings: _Settings, masters: int) -> RaftOptions:
-    """Read the options of the cluster's built-in store. Raises Malformed, naming the option."""
+    """Parse an experiment's options for the cluster's built-in store.
+
+    Raises Malformed, naming the invalid option.
+    """
     path = settings["protocol"][1]
     if settings["cluster"][0] is False:
         raise Malformed(
@@ -395,7 +405,10 @@ def _default_store(settings: _Settings, masters: int) -> RaftOptions:
 
 
 def _schedule(faults: Any, path: str, setup: Setup) -> Schedule:
-    """Parse the faults, and check that each fits the setup and begins before the run ends."""
+    """Parse an experiment's faults; check that each can apply to ``setup`` and starts in time.
+
+    A fault must start before the run ends.
+    """
     entries = faults.entries if isinstance(faults, Schedule) else faults
     if not isinstance(entries, list | tuple):
         raise Malformed(path, f"expected a list of faults, got {shown(faults)}")
@@ -449,7 +462,7 @@ def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -
 
 
 def _rate_per_s(settings: _Settings, clients: int, duration_s: float) -> float:
-    """Return the arrival rate of an open loop, or 0 for a closed loop. Raises Malformed."""
+    """Return the clients' request rate under open-loop load; 0 if closed-loop. Raises Malformed."""
     rate, path = settings["rate_per_s"]
     if rate is None:
         return 0.0
@@ -470,7 +483,10 @@ def _rate_per_s(settings: _Settings, clients: int, duration_s: float) -> float:
 
 
 def _setup(settings: _Settings, duration_s: float) -> Setup:
-    """Convert one combination of settings to a ``Setup``, with regional latencies, in seconds."""
+    """Convert one combination of an experiment's settings to a simulator ``Setup``.
+
+    The result includes the latencies between regions, and its times are in seconds.
+    """
     nodes, clients = _locations(settings)
     latency = latencies(*settings["latency_ms"], dict.fromkeys([*nodes, *clients]))
     jitter, disk = distribution(*settings["jitter_ms"]), distribution(*settings["disk_ms"])

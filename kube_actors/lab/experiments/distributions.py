@@ -28,7 +28,7 @@ _KINDS: Final[Mapping[str, tuple[tuple[str, ...], Callable[..., float]]]] = {
 
 
 def number(value: Any, path: str, least: float = 0, most: float = 1e9, unit: str = "ms") -> float:
-    """Return ``value`` as a number of ``unit``, if it is in the range. Raises Malformed."""
+    """Return ``value`` as a number of ``unit``. Raises Malformed if invalid or out of range."""
     value = in_unit(value, unit, path)
     if isinstance(value, bool) or not isinstance(value, int | float) or not least <= value <= most:
         raise Malformed(path, f"expected a number from {least:g} to {most:g}, got {shown(value)}")

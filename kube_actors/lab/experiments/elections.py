@@ -1,4 +1,4 @@
-"""Times elections from the nodes' statuses and the state of their links."""
+"""Measures how long leader elections take, from the nodes' statuses and network links."""
 
 import math
 from collections.abc import Collection, Mapping
@@ -9,13 +9,13 @@ Links = Collection[tuple[int, int]]
 
 
 class ElectionTimer:
-    """Records each change of the leader or of its term.
+    """Measures how long each leader election takes: each change of the leader or of its term.
 
-    An election begins when the leader stops being followed by a majority that it reaches. If the
-    same leader regains a majority in the same term, there was no election.
+    An election begins when the leader no longer has a majority of followers that it can reach. If
+    the same leader regains a majority in the same term, there was no election.
 
     Attributes:
-        durations_ms: The elections that ended after the warm-up.
+        durations_ms: The duration of each election that ended after the warm-up.
     """
 
     def __init__(self, nodes: int, warmup_s: float) -> None:

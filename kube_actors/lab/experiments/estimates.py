@@ -1,4 +1,7 @@
-"""Estimates with 95 % confidence intervals, for which only whole seeds count as independent."""
+"""Estimates with 95 % confidence intervals.
+
+Each seed's run is one independent observation; the samples within a run are not independent.
+"""
 
 import math
 from collections.abc import Sequence
@@ -34,7 +37,7 @@ def _finite(value: float) -> float | None:
 
 
 def ratio(totals: Sequence[float], counts: Sequence[float]) -> Estimate:
-    """Estimate a quotient of sums from each seed's non-negative numerator and denominator."""
+    """Estimate sum(numerators) / sum(denominators), given a non-negative pair for each seed."""
     seeds = len(counts)
     count = sum(counts)
     if not count:

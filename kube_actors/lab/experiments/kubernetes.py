@@ -61,9 +61,10 @@ def measure_cluster(point: Point, seed: int, schedule: Schedule) -> Sample | Vio
 class _RegionalNetwork(MemoryNetwork):
     """An in-memory network that adds the experiment's latencies between regions.
 
-    The delays begin once ``timers`` is set. Worker node N is in the region of master N, modulo the
-    number of masters. The faults apply at the end of the delay. A ``probe`` is told when members
-    talk, start and stop, and the probe's own messages are exempt from delays and faults.
+    The delays begin once ``self.timers`` is set. Worker node N is in the region of master N, modulo
+    the number of masters. Network faults act on a message after its delay. A ``probe`` is told when
+    store members exchange messages, start and stop, and the probe's own messages are exempt from
+    delays and faults.
     """
 
     def __init__(self, seed: int, setup: Setup, probe: MemberProbe | None) -> None:
@@ -125,7 +126,7 @@ class _RegionalNetwork(MemoryNetwork):
 
 
 class _Disk(MemoryDisk):
-    """A disk whose syncs take as long as the experiment specifies, once ``timing`` is set."""
+    """A disk whose syncs take as long as the experiment specifies, once ``self.timing`` is set."""
 
     timing: "partial[float] | None" = None
 
@@ -135,7 +136,10 @@ class _Disk(MemoryDisk):
 
 
 class _Run(ClusterRun[Sample | Violation]):
-    """One run on a cluster. Its times count from when the Deployment is first available."""
+    """One run of an experiment on a Kubernetes cluster.
+
+    Its times count from when the Deployment that it creates first becomes available.
+    """
 
     def __init__(self, point: Point, seed: int, schedule: Schedule) -> None:
         super().__init__(seed)
@@ -159,7 +163,7 @@ class _Run(ClusterRun[Sample | Violation]):
 
     @property
     def _members(self) -> MemberProbe | StoreMonitor:
-        """The object that reports the statuses of the store's members."""
+        """The probe or monitor that reports the status of each member of the cluster's store."""
         source = self._probe or self.cluster.monitor
         assert source is not None
         return source
@@ -225,7 +229,10 @@ class _Run(ClusterRun[Sample | Violation]):
             self._violations.append(Violation("object-kept", text, self.now_s, object=name))
 
     async def _missing(self, *, serializable: bool) -> list[set[str]]:
-        """Return, for each member that answers, the acknowledged objects that the member lacks."""
+        """Return, for each store member, the successfully created ConfigMaps that it lacks.
+
+        Members that do not answer are left out.
+        """
         missing = []
         for master in self._masters:
             store = StoreClient(self.cluster.actor, [Address(f"store/{master}")])
@@ -289,7 +296,7 @@ class _Run(ClusterRun[Sample | Violation]):
         await self.cluster.client.apply(deployment | {"spec": spec})
 
     async def _roll_out(self) -> None:
-        """Change the image at the end of the warm-up, and time the rollout."""
+        """Change the Deployment's image at the end of the warm-up, and time the rollout."""
         await anyio.sleep(self._point.warmup_s)
         self._network.messages = self._network.bytes = 0
         is_applied = False

@@ -46,7 +46,7 @@ def axis_label(name: str) -> str:
 
 
 def _number(axis: str, label: str) -> float:
-    """Read a label such as ``5`` or ``1s`` in the unit of its axis; NaN if it is not a number."""
+    """Parse a setting's value, such as ``5`` or ``1s``, in its plot axis's unit; else NaN."""
     unit = "share" if axis in ("reads", "cas") else axis.rpartition("_")[2]
     try:
         return float(label)
@@ -58,7 +58,10 @@ def _number(axis: str, label: str) -> float:
 
 
 def numeric_axis(axes: Sequence[str], labels: Sequence[Sequence[str]]) -> int | None:
-    """Return the index of the numeric setting with the most values, if it has at least two."""
+    """Choose the x axis: return the index of the varied numeric setting with the most values.
+
+    The setting must have at least two values.
+    """
     sizes = {}
     for index, axis in enumerate(axes):
         numbers = {_number(axis, label[index]) for label in labels}
@@ -105,10 +108,11 @@ def draw_lines(
 def _line(
     panel: Any, points: Sequence[tuple[Noted, Noted]], index: int, marks: dict[str, Any]
 ) -> Any:
-    """Draw one series, and add the legend of its incomplete points to ``marks``.
+    """Draw one line of a plot; add legend entries to ``marks`` for points with incomplete data.
 
-    A point with a note is hollow, and a point whose interval lacks a bound has a question mark. A
-    point without a value breaks the line and gets a cross near the top edge, to show the failure.
+    A point with a note on missing data is hollow, and a point whose interval lacks a bound has a
+    question mark. A point without a value breaks the line and gets a cross near the top edge, to
+    show the failure.
     """
     style = {"color": f"C{index}", "marker": _MARKERS[index % len(_MARKERS)], "markersize": 4}
     height = 1 - 0.04 * (index % 5)  # Keeps the crosses of different series apart.

@@ -126,7 +126,8 @@ def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Viol
 def _measure(point: Point, seed: int, counts_bytes: bool) -> Sample | Violation:
     """Run one seed, and return its violation or else its measurements.
 
-    All faults after the warm-up are delayed by one offset, which the seed decides.
+    The faults that are scheduled after the warm-up all start later by the same random offset, which
+    depends on the seed.
     """
     offset_s = point.fault_offset_s(Random(f"offset {seed}"))
     schedule = Schedule(
@@ -153,7 +154,7 @@ def _measure(point: Point, seed: int, counts_bytes: bool) -> Sample | Violation:
 
 
 class _Meter(Watcher):
-    """Counts messages and times elections, after the warm-up."""
+    """Counts a run's messages and measures its elections, once the warm-up is over."""
 
     def __init__(self, simulation: Simulation, point: Point, counts_bytes: bool) -> None:
         self._simulation = simulation
@@ -183,8 +184,8 @@ class _Meter(Watcher):
     def on_faults(self) -> None:
         """Pass the active nodes and the broken links to the election timer.
 
-        This method also runs when a node's role, term or leader changes. With ``until_elected``,
-        the method ends the run once an election has been timed.
+        This method also runs when a node's role, term or leader changes. If the experiment sets
+        ``until_elected``, the method ends the run once an election has been timed.
         """
         simulation = self._simulation
         links = simulation.network.links.items()
@@ -258,5 +259,5 @@ def encoded_size(value: Any) -> int:
 
 
 def _long_header_size(length: int) -> int:
-    """Return the size of a type byte followed by a length of 16 or 32 bits."""
+    """Return the size of a msgpack header with a type byte and a length of 16 or 32 bits."""
     return 3 if length < 1 << 16 else 5

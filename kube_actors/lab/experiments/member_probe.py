@@ -1,4 +1,4 @@
-"""Polls the members of the cluster's built-in store for their roles, as they report no changes."""
+"""Polls the members of the cluster's built-in store for their roles, which they never announce."""
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -17,7 +17,7 @@ _PATIENCE_S: Final = 3600.0
 
 
 class MemberProbe:
-    """Polls a member's status after each of its messages to a peer, and at least once a tick.
+    """Polls each store member's status after each message to a peer, and at least once a tick.
 
     Polling takes no virtual time, so a change of role is seen at the time of the message that
     accompanies the change.
@@ -41,7 +41,7 @@ class MemberProbe:
             event.set()
 
     async def run(self, system: ActorSystem) -> None:
-        """Follow all members until ``stop`` is called."""
+        """Keep polling the status of every store member until ``stop`` is called."""
         async with system.client(PROBE) as actor, anyio.create_task_group() as tasks:
             self.stop = tasks.cancel_scope.cancel
             for master in self._masters:

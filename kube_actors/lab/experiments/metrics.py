@@ -31,12 +31,13 @@ class Sample:
         replies: The number of replies.
         election: The milliseconds of each election; infinite if it never ended.
         duration_s: The measured time.
-        availability: The percentage of windows that were available, averaged over the clients.
+        availability: The percentage of time windows without an outage, averaged over the clients.
         downtime_ms: The longest time in which no request got a reply.
         messages: The messages between nodes.
         bytes: The total size of those messages.
         clients: The outcomes of each client's requests.
-        cluster: The ``CLUSTER_METRICS``; infinite if a value could not be measured.
+        cluster: The metrics of a run on a Kubernetes cluster (``CLUSTER_METRICS``); infinite if a
+            value could not be measured.
         withheld: The number of scheduled faults that found no target.
     """
 
@@ -98,7 +99,7 @@ def _waits(
 ) -> Iterator[tuple[float, float]]:
     """Shorten each gap between replies to the part in which a request was waiting.
 
-    Under an open-loop load a group may be idle, which is not an outage.
+    Under an open-loop load there may be no request to answer, and such idle time is not an outage.
     """
     pending = sorted(attempts, key=lambda attempt: attempt.sent_s, reverse=True)
     for earlier_s, later_s in gaps:

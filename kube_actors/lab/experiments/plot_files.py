@@ -40,7 +40,10 @@ _METRES_PER_IN: Final = 0.0254
 
 
 def replaceable_plot(path: Path) -> FileKind:
-    """Return the ``FileKind`` that says if a plot may overwrite ``path``. Needs matplotlib."""
+    """Return the ``FileKind`` that an existing file at ``path`` must match to be overwritten.
+
+    This keeps a plot from replacing a figure that the lab did not draw. Needs matplotlib.
+    """
     if (path.suffix[1:].lower() or "png") not in METADATA:
         return ANY_FILE
     old = _content(path)
@@ -52,7 +55,10 @@ def replaceable_plot(path: Path) -> FileKind:
 
 
 def write_plot(path: Path, content: bytes) -> None:
-    """Write a plot, after backing up an old file not marked as the lab's. Raises OutputError."""
+    """Write a plot, first backing up any existing file that is not marked as a plot of the lab.
+
+    Raises OutputError.
+    """
     kind = replaceable_plot(path)
     check_output(path, kind)
     old = _content(path)
@@ -70,7 +76,7 @@ def _content(path: Path) -> bytes:
 
 
 def _width_in(figure: bytes) -> float:
-    """Return the width of a PNG, SVG or PDF figure; 0 if it has none."""
+    """Return the width in inches of a PNG, SVG or PDF figure; 0 if it has none."""
     if png := re.match(rb"\x89PNG.{8}IHDR(.{4}).*?pHYs(.{4})", figure, re.DOTALL):
         pixels, per_metre = map(int.from_bytes, png.groups())
         return pixels / per_metre / _METRES_PER_IN if per_metre else 0

@@ -144,7 +144,10 @@ def _bars(
 
 
 def _mark_missing(panel: Any, y: float, height: float, colour: str, note: str) -> None:
-    """Draw a hatched full-width bar for a failed series, since an empty bar would look best."""
+    """Draw a hatched full-width bar for a series without a value.
+
+    Drawing no bar would make the failed series look like the best result.
+    """
     if note != "no election":
         style = {"fill": False, "hatch": "////", "edgecolor": colour, "linewidth": 0}
         panel.axhspan(y - height / 2, y + height / 2, **style)
@@ -159,7 +162,9 @@ def _distributions(
     labels: Sequence[Sequence[str]],
     values: Sequence[tuple[Sequence[float], str]],
 ) -> None:
-    """Draw the cumulative distribution of each series of sorted samples, with its note.
+    """Draw the cumulative distribution of each series of sorted samples.
+
+    A series' note on missing data is printed in the panel.
 
     Infinite samples count towards the total but are not drawn, so their curve ends below 100%.
     """

@@ -31,7 +31,8 @@ def check_matrix(
 ) -> Iterator[str]:
     """Yield a warning for each region of a latency matrix that is probably misspelt.
 
-    Such a region is not among ``used``, and lacks a latency to some region of ``nodes``.
+    A region is suspect if it is not in ``used``, and the matrix also has no latency between it and
+    one of the nodes' regions (``nodes``).
     """
     pairs = matrix_pairs(latency)
     for source, target in pairs:

@@ -22,7 +22,7 @@ class Row:
     """The results for one combination of an experiment's settings, over all seeds.
 
     Attributes:
-        labels: The point's value on each axis of the sweep.
+        labels: This combination's value for each setting that the experiment varies.
         metrics: The estimate of each metric.
         samples: All values of ``election_cdf`` and ``latency_cdf``, sorted, in milliseconds.
         violations: The violation of each failing seed.
@@ -48,7 +48,7 @@ class Row:
 class Results:
     """An experiment's results: one ``Row`` per combination of settings, over ``seeds`` runs.
 
-    ``plotted`` names the panels of the plot.
+    ``plotted`` names the metrics that the plot shows, one in each panel.
     """
 
     title: str
@@ -57,7 +57,7 @@ class Results:
     plotted: Sequence[str] = ()
 
     def _text_columns(self, row: Row) -> dict[str, str]:
-        """Return the cells that follow a row's metrics, such as ``failed_requests``, by column.
+        """Return the text columns that follow the metrics in a table, such as ``failed_requests``.
 
         A column that is empty in every row is left out.
         """
@@ -87,8 +87,9 @@ class Results:
     def to_csv(self) -> str:
         """Return CSV with the columns NAME, NAME_low and NAME_high for each metric.
 
-        The columns ``failed_requests`` and ``withheld_faults`` follow if a row has any. On a
-        cluster, the last column is ``measured_on``, the row's ``store``.
+        The columns ``failed_requests`` and ``withheld_faults`` follow, unless they are empty in
+        every row. For runs on a Kubernetes cluster, the last column is ``measured_on``, which names
+        the cluster's store.
         """
         text = io.StringIO()
         first = self.rows[0]
@@ -148,7 +149,10 @@ class Results:
 
 
 def _marked_cell(row: Row, name: str) -> str:
-    """Format a metric, and mark a value that leaves out failed requests or unserved clients."""
+    """Format a metric for the table, marked "(partial)" if failures may make it misleading.
+
+    That is so if the value leaves out failed requests, or clients that never got a reply.
+    """
     estimate = row.metrics[name]
     is_partial = name.startswith(("latency_", "downtime_")) and name in row.notes
     mark = " (partial)" if is_partial and estimate.value is not None else ""

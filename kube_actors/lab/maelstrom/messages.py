@@ -28,7 +28,7 @@ _TYPES: Final = {
 
 
 def encode(source: str, target: str, body: Mapping[str, Any]) -> bytes:
-    """Encode a message to a node."""
+    """Encode a message for a node's stdin, as a line of Maelstrom JSON."""
     return json.dumps({"src": source, "dest": target, "body": body}).encode() + b"\n"
 
 
@@ -52,7 +52,7 @@ def error_body(code: int, text: str) -> dict[str, Any]:
 
 
 def request_body(request: Request, workload: str = "") -> dict[str, Any]:
-    """Return the body of a client's message, given the ``name`` of the workload."""
+    """Return the Maelstrom message body for a client's request in the workload ``name``."""
     function = request.function
     key = request.key
     value = request.value
@@ -78,7 +78,9 @@ def request_body(request: Request, workload: str = "") -> dict[str, Any]:
 
 
 def answer(out: Effects, request: Request, body: Mapping[str, Any], workload: str = "") -> None:
-    """Record the outcome that a reply reports. An indefinite error leaves it unknown.
+    """Reply to or reject ``request`` through ``out``, according to a node's Maelstrom reply.
+
+    After an error that Maelstrom calls indefinite, the request's outcome stays unknown.
 
     Raises:
         ValueError: The reply lacks the field with its result.

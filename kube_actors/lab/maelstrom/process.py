@@ -56,7 +56,7 @@ class NodeProcess:
             self._unsent += data
 
     def exchange(self) -> list[dict[str, Any]]:
-        """Write what is queued, and return the messages that the node has printed.
+        """Write the queued lines to the node's stdin, and return the messages from its stdout.
 
         Raises:
             LabError: The node has exited, or printed a line that is not a message.

@@ -43,7 +43,11 @@ _SLOWDOWN: Final = 10
 
 
 def maelstrom_schedule(seed: int, setup: Setup, faults: Collection[str] = ()) -> Schedule:
-    """Generate a seed's faults like ``random_schedule``, on a ten times longer time scale."""
+    """Generate a seed's faults like ``random_schedule``, but ten times slower.
+
+    The faults are drawn for a run a tenth as long, and their start times and durations are then
+    multiplied by ten.
+    """
     short = evolve(setup, duration_s=setup.duration_s / _SLOWDOWN)
     return Schedule(
         [
@@ -68,13 +72,14 @@ def run_maelstrom(
 ) -> Outcome:
     """Run ``setup.nodes`` copies of a program for ``setup.duration_s`` seconds of real time.
 
-    A workload with final reads goes on until the nodes have converged, or their time is over.
+    A workload with final reads goes on until the nodes have converged, or the time allowed for
+    converging is over.
 
     Args:
         command: The node's program and its arguments.
         seed: Decides latencies and requests.
         schedule: Process and network faults, on ``node/1``, ``node/2`` and so on.
-        setup: The nodes, latencies and workload, which may have Maelstrom's name.
+        setup: The nodes, latencies and workload, which may be given by its name in Maelstrom.
         logs: An existing directory, which gets each node's stderr as ``nN.log``, or as
             ``nN.kube-actors.log`` if another program's file has that name.
         first_node: The number in the name of ``node/1``. By default it is 0, as in Maelstrom; but
@@ -106,11 +111,11 @@ def run_maelstrom(
 
 
 class _CountsFromOneError(LabError):
-    """The program expects its nodes to be named from ``n1``."""
+    """Raised when the node program expects node names to start at ``n1`` instead of ``n0``."""
 
 
 class _Bridge(Watcher):
-    """Starts, pauses and kills each child process when the simulation does so to its node."""
+    """Starts, pauses and kills each node's real process when its simulated node does the same."""
 
     def __init__(
         self, command: Sequence[str], seed: int, setup: Setup, logs: Path, first_node: int | None
@@ -156,7 +161,7 @@ class _Bridge(Watcher):
             self._configure(node, {"type": "topology", "msg_id": 1, "topology": grid(names)})
 
     def _configure(self, node: int, body: dict[str, Any]) -> None:
-        """Send a message that precedes the workload, and wait for its reply."""
+        """Send a node a setup message, such as ``init``, and wait for the node's reply."""
         process = self.processes[node]
         outbox = self._outboxes[node]
         kind = body["type"]
@@ -186,7 +191,7 @@ class _Bridge(Watcher):
             process.pause(self.simulation.hosts[node].state.paused)
 
     def _poll(self) -> None:
-        """Start the processes of running nodes, wait for the wall clock, and do their I/O."""
+        """Start missing node processes, wait for real time to catch up, and exchange messages."""
         for node in self.simulation.running():
             if node not in self.processes:
                 self.start(node)
@@ -240,7 +245,10 @@ class _Bridge(Watcher):
                 self.simulation.after(delay_s, self._serve, node, destination, body)
 
     def _reply_to_client(self, out: Effects, node: int, client: str, body: dict[str, Any]) -> None:
-        """Complete the request that a reply refers to, if any. A malformed result ends the run."""
+        """Complete the client request that a node's reply refers to, if any.
+
+        A malformed result ends the run.
+        """
         request_id = body.get("in_reply_to")
         if not isinstance(request_id, int):
             return
@@ -259,7 +267,10 @@ class _Bridge(Watcher):
             self.deliver(node, encode(name, sender, reply | {"in_reply_to": body["msg_id"]}))
 
     def _fail(self, error: LabError) -> None:
-        """End the run with an error. Raising inside a handler would count as a violation."""
+        """End the run with an error, without raising it here.
+
+        An exception inside a handler would be reported as a violation by the protocol.
+        """
         self.failure = error
         raise error
 

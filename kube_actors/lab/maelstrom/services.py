@@ -28,7 +28,7 @@ _GOSSIP_PROBABILITY: Final = 0.5
 
 
 def new_services(random: Random) -> dict[str, Service]:
-    """Return the services of one run by their node IDs."""
+    """Create Maelstrom's built-in services, such as ``lin-kv``, for one run, by their node IDs."""
     timestamps = count()
 
     def oracle(client: str, body: Mapping[str, Any]) -> dict[str, Any]:
@@ -88,7 +88,8 @@ class _Store:
 class _SequentialStore(_Store):
     """A sequentially consistent store.
 
-    A request that changes nothing may see any version since the last version that its node saw.
+    A read-only request may see a stale version, but none older than the last version that the
+    requesting node saw.
     """
 
     def __init__(self, random: Random) -> None:
@@ -100,7 +101,7 @@ class _SequentialStore(_Store):
     def _serve(self, client: str, key: str, body: Mapping[str, Any]) -> dict[str, Any]:
         """Execute a request on a random recent version, no older than the client's last read.
 
-        If it would change the value, execute it on the latest version instead.
+        If the request would change the value, execute it on the latest version instead.
         """
         oldest = max(self._seen.get(client, 0), self._latest - _STALE_VERSIONS_MAX)
         version = self._seen[client] = self._random.randint(oldest, self._latest)

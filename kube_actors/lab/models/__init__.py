@@ -1,4 +1,4 @@
-"""Plain state machines for the exhaustive search and the stepper.
+"""Plain state machines (models), which can be searched exhaustively or run step by step.
 
 A ``Model`` has no network, disks or clients: it lists its own steps. Two-phase commit is built in.
 """

@@ -1,4 +1,4 @@
-"""Finds a plain model by name or in a file."""
+"""Finds a ``Model`` class (a plain state machine) by its built-in name or in a file."""
 
 from typing import Final
 

@@ -5,13 +5,13 @@ from typing import Any, ClassVar
 
 
 class Model:
-    """Base class of plain models: states, and the steps between them.
+    """Base class of a state machine to be model-checked: its states, and the steps between them.
 
     States are hashable and never changed in place, such as tuples, named tuples and frozensets.
 
     Attributes:
         defaults: The model's options with their default values.
-        fields: Names for the items of a state that is a plain tuple, for the stepper's page.
+        fields: Names for the items of a state that is a plain tuple, shown in the stepper's web UI.
         invariants: Functions of a state that describe a violation, or return None.
         sometimes: Functions of a state that must return True for at least one reachable state.
         eventually: Functions of a state that must be able to become true from every state.

@@ -42,7 +42,7 @@ class TwoPhaseCommit(Model):
     sometimes = (all_commit, all_abort)
 
     def initial(self) -> State:
-        """Begin with every resource manager working."""
+        """Return the initial state, in which every resource manager is working."""
         return ("working",) * self.nodes, "undecided", ("none",) * self.nodes
 
     def steps(self, state: State) -> Iterator[tuple[Any, State]]:
@@ -77,8 +77,8 @@ class TwoPhaseCommit(Model):
 
 
 class CommitsOnMajority(TwoPhaseCommit):
-    """A mutant that commits once a majority has prepared."""
+    """A deliberately broken two-phase commit, which commits once a majority has prepared."""
 
     def may_commit(self, votes: tuple[str, ...]) -> bool:
-        """Check whether most votes are counted."""
+        """Check whether the transaction manager has counted the votes of a majority."""
         return 2 * votes.count("counted") > self.nodes

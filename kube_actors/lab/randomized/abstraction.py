@@ -2,7 +2,8 @@
 
 Abstract states are built only from what any protocol's nodes expose: ``Status``, kinds of message,
 writes and replies. The states hold no node ID and no number that only grows, so that different runs
-share them. The families follow Mallory (kinds of event) and ModelFuzz (states of the whole group).
+share them. There are two families of abstract states: kinds of event, as in the fuzzer Mallory, and
+states of the whole group, as in ModelFuzz.
 """
 
 from collections.abc import Hashable
@@ -21,7 +22,7 @@ FAMILIES: Final = {"loss": 5, "risks": 1.5, "election": 2, "step": 2, "group": 0
 
 
 class Step(NamedTuple):
-    """An abstract description of one handler call, by which similar steps count as one kind.
+    """A summary of one handler call of a node. Calls with equal summaries are one kind of step.
 
     Attributes:
         role: The node's role before the step; ``down`` if it starts.
@@ -70,7 +71,7 @@ class Abstraction:
     """Measures a run's coverage: the abstract states that it reaches from ``start_s`` to ``end_s``.
 
     Attributes:
-        states: The number of steps and the time after which each state was first reached.
+        states: For each abstract state, the step count and the time at which it was first reached.
     """
 
     def __init__(self, simulation: Simulation, start_s: float, end_s: float, late_s: float) -> None:
@@ -143,11 +144,11 @@ class Abstraction:
         history.is_recovering = not self._simulation.protocol.node.recovers
 
     def is_recovering(self) -> bool:
-        """Return True while some node is recovering, so that another crash may be too many."""
+        """Return True while some node is recovering, when another crash may be one too many."""
         return any(history.is_recovering for history in self._histories.values())
 
     def forgotten(self) -> list[Packet]:
-        """Return the delayed messages from a term that their sender has since forgotten."""
+        """Return the delayed messages that were sent in a term which the sender has since lost."""
         return [
             packet
             for packets in self._simulation.injector.postponed.values()
@@ -160,7 +161,7 @@ class Abstraction:
         return frozenset(message_kind(packet.message) for packet in self.forgotten())
 
     def _update(self, history: _History, status: Status) -> str:
-        """Store a node's status, and name its most notable change."""
+        """Store a node's new status, and return its most notable change, such as ``elected``."""
         length = status.last_index
         if history.role == "down":
             change = "start"
@@ -206,9 +207,9 @@ class Abstraction:
         return change
 
     def _describe_group(self) -> tuple[Hashable, list[str], list[str]]:
-        """Return the group's abstract state, and two lists of conditions that endanger agreement.
+        """Summarize the state of all nodes for coverage, and list risks to agreement in two lists.
 
-        The state describes the nodes relative to each other. The second list has the most serious
+        The summary describes the nodes relative to each other. The second list has the most serious
         risks, in which the group may have lost data that it relies on.
         """
         simulation = self._simulation

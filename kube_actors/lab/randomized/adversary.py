@@ -1,8 +1,9 @@
 """The adversary: injects partitions, membership changes and restarts right after chosen steps.
 
-As in PCT (Burckhardt et al. 2010), a run has a few change points and is left alone between them.
-A random policy assigns the change points to kinds of step, so a rare step is as likely to get a
-change point as a heartbeat is. The reaction is repeated whenever that kind of step recurs.
+As in PCT (Burckhardt et al. 2010), faults are injected only at a few steps of a run, called change
+points. A random policy assigns the change points to kinds of step, so a rare step is as likely to
+get a change point as a heartbeat is. The adversary repeats its reaction whenever that kind of step
+recurs.
 """
 
 import math
@@ -28,7 +29,7 @@ _NOTABLE: Final = {"elected": 0.8, "truncate": 0.5, "first-commit": 0.3}
 class Adversary:
     """Injects faults in reaction to the nodes' steps, following ``mix.policy``.
 
-    It begins at ``mix.start_s``.
+    The first fault comes no earlier than ``mix.start_s``.
     """
 
     def __init__(
@@ -83,7 +84,8 @@ class Adversary:
     def on_step(self, node: int, step: Step, out: Effects) -> None:
         """Inject faults after a node's step, if the policy selects that kind of step.
 
-        In a run that branches from an earlier run, the step at the branch always gets a reaction.
+        If this run repeats an earlier run up to some step, faults are always injected after that
+        step.
         """
         random = self._random
         if self._acts_at_once:
@@ -118,9 +120,8 @@ class Adversary:
     def _starve(self, packet: Packet) -> None:
         """Make the receiver of a delayed message fall behind the leader, then deliver the message.
 
-        The adversary does nothing more afterwards.
-
-        An up-to-date receiver could often compensate for what the message's sender has forgotten.
+        No further faults are injected afterwards. The receiver must lag because, if it were up to
+        date, it could often mask the state that the message's sender has lost.
         """
         timeline, leader = self._timeline, self._simulation.leader()
         at_s, remaining_s = timeline.next_slot()
@@ -163,7 +164,7 @@ class Adversary:
         return [action for action in chances if random.random() < chances[action]] or ["cut"]
 
     def _expire(self, moves: int) -> None:
-        """Change the network partition if no step has changed it since this timer was set."""
+        """Change the network partition on a timeout, unless a node's step has caused a change."""
         if moves == self._moves and self._simulation.now_s < self._timeline.end_s:
             subject = self._simulation.leader() or self._random.choice(self._ids)
             actions = self._draw_actions(self._random)
@@ -211,7 +212,7 @@ class Adversary:
         """Choose postponed messages to deliver.
 
         As in PCTCP (Ozkan et al. 2018), a delay may go on along the causal chain: the receiver's
-        response is then postponed too, and the receiver is restarted if the sender was.
+        response is then postponed too, and the receiver is restarted if the sender was restarted.
         """
         random, entries = self._random, self._timeline.entries
         count = 1 if random.random() < 0.75 else len(self._postponed)
@@ -228,7 +229,7 @@ class Adversary:
     def _draw_postponements(
         self, subject: int, out: Effects, *, takes_all: bool
     ) -> list[faults.Fault]:
-        """Postpone messages that a node has just sent.
+        """Choose at random which of the messages that a node has just sent are delayed.
 
         For each link, the choice is all messages, one kind of message, or a single message.
         """
@@ -248,7 +249,10 @@ class Adversary:
         ]
 
     def _draw_cuts(self, subject: int, shape: str) -> list[faults.Fault]:
-        """Draw a new network topology. Every link outside it drops or holds its messages."""
+        """Choose a random network topology, and cut the links that are not part of it.
+
+        A cut link drops its messages, or holds them for later delivery.
+        """
         random, ids = self._random, self._ids
         shape = shape or random.choice(self._policy.shapes)
         holds = random.random() < self._policy.holds
@@ -279,7 +283,10 @@ class Adversary:
         return cuts
 
     def _draw_change(self) -> faults.Fault:
-        """Draw a membership change that leaves at least one voter, even if all changes succeed."""
+        """Choose a random membership change that leaves at least one voter.
+
+        A voter remains even if all requested changes succeed.
+        """
         random = self._random
         members = sorted({selector([node]) for node in self._ids} - self._removed)
         adds = bool(self._removed) and (len(members) <= 1 or random.random() < 0.2)

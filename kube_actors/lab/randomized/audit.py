@@ -24,8 +24,9 @@ def check_determinism(
 ) -> None:
     """Run a seed twice. Raises LabError if a handler's effects differ, or nodes share state.
 
-    ``shared`` must have been captured before the protocol's first run, because this run may write
-    the same values as an earlier run.
+    ``shared`` is a snapshot of the protocol's global and class variables. It must date from before
+    the protocol's first run: otherwise this run's writes could go unnoticed, by storing the same
+    values as an earlier run did.
     """
 
     def run(audit: _Audit) -> list[str]:
@@ -68,7 +69,7 @@ def _describe_change(sender: object, text: str) -> str:
 
 
 class _Audit(Watcher):
-    """Compares a run's effects with an earlier run's, and checks that sent messages are intact."""
+    """Compares the handlers' effects with an earlier run's, and detects mutated messages."""
 
     def __init__(
         self, seed: int, expected: list[str] | None, reset: SharedState | None = None
@@ -98,7 +99,10 @@ class _Audit(Watcher):
         return ""
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
-        """Raise LabError if a sent message was mutated, or effects differ between the runs."""
+        """Raise LabError if a sent message was mutated, or a handler's effects are not repeatable.
+
+        The effects are compared with those of the earlier run of the same seed.
+        """
         if isinstance(cause, Packet) and cause in self._sent:
             text, sender = self._sent.pop(cause)
             if text != stable_repr(cause.message):
@@ -120,7 +124,7 @@ class _Audit(Watcher):
 
 
 class _CopyingAudit(_Audit):
-    """An audit in which each receiver gets a copy of its message, as over a real network."""
+    """A determinism check in which each receiver gets a copy of its message, as over a network."""
 
     def on_sent(self, packet: Packet) -> None:
         packet.message = clone(packet.message, {})

@@ -1,4 +1,4 @@
-"""Measures a protocol's time scale and kinds of message, so that generated faults fit it."""
+"""Measures a protocol's typical timeout and kinds of message, to fit generated faults to them."""
 
 from collections import Counter
 from collections.abc import Collection
@@ -27,8 +27,8 @@ class Profile:
     """The traits of a protocol, such as its election timeout, as measured in a few short runs.
 
     Attributes:
-        timeout_s: The time scale: how long the protocol takes to replace a leader, or else its
-            usual timer.
+        timeout_s: The unit of fault durations: how long the protocol takes to replace a leader, or
+            else the usual duration of its timers.
         response_s: How long it takes to answer a request over a fast network.
         messages: The kinds of its messages.
         acknowledgements: The kinds that a follower sends to a single node, such as votes.
@@ -36,13 +36,14 @@ class Profile:
         takes_five: The protocol also works with five nodes.
         takes_keys: The protocol also works with several keys.
         takes_four: The protocol also works with four nodes.
-        left_out: A sentence for each size that a probe ruled out, and for each violation that a
-            probe saw.
-        announcements: Without a leader, the kinds that often go out with a reply to a client,
-            such as a commit. While such messages are late, other nodes must reach the same decision
-            anew.
+        left_out: A sentence for each number of nodes or keys that a calibration run ruled out, and
+            for each violation that such a run saw.
+        announcements: In a leaderless protocol, the kinds of message that often go out with a reply
+            to a client, such as a commit. While such messages are late, other nodes must reach the
+            same decision anew.
         writes: The protocol writes records to disk.
-        failures: The schedules of the probes whose violations are findings, with ``PROBE_SEED``.
+        failures: The fault schedules of the calibration runs whose violations are reported as bugs.
+            They reproduce with the seed ``PROBE_SEED``.
     """
 
     timeout_s: float
@@ -62,12 +63,12 @@ class Profile:
 def calibrate(
     protocol: Protocol, setup: Setup, vary: Collection[str] = (), faults: Collection[str] = ()
 ) -> Profile:
-    """Measure a protocol in a few short runs, called probes.
+    """Measure a protocol's timeout and other traits in a few short runs, called probes.
 
     If ``vary`` includes ``nodes`` or ``keys``, larger values of that setting are probed too.
 
-    A violation in a probe is a finding only if the probe's faults are among ``faults``, which the
-    campaign generates. Raises LabError.
+    A violation in a probe is reported as a bug only if the probe used no faults other than
+    ``faults``, the kinds that the user has enabled. Raises LabError.
     """
     check_determinism(protocol, 0, Schedule(), evolve(setup, duration_s=0.3, check=False))
     timer_s = _Probe(protocol, setup, _TIMERLESS_S, steps_max=300).timer_s
@@ -152,12 +153,13 @@ class _Probe(Watcher):
     def timer_s(self) -> float:
         """The protocol's typical timer duration.
 
-        That is the median of all its timers or, if longer, the median of the timers that it reset.
+        That is the larger of two medians: of all timers that the protocol set, and of those that it
+        reset.
         """
         return max(median(self._watchdogs_s or [0]), median(self.timers_s or [_TIMERLESS_S]))
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
-        """Sample message kinds, timers and response times; end the run once there are enough."""
+        """Sample message kinds, timers and response times; end the run after enough samples."""
         simulation = self._simulation
         now_s = self._simulation.now_s
         sent = [message_kind(message) for target, message in out.sends if target != node]

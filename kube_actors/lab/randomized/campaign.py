@@ -61,9 +61,9 @@ class Counterexample:
     """A violation that ``run_seeds`` found, and what is needed to reproduce it.
 
     ``schedule`` holds the faults that cause the violation under ``seed``, shrunk from ``original``.
-    ``replay`` is the recording of that run, and ``trace`` its steps for the ``Stepper``. If
-    ``is_variant``, the seed's own faults do not cause the violation, so it can be replayed only
-    from a schedule.
+    ``replay`` is the recording of that run, and ``trace`` its steps for the ``Stepper``.
+    ``is_variant`` means that the failing run branched off another run with new faults. The seed
+    alone then does not reproduce the violation, and a schedule is needed.
     """
 
     seed: int
@@ -75,25 +75,26 @@ class Counterexample:
     is_variant: bool = False
 
     def to_finding(self, protocol: str, command: str = "") -> Finding:
-        """Return the finding that a campaign reports; ``command`` replays it."""
+        """Convert this counterexample to a finding for the report; ``command`` replays it."""
         faults = map(str, self.schedule.entries)
         return Finding.of(protocol, self.seed, self.violation, command, faults)
 
 
 @define
 class Summary:
-    """The totals of a campaign, which ends at its first ``finding``.
+    """The totals of a campaign of randomized runs, which ends at its first failure, ``finding``.
 
     Attributes:
-        stalled: The seeds in which no request completed after the last fault had ended. Unless the
-            protocol sets ``recovers`` to False, that is a finding instead.
+        stalled: The seeds in which no request completed after the last fault had ended. This
+            applies only if the protocol sets ``recovers`` to False; otherwise such a seed is a
+            finding.
         unanswered: The kinds of request that were sent often, and got no reply in any seed. That
             is a finding too, as is a campaign without any reply.
         cpu_s: The CPU time of the runs, in all processes.
         variants: The number of runs that branched off an earlier run, besides the ``seeds``.
         states: The number of abstract states that the runs reached.
-        unchecked: A sentence for each size that the search left out, and each liveness check that
-            the protocol turned out not to promise.
+        unchecked: A sentence for each number of nodes or keys that was not tested, and for each
+            liveness check that was skipped because the protocol does not give that guarantee.
     """
 
     seeds: int = 0
@@ -125,21 +126,22 @@ def run_seeds(
     on_violation: Callable[[int, Violation], None] = lambda seed, violation: None,
     shrink_s: float = SHRINK_S,
 ) -> Summary:
-    """Run seeds and variants of their runs until the first violation, and shrink the failing run.
+    """Run randomized simulations until the first violation, and shrink the failing run.
 
     Args:
         protocol: The protocol to run.
         seeds: The seeds; the first also runs twice, to check that the protocol is deterministic.
-        setup: The nodes, latencies and workload; each seed draws the latencies, pauses,
-            timeout and share of reads that are left at their defaults.
-        schedule: The faults of every seed, instead of generated faults. The seeds then draw no
-            settings either.
+        setup: The nodes, latencies and workload; each seed picks random latencies, client pauses, a
+            client timeout and a share of reads, except where these differ from their defaults.
+        schedule: The faults of every seed, instead of generated faults. The settings are then not
+            randomized either.
         faults: The names or groups of the faults to generate, or ``none``.
         jobs: The number of processes. It does not change the result.
-        on_seed: Called after each seed, and after a variant that ends the campaign.
+        on_seed: Called after each seed, and after a variant (see ``seek_new``) that ends the
+            campaign.
         expired: Asked after each run; True ends the campaign.
-        vary: Which of ``nodes``, ``clients``, ``keys`` and ``duration_s`` each seed draws too. By
-            default all are drawn, but none if ``setup`` is given.
+        vary: Which of ``nodes``, ``clients``, ``keys`` and ``duration_s`` are randomized for each
+            seed too. The default is all of them, or none if ``setup`` is given.
         seek_new: From the 25th seed on, add variants: runs that repeat an earlier run up to a
             rare state, and go on with other faults. They take up to three quarters of the work.
         on_violation: Called with the seed and its violation, before shrinking begins.
@@ -213,8 +215,8 @@ class _Task:
 class _Result:
     """The result of one run, from a worker.
 
-    ``sent`` and ``served`` count requests by kind. ``excuse`` names a liveness check that failed,
-    and that the protocol does not promise to pass.
+    ``sent`` and ``served`` count requests by kind. ``excuse`` names a failed liveness check that is
+    no bug, because the protocol never gave that guarantee.
     """
 
     schedule: Schedule
@@ -299,7 +301,10 @@ class _Campaign:
         return min(math.ceil(work * seed_steps / variant_steps), _VARIANTS_PER_SEED_MAX)
 
     def _task(self, seed: int, mix: Mix) -> _Task:
-        """Return a task that skips the liveness checks which the protocol does not promise."""
+        """Return the task for one run, without the liveness checks that do not fit the protocol.
+
+        A check does not fit if it tests a guarantee that the protocol never gave.
+        """
         if self._excuses[CATCH_UP]:
             mix = evolve(mix, overrides=evolve(mix.overrides, catch_up=False))
         if self._excuses[LASTING_CUT] >= _EXCUSED_CUTS_MAX:
@@ -307,7 +312,7 @@ class _Campaign:
         return _Task(seed, mix)
 
     def run(self, task: _Task) -> _Result:
-        """Make one run in a worker and summarize it."""
+        """Simulate one task's run in a worker, and return a summary of its result."""
         began_s = time.process_time()
         node = self._protocol.node
         with _rare_collections():
@@ -397,9 +402,9 @@ class _Campaign:
         return self._recorded(task, outcome.violation, original, shrunk)
 
     def lack_of_replies(self) -> Counterexample | None:
-        """Return a failure if some kind of request got no reply in any seed; otherwise None.
+        """Return a failure if some kind of request never got a reply in any run; otherwise None.
 
-        The campaign's first run serves as the example.
+        The campaign's first run is reported as the counterexample.
         """
         summary = self.summary
         is_silent = self._setup.clients and not summary.completed

@@ -15,7 +15,7 @@ _ENTRIES_PER_STEP: Final = 32
 
 @define
 class _Progress:
-    """How far a node's log has been checked, and a copy of its committed entries.
+    """How far a node's log has been checked for agreement, and a copy of its committed entries.
 
     The copy dates from the last time that the whole log was read.
     """
@@ -34,7 +34,7 @@ class Agreement:
         self._progress: dict[int, _Progress] = {}
 
     def forget(self, node: int) -> None:
-        """Forget how far a node's log was checked, so the next check starts at its first entry."""
+        """Make the next agreement check of a node's log start again at the first entry."""
         self._progress[node] = _Progress()
 
     def check(self, node: int, status: Status, *, is_last: bool = False) -> str | None:
@@ -60,7 +60,10 @@ class Agreement:
 
 
 def _read_again(progress: _Progress, status: Status) -> None:
-    """Reread a node's committed entries, and rewind the check to the first that may differ."""
+    """Reread a node's committed entries; restart the agreement check where they may differ.
+
+    The entries are compared with the copy from the previous reading.
+    """
     entries = [*islice(status.log, max(status.committed - status.compacted, 0))]
     known = progress.entries
     progress.credit = 0

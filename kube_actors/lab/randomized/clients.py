@@ -36,7 +36,7 @@ _Result = TypeVar("_Result")
 
 
 class Service(Protocol):
-    """The part of a simulation that clients use."""
+    """The methods of a simulation that its simulated clients call."""
 
     now_s: float
     end_s: float
@@ -112,8 +112,8 @@ class Clients:
     def begin_final_reads(self) -> float:
         """Stop the load and read from every node, if the workload has final reads.
 
-        The reads are repeated until they pass or the time to converge is over, and the run
-        is then ended. Returns the longest time that this can take.
+        The reads are repeated until the workload's checker accepts them or the time allowed for
+        converging is over, and the run is then ended. Returns the longest time that this can take.
         """
         setup, workload = self._setup, self._workload
         if not (setup.check and self.operations and _guarded(workload.final_reads)):
@@ -124,7 +124,7 @@ class Clients:
         return self._settle_s + 3 * wait_s
 
     def _read_all_nodes(self, pause_s: float) -> None:
-        """Send every running node a round of final reads, which supersedes the previous round."""
+        """Send new end-of-run reads to every running node, superseding the previous round."""
         for operation in self._final:
             operation.final = False
         self._final = []
@@ -145,7 +145,10 @@ class Clients:
         )
 
     def _end_round(self, pause_s: float) -> None:
-        """Retry failed final reads with exponential backoff while time remains, or end the run."""
+        """Retry the end-of-run reads with exponential backoff if they failed, or end the run.
+
+        The run also ends when no time for retries remains.
+        """
         assert self._final_deadline_s is not None
         remaining_s = self._final_deadline_s - self._service.now_s
         if self._workload.drains and not all(read.outcome for read in self._final):
@@ -162,8 +165,8 @@ class Clients:
     def _missing_final_read(self) -> Violation | None:
         """Return a violation if the reads after the faults got no usable result.
 
-        That is so if a read timed out, all reads were rejected, or a queue never becomes empty. A
-        protocol that does not promise to recover is exempt.
+        That is so if a read timed out, all reads were rejected, or a queue never becomes empty. The
+        check is skipped for a protocol that does not promise to recover from faults.
         """
         if not self._recovers:
             return None
@@ -237,7 +240,7 @@ class Clients:
     def _route(self, client: int) -> int:
         """Choose the node for a client's request, or return 0 if none is available.
 
-        The route ``leader`` falls back to the nearest node while there is no leader.
+        If clients are set to ask the leader, they ask the nearest node while there is no leader.
         """
         route = self._setup.route
         running = self._service.candidates()
@@ -296,7 +299,7 @@ def _mix(setup: Setup, node: type[Node]) -> Mix:
 
 
 def _guarded(function: Callable[..., _Result], *arguments: object) -> _Result:
-    """Call a workload's code, and report its exception with the file and line."""
+    """Call a workload's code, and report any exception from it with the file and line."""
     try:
         return function(*arguments)
     except USER_ERRORS as error:

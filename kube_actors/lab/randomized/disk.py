@@ -9,14 +9,14 @@ from kube_actors.simulation.protocol import Disk
 
 
 class _Mutable(NamedTuple):
-    """A mutable record that the node still holds, with a copy from the time of the write."""
+    """A mutable disk record that the node still refers to, and a copy made when it was written."""
 
     original: Any
     written: Any
 
 
 def as_written(record: Any) -> Any:
-    """Return what a ``CopyingDisk`` stores for a record that is written now."""
+    """Return a snapshot of a record for a ``CopyingDisk``, unaffected by later mutation."""
     try:
         copy = clone(record, {})
     except TypeError as error:
@@ -25,7 +25,7 @@ def as_written(record: Any) -> Any:
 
 
 class CopyingDisk(Disk):
-    """A disk of records from ``as_written``: later changes to the node's memory do not reach it."""
+    """A simulated disk of record snapshots: mutating a record after the write has no effect."""
 
     def recover(self) -> tuple[Any, ...]:
         """Read all records as they were written. Raises CorruptDisk."""

@@ -1,4 +1,4 @@
-"""Delays one node's fsync while a minimal quorum goes on, and crashes it before the fsync ends.
+"""Delays a node's fsync while a minimal quorum goes on, and crashes the node during the delay.
 
 A correct protocol decides nothing that needs the delayed write. So the node is crashed right after
 a reply, a commit or an election that happens during the delay. The restarted node then forms a
@@ -25,8 +25,8 @@ _CRASH_AT_END: Final = 0.25
 class SyncHolder(Rotator):
     """Injects faults that expose a node which acts on a write before the write is durable.
 
-    It keeps a minority partitioned off, delays a node's disk sync, and moves the partition after
-    crashing that node.
+    It keeps a minority partitioned off, delays a node's disk sync, crashes that node, and then
+    partitions off a different minority.
     """
 
     def __init__(
@@ -43,7 +43,7 @@ class SyncHolder(Rotator):
         self._hold_begins_s = self._rests_until_s = 0.0
 
     def on_step(self, node: int, step: Step, rarity: float, tells: bool) -> None:
-        """After a node's step, randomly delay its disk sync, or crash the node being delayed.
+        """After a node's step, maybe delay its disk sync, or crash the node with a delayed sync.
 
         The crash follows a decision of the group: a reply, a commit or an election.
         """

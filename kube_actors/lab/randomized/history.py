@@ -72,7 +72,10 @@ def check_history(workload: Workload, order: Sequence[Operation]) -> Violation |
 
 
 def is_violated(workload: Workload, order: Sequence[Operation]) -> bool:
-    """Return only whether ``check_history`` would find a violation. Raises LabError."""
+    """Return True if the clients' history fails the workload's checker. Raises LabError.
+
+    Unlike ``check_history``, this does not describe the violation.
+    """
     try:
         return workload.is_violated(_calls(order))
     except HistoryError:

@@ -14,10 +14,11 @@ class Rule:
     Attributes:
         fault: The name of the fault.
         trigger: What starts the fault: any ``step``, a ``broadcast``, or the passing of ``time``.
-        target: ``subject`` (the node of that step, or any), ``leader`` or ``several``.
+        target: ``subject`` (the node whose step was the trigger, or else any node), ``leader`` or
+            ``several``.
         lasts_s: The mean duration of a fault.
         gap_s: The mean time from the end of a fault until the rule waits for its trigger again.
-        message: The kind of message that ``redeliver`` replays; all if it is empty.
+        message: The kind of message that the fault ``redeliver`` replays; all if it is empty.
     """
 
     fault: str
@@ -30,23 +31,25 @@ class Rule:
 
 @frozen
 class Rotation:
-    """Keeps a minority of nodes partitioned off, and moves the partition at critical moments.
+    """Settings for a partition (the cut) that isolates one minority of nodes after another.
 
-    Each decision then rests on a bare quorum that shares one node with the next, so whatever that
-    node forgets or gets wrong has consequences.
+    The cut moves at critical moments. Each decision then rests on a minimal quorum that shares one
+    node with the next quorum, so whatever that node forgets or gets wrong has consequences.
 
     Attributes:
         cuts: The faults that cut a minority off: ``partition``, or ``hold`` to deliver late.
-            Without any, the node of each chosen step only restarts.
+            Without any, nothing is cut, and a node is only restarted after a chosen step.
         pace: The mean probability with which a step moves the cut.
         dwell_s: The mean time after which the cut moves in any case.
-        isolates: The probability that the node of that step is cut off, instead of the receivers of
-            its messages.
-        restarts: The probability that the nodes in both quorums restart when the cut moves.
+        isolates: The probability that the node whose step moves the cut is itself cut off, instead
+            of the receivers of its messages.
+        restarts: The probability that the nodes in both the old and the new quorum restart when the
+            cut moves.
         restart_faults: The faults that restart them.
         any_step: The cut may also move after a step that sends nothing to other nodes.
-        hold_s: If not 0, steps do not move the cut. With the probability ``pace``, a step's sync is
-            held for about this long instead, and the cut moves when its node crashes meanwhile.
+        hold_s: If not 0, steps do not move the cut. With the probability ``pace``, a node's disk
+            sync is delayed for about this long instead. The cut moves if that node is crashed
+            during the delay.
     """
 
     cuts: tuple[str, ...]
@@ -67,7 +70,7 @@ class Policy:
         seed: Decides to which kinds of step the adversary reacts, and how.
         density: The share of the kinds of step to which it reacts.
         actions: The probability that a reaction includes each action.
-        shapes: The shapes of network among which it chooses.
+        shapes: The network topologies among which it chooses.
         slow_kind: A kind of message that is very late throughout, or empty.
         holds: The share of cuts that deliver their messages late instead of losing them.
         dwell_s: The usual time after which it changes the network in any case.
@@ -91,7 +94,8 @@ class Mix:
     Attributes:
         ends_with_cut: After the other faults, some links outside a majority are cut for good.
         prefix: The faults of an earlier run, which this run repeats up to ``start_s``.
-        variant: Gives the sources other random numbers than in that run; 0 for a seed's own run.
+        variant: Varies the random numbers, so that the new faults differ from the earlier run's; 0
+            if this run does not branch off another.
     """
 
     overrides: faults.RunSetup

@@ -1,8 +1,8 @@
 """The nemesis: watches a run, and injects random faults at elections, sends and writes.
 
-A ``Mix`` says which faults. Each fault becomes a schedule entry with a fixed time and fixed
-targets. So the schedule repeats the run exactly without the nemesis, and can be read, edited and
-shrunk like any other.
+A ``Mix`` says which faults to inject. Each fault becomes a schedule entry with a fixed time and
+fixed targets. Replaying that schedule therefore repeats the run exactly without the nemesis, and it
+can be read, edited and shrunk like a hand-written schedule.
 """
 
 import math
@@ -60,7 +60,7 @@ def run_mix(protocol: Protocol, seed: int, mix: Mix, setup: Setup) -> Trial:
 
 
 class _Nemesis(Watcher):
-    """Watches a run's steps, records their coverage, and injects the faults of a ``Mix``."""
+    """Watches a run's steps, records their coverage, and injects faults by the run's rules."""
 
     def __init__(
         self, simulation: Simulation, timeline: Timeline, mix: Mix, random: Random
@@ -125,9 +125,10 @@ class _Nemesis(Watcher):
             self.last_election_s = self._simulation.now_s
 
     def _cut_for_good(self) -> None:
-        """Permanently cut network links of a minority of nodes, usually also to the leader.
+        """Permanently cut some network links of a minority of nodes.
 
-        The links within the majority stay intact.
+        Their links to the leader are usually among those cut. The links within the majority stay
+        intact.
         """
         random, ids, timeline = self._random, self._ids, self._timeline
         at_s, _ = timeline.next_slot()
@@ -154,7 +155,7 @@ class _Nemesis(Watcher):
             self._inject(rule, node)
 
     def _inject(self, rule: Rule, subject: int) -> None:
-        """Schedule a rule's fault, and arm the rule again some time after the fault has ended."""
+        """Schedule the fault that a rule describes; re-enable the rule a while after the fault."""
         simulation, random = self._simulation, self._random
         at_s, remaining_s = self._timeline.next_slot()
         if remaining_s <= 0:
@@ -193,7 +194,7 @@ class _Nemesis(Watcher):
 
 
 def _draw_partition(random: Random, node: int, others: list[int]) -> faults.Fault:
-    """Draw a partition that cuts off a minority which includes a node.
+    """Generate a random partition that cuts off a minority, including the given node.
 
     The partition is complete, or in one direction only, or leaves one node as a bridge.
     """
@@ -211,9 +212,9 @@ def _draw_partition(random: Random, node: int, others: list[int]) -> faults.Faul
 def _draw_fault(
     random: Random, name: str, nodes: list[int], ids: tuple[int, ...], timeout_s: float
 ) -> faults.Fault:
-    """Build the catalogue fault ``name`` against ``nodes``, with random parameters.
+    """Build a fault of the kind ``name`` that targets ``nodes``, with random parameters.
 
-    Delays scale with ``timeout_s``, the protocol's own time scale.
+    Delays scale with ``timeout_s``, the protocol's typical timeout.
     """
     others = [node for node in random.sample(ids, len(ids)) if node not in nodes]
     if name == "partition":

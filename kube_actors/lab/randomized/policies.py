@@ -1,4 +1,7 @@
-"""Generates a random fault ``Policy`` for a run that branches from an earlier run. Pure."""
+"""Generates a random ``Policy`` for fault injection, without side effects.
+
+The policy is for a run that repeats an earlier run up to some time, and then gets new faults.
+"""
 
 from random import Random
 from typing import Final
@@ -18,7 +21,8 @@ def draw_policy(random: Random, swarm: Swarm, members_share: float) -> Policy:
     Args:
         random: The source of all choices.
         swarm: The protocol's traits, and the faults that are enabled.
-        members_share: The share of policies that change the members, if the protocol can.
+        members_share: The probability of a policy with membership changes, if the protocol supports
+            them.
     """
     pick = random.choice
     policy = _draw_general(random, swarm)

@@ -35,7 +35,7 @@ def unpromised(protocol: Protocol, setup: Setup, trial: Trial, timeout_s: float)
     """Check whether a liveness violation concerns a guarantee that the protocol never gave.
 
     Returns the key of ``REASONS`` that excuses the violation, or "". The test is a simple control
-    run with the same kind of fault. A control run that violates safety excuses nothing.
+    run with the same kind of fault. If the control run violates safety, the result is "".
     """
     violation = trial.outcome.violation
     if violation is None or violation.invariant not in _LIVENESS:
@@ -67,7 +67,10 @@ def unpromised(protocol: Protocol, setup: Setup, trial: Trial, timeout_s: float)
 
 
 class _Absence(Watcher):
-    """A run in which one follower, if possible ``node``, misses a few commits."""
+    """A control run in which one follower misses a few commits, to see if it catches up.
+
+    The follower is ``node`` if possible.
+    """
 
     def __init__(
         self, simulation: Simulation, fault: type[faults.TargetedFault], node: int
@@ -84,7 +87,7 @@ class _Absence(Watcher):
         return violation.invariant if violation else ""
 
     def on_status(self, node: int, status: Status) -> None:
-        """Take the follower away after the first few commits, and return it after a few more."""
+        """Partition or kill one follower after a few commits; end that fault after a few more."""
         simulation = self._simulation
         now_s = simulation.now_s
         remaining_s = 0.9 * simulation.setup.duration_s - now_s

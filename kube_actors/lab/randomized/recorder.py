@@ -1,4 +1,4 @@
-"""Replays a run in detail: for the HTML report and for the stepper."""
+"""Replays a run and records every event, for the HTML report and for step-by-step debugging."""
 
 import shlex
 from collections import Counter
@@ -38,7 +38,7 @@ class Replay:
     def logs(self, columns: int = _LOG_COLUMNS) -> dict[str, list[tuple[int, str, bool]]]:
         """Return an excerpt of each node's log, around the first index at which the logs differ.
 
-        It has up to ``columns`` tuples of (index, entry, is committed).
+        Each excerpt has up to ``columns`` tuples of (index, entry, is committed).
         """
         statuses = self.outcome.statuses
         longest = max(status.last_index for status in statuses.values())
@@ -111,7 +111,7 @@ class _Recorder(Watcher):
         self.steps.append(f"drop {self._record_fate(packet, fate)}")
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
-        """Record a handler's call as a step for the stepper, with its clock and random draws."""
+        """Record a handler call as a replayable step, with the clock and random numbers it used."""
         if isinstance(cause, Packet):
             fate = "delivered" if cause.original is None else "duplicate"
             step = f"deliver {self._record_fate(cause, fate)}"
@@ -188,7 +188,7 @@ class _Recorder(Watcher):
         self._paused = paused
 
     def finish(self, outcome: Outcome) -> None:
-        """Add the writes, the clients' operations and the violation."""
+        """Complete the recording with the run's disk writes, client operations and violation."""
         recording = self.recording
         end_s = self._simulation.now_s
         self._writes.finish(end_s)

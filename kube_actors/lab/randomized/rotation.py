@@ -15,7 +15,7 @@ CHANCE_MAX: Final = 0.8
 
 
 class Rotator:
-    """Moves the partition during one run, and restarts the *pivots*.
+    """Keeps moving a partition from one minority of nodes to another, and restarts the *pivots*.
 
     The pivots are the nodes that belong to both the old and the new quorum.
     """
@@ -42,7 +42,7 @@ class Rotator:
         simulation.after(rotation.dwell_s * random.random(), self._expire, 0)
 
     def on_step(self, node: int, step: Step, rarity: float, tells: bool) -> None:
-        """After a step of a node on the majority side, randomly move the partition.
+        """After a step of a majority-side node, maybe partition off a different minority.
 
         ``tells`` is True if the step sent a message to another node.
         """
@@ -52,7 +52,7 @@ class Rotator:
             self._move(node)
 
     def _expire(self, moves: int) -> None:
-        """Move the partition after a timeout, if no step has moved it by then."""
+        """Partition off a different minority on a timeout, if no node's step has done so yet."""
         if moves == self._moves:
             self._move(self._random.choice([n for n in self._ids if n not in self._minority]))
 
@@ -80,7 +80,7 @@ class Rotator:
         return [node for node in nodes if node not in self._minority]
 
     def _end_cut(self, at_s: float) -> None:
-        """Let the minority rejoin, and set a timer for the next move of the partition."""
+        """Reconnect the partitioned minority, and set a timer for partitioning off the next one."""
         self._moved_s = at_s + 0.75 * self._timeline.slot_s
         self._moves += 1
         dwell_s = self._rotation.dwell_s * self._random.uniform(0.5, 1.5)

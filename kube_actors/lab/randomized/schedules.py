@@ -1,4 +1,7 @@
-"""Random fault schedules, fixed before the run, for programs whose steps cannot be observed."""
+"""Random fault schedules that are fixed before the run, for nodes that are external programs.
+
+The steps of such programs cannot be observed, so faults cannot be timed by them.
+"""
 
 import json
 from collections.abc import Collection
@@ -23,8 +26,8 @@ _FAULTY_SHARE: Final = 0.75
 def random_schedule(seed: int, setup: Setup, faults: Collection[str] = ()) -> Schedule:
     """Generate the faults of a seed, all of which end before the last quarter of the run.
 
-    These faults do not depend on a protocol. ``run_seeds`` aims faults at the protocol's steps,
-    which finds far more bugs.
+    The faults are chosen in advance, whatever the protocol. In contrast, ``run_seeds`` injects
+    faults right after a node's steps, which finds far more bugs.
 
     Args:
         seed: Decides the schedule.

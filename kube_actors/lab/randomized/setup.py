@@ -35,7 +35,7 @@ class Setup:
         think_s: Draws a client's pause between requests.
         cpu_s: The time for which a message or a request occupies the node that receives it.
         ordered: Each link keeps its messages in order, as TCP does.
-        keys: The number of registers.
+        keys: The number of keys, each a register that clients read and write.
         reads: The share of reads among the requests.
         cas: The share of compare-and-set, if the protocol has it. The rest are writes.
         timeout_s: How long a client waits for a reply.
@@ -43,8 +43,8 @@ class Setup:
         regions: The region of each node, for selectors such as ``node[region=eu]``; or empty.
         check: Check agreement, linearizability and the protocol's invariants.
         workload: A name, ``file.py:Class`` or a ``Workload`` class; the protocol's own by default.
-        rate_per_s: Above 0, the loop is open: requests arrive at this rate in a Poisson process,
-            each at a random client, whatever the replies do. ``think_s`` is then unused.
+        rate_per_s: Above 0, the load is open-loop: requests arrive at this rate in a Poisson
+            process, each at a random client, whatever the replies do. ``think_s`` is then unused.
 
     Raises:
         LabError: A value is out of range.

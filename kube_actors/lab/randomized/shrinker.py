@@ -41,7 +41,8 @@ def shrink(
     """Find a smaller run that violates the same invariant, within ``limit_s`` of CPU time.
 
     Returns:
-        The smaller schedule and its outcome. Its ``setup`` entry has any smaller workload.
+        The smaller schedule and its outcome. If the workload was reduced too, the schedule's
+        ``setup`` entry says how.
 
     Raises:
         LabError: The run has no violation, or the protocol is not deterministic.
@@ -50,7 +51,10 @@ def shrink(
 
 
 class Shrinker:
-    """Holds the smallest failing run so far and the remaining budget. Raises like ``shrink``."""
+    """Shrinks a failing run, and holds the smallest failing run so far and the CPU time left.
+
+    Raises LabError if the run has no violation, or the protocol is not deterministic.
+    """
 
     def __init__(
         self,
@@ -110,7 +114,7 @@ class Shrinker:
     def _keep_if_failing(
         self, schedule: Schedule, outcome: Outcome, *, may_grow: bool = False
     ) -> bool:
-        """Adopt a candidate run as the best so far, if it fails in the same way.
+        """Keep a candidate as the smallest failing run, if it violates the same invariant.
 
         It must be no larger than the current best run, unless ``may_grow`` is set.
         """
@@ -130,7 +134,8 @@ class Shrinker:
     def _duration_s(self) -> float:
         """Return how long the failing run must last: a little beyond its violation.
 
-        If the violation came after the run's planned end, the end of its last fault counts instead.
+        If the violation came after the run's planned end, the duration is based on the end of the
+        run's last fault instead.
         """
         duration_s = apply_overrides(self._setup, overrides_of(self._schedule)).duration_s
         needed_s = self._violation.time_s
@@ -139,7 +144,7 @@ class Shrinker:
         return min(rounded(1.1 * needed_s + 0.001), duration_s)
 
     def _regenerate(self, mix: Mix) -> None:
-        """Look for a shorter failing run, by generating new short runs from the same fault recipe.
+        """Look for a shorter failing run, among new short runs with the same rules for faults.
 
         Removing an early fault rarely works, because it changes everything that follows.
         """
@@ -168,7 +173,10 @@ class Shrinker:
         self._try_schedule(with_overrides(self._with_faults(tuple(entries)), duration_s=end_s))
 
     def _minimize_faults(self, *weaken: Callable[[Entry], Entry | None]) -> None:
-        """Remove and weaken faults by delta debugging; ``_try_schedule`` keeps the best run."""
+        """Remove and weaken the failing run's faults by delta debugging.
+
+        Each candidate goes to ``_try_schedule``, which keeps the smallest run that still fails.
+        """
 
         def reproduce(entries: tuple[Entry, ...]) -> bool | None:
             fails = self._try_schedule(self._with_faults(entries), may_grow=not weaken)
@@ -214,7 +222,7 @@ def _faults_before(schedule: Schedule, violation: Violation) -> list[Entry]:
 
 
 def _size(schedule: Schedule, outcome: Outcome) -> tuple[int, int]:
-    """Count the faults and the requests up to the violation."""
+    """Return a failing run's size: its numbers of faults and of requests up to the violation."""
     violation = outcome.violation
     assert violation is not None
     requests = sum(operation.invoked_s <= violation.time_s for operation in outcome.operations)

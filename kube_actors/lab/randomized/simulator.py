@@ -63,7 +63,7 @@ class Outcome:
         statuses: The last status of each node that has ever run.
         messages: The number of messages between different nodes.
         steps: The number of handlers that ran.
-        evidence: What was injected, what it hit, and what was checked.
+        evidence: Which faults were injected, what they affected, and which checks ran.
     """
 
     violation: Violation | None
@@ -80,7 +80,7 @@ class Outcome:
 
 
 def simulate(protocol: Protocol, seed: int, schedule: Schedule, setup: Setup) -> Outcome:
-    """Run one seed.
+    """Simulate one run of a protocol, determined by a seed and a fault schedule.
 
     Args:
         protocol: The protocol to run.
@@ -92,7 +92,8 @@ def simulate(protocol: Protocol, seed: int, schedule: Schedule, setup: Setup) ->
         The outcome, which is equal for equal arguments. An exception in a handler is a violation.
 
     Raises:
-        LabError: The options, the setup or a fault cannot work, or the protocol misuses ``out``.
+        LabError: The options, the setup or a fault cannot work, or the protocol misuses ``out``,
+            the argument through which its handlers send and write.
     """
     simulation = Simulation(protocol, seed, setup, overrides_of(schedule))
     protocol.validate(simulation.setup.nodes)
@@ -102,7 +103,7 @@ def simulate(protocol: Protocol, seed: int, schedule: Schedule, setup: Setup) ->
 
 
 def _targets(setup: Setup) -> Targets:
-    """Build the fault targets, in which nodes also have the names of a cluster's masters.
+    """Build the targets that faults can name; each node can also be named as a cluster's master.
 
     A schedule that was written for a cluster thus runs in the lab too.
     """
@@ -126,7 +127,7 @@ class Simulation(Runner):
     """One simulated run of a protocol; ``simulate`` validates its arguments.
 
     Attributes:
-        setup: The given setup with ``overrides``, which is the ``setup`` entry of the schedule.
+        setup: The run's settings, after applying ``overrides`` (the schedule's ``setup`` entry).
         end_s: The time at which the run ends; a watcher may lower it.
     """
 
@@ -196,7 +197,10 @@ class Simulation(Runner):
         return [node.id for node in self._nodes]
 
     def candidates(self) -> list[int]:
-        """List the nodes that may get a client's next request; none after the last request."""
+        """List the nodes to which a client may send its next request.
+
+        The list is empty once the run has reached its limit on the number of requests.
+        """
         if len(self._clients.operations) >= self._requests_max:
             return []
         running = self.running()
@@ -233,7 +237,7 @@ class Simulation(Runner):
         return self._clients.check() or stall
 
     def _check_liveness(self) -> Violation | None:
-        """Extend a run whose faults have ended, until the group has recovered or is found stuck."""
+        """Continue the run after its last fault, until the nodes have recovered or are stuck."""
         lost_data = any(host.disk.wiped or host.disk.damage for host in self.hosts.values())
         is_over = round(self.injector.healed_s, 6) <= self.setup.duration_s <= self.end_s
         if not (self._overrides.recovery_s and self.setup.clients and is_over) or lost_data:
@@ -267,9 +271,9 @@ class Simulation(Runner):
         return None
 
     def _check_catch_up(self, committed: int) -> Violation | None:
-        """Wait until each member that is connected to the leader has reached a commit index.
+        """Wait until each member that can reach the leader has the commit index ``committed``.
 
-        A replica may be slow, so it fails only if its commit index stands still.
+        A replica may be slow, so a violation is returned only if its commit index stops advancing.
         """
         if not (self._overrides.catch_up and self.setup.check and committed):
             return None
@@ -308,8 +312,8 @@ class Simulation(Runner):
     def _sources_of_commits(self) -> Sequence[int]:
         """Return the current leader, or all running nodes if there is no leader.
 
-        Paxos ballots of one round have the same term; of two such leaders, the leader with the
-        lower commit index was preempted.
+        In Paxos two leaders can report the same term, since the ballots of one round share it. The
+        leader with the higher commit index is then returned, because the other was preempted.
         """
         statuses = {node: self.hosts[node].status for node in self.running()}
         leaders = [(s.term, s.committed, n) for n, s in statuses.items() if s.role == "leader"]
@@ -333,7 +337,7 @@ class Simulation(Runner):
         return node
 
     def on_crash(self, host: Host, kept: int, lost: int) -> None:
-        """Hide a crashed node from the invariants and the clients."""
+        """Exclude a crashed node from the invariant checks, and stop clients from choosing it."""
         self._nodes = [node for node in self._nodes if node.id != host.id]
         super().on_crash(host, kept, lost)
 
@@ -389,10 +393,10 @@ class Simulation(Runner):
 def unanswered(
     operations: Sequence[Operation], since_s: float, functions: Sequence[str]
 ) -> Counter[str]:
-    """Count the requests since ``since_s`` of each kind, such as ``read``, that never got a reply.
+    """For each kind of request that got no reply since ``since_s``, count the requests sent.
 
-    Only the kinds in ``functions`` count. If no request of any kind got a reply, they are all
-    counted as ``request``.
+    Only the kinds in ``functions``, such as ``read``, count. If no request of any kind got a reply,
+    all requests are counted under the key ``request``.
     """
     recent = [operation for operation in operations if operation.invoked_s >= since_s]
     served = {operation.request.function for operation in recent if operation.outcome == "ok"}

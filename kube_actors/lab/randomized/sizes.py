@@ -1,7 +1,8 @@
-"""Tries a protocol with more nodes and keys in short runs, before any seed uses those sizes.
+"""Tries a protocol with more nodes and keys in short runs, before randomized runs use them.
 
-Many protocols are written for three nodes and one key, so their seeds keep those sizes. But a
-protocol that fails with four nodes and works with five, or the reverse, has a bug.
+Many protocols are written for three nodes and one key, so the randomized runs of such a protocol
+keep to those numbers. But a protocol that fails with four nodes and works with five, or the
+reverse, has a bug.
 """
 
 from collections.abc import Collection, Iterable
@@ -26,7 +27,7 @@ _SALTS: Final = 4
 
 @frozen
 class _Run:
-    """The result of a short run that tries a group size; ``problem`` says what went wrong."""
+    """The result of a short run that tries some number of nodes; ``problem`` says what failed."""
 
     schedule: Schedule
     served: tuple[Request, ...] = ()
@@ -48,8 +49,10 @@ class Sizes:
     """Finds the numbers of nodes and keys that a protocol supports, by short runs under light load.
 
     Attributes:
-        warnings: A sentence for each size that is left out, or that has a finding.
-        failures: The schedules that, with ``PROBE_SEED``, violate safety or raise an exception.
+        warnings: A sentence for each number of nodes or keys that will not be tested, or that
+            revealed a bug.
+        failures: The fault schedules that violate safety or raise an exception under the seed
+            ``PROBE_SEED``.
     """
 
     def __init__(
@@ -63,7 +66,7 @@ class Sizes:
         self.failures: list[Schedule] = []
 
     def larger_groups(self) -> set[int]:
-        """Return the group sizes, of four and five nodes, that seeds may use."""
+        """Return the numbers of nodes, out of four and five, that randomized runs may use."""
         counts = [count for count in (5, 4) if self._is_valid(count)]
         if counts and not self._setup.clients:
             self.warnings.append("no seed has 4 or 5 nodes without clients; add --nodes 5")
@@ -111,8 +114,8 @@ class Sizes:
     def _assumes_three(self, runs: dict[int, _Run], unsafe: Collection[int]) -> bool:
         """Return True if the protocol seems to be written for exactly three nodes.
 
-        That is so if it fails with both four and five nodes, or if, in a group of five, two running
-        nodes can complete a write and a single node cannot.
+        One sign is that it fails with both four and five nodes. The other is a fixed quorum of two:
+        in a group of five, two running nodes can complete a write, and a single node cannot.
         """
         if len(runs) == 2 and all(count in unsafe or self._is_broken(count) for count in runs):
             return True
@@ -133,7 +136,7 @@ class Sizes:
         )
 
     def _working_groups(self, problems: dict[int, str]) -> set[int]:
-        """Return the group sizes that work, and warn about the sizes that do not.
+        """Return the numbers of nodes with which the protocol works, and warn about the others.
 
         Four nodes are used only if five nodes work too.
         """

@@ -10,7 +10,10 @@ _TEXT_MAX: Final = 120
 
 
 def describe_stall(simulator: Simulator, since_s: float, node: int = 0) -> str:
-    """Describe the nodes, and their messages since a time; those of ``node`` come first."""
+    """Describe each node of a stuck group, and the messages that were sent since a given time.
+
+    The messages of ``node`` come first.
+    """
     lines = []
     for host in simulator.hosts.values():
         status = host.status

@@ -1,7 +1,8 @@
 """Swarm testing (Groce et al. 2012): each seed draws its own mix of faults and workload. Pure.
 
-A mix enables a few faults and uses them often, because faults that are all enabled hide each other.
-Its times are multiples of the protocol's own timeout.
+Each seed enables only a few kinds of fault and injects them often, because with all kinds enabled,
+one fault masks the effect of another. The faults' times are multiples of the protocol's own
+timeout.
 """
 
 from collections.abc import Collection, Mapping
@@ -52,7 +53,10 @@ _RECOVERY_TIMEOUTS: Final = 100
 
 
 def enabled_faults(node: type[Node], requested: Collection[str]) -> tuple[str, ...]:
-    """Expand fault and category names to faults; by default the protocol's. Raises LabError."""
+    """Expand names of faults and fault categories to the kinds of fault to inject.
+
+    Without names, the protocol's default faults are used. Raises LabError.
+    """
     changes_members = node.on_membership is not Node.on_membership
     if requested:
         names = (
@@ -104,7 +108,8 @@ def slow(kind: str, timeout_s: float) -> faults.Fault:
 class Swarm:
     """Generates each seed's ``Mix``: the random settings and fault rules of its run.
 
-    A mix uses only the faults in ``names``, and changes only the ``SIZES`` in ``vary``.
+    Only the faults in ``names`` are used. Of the run's size settings (``SIZES``), such as the
+    number of nodes, only those in ``vary`` are randomized.
     """
 
     node: type[Node]
@@ -115,19 +120,19 @@ class Swarm:
 
     @property
     def scale_s(self) -> float:
-        """The protocol's time scale, about one recovery; run durations are multiples of it."""
+        """About how long the protocol takes to recover from a fault; the unit of run durations."""
         profile = self.profile
         # Without elections the timeout is one timer, and a recovery takes several.
         return max(profile.timeout_s * (1 if profile.elects else 2), profile.response_s)
 
     @property
     def tail_s(self) -> float:
-        """How long a short run goes on after its faults, not counting the liveness checks."""
+        """How long a shortened run continues after its last fault, before the liveness checks."""
         return self.scale_s * (0.5 if self.node.recovers else 2)
 
     @property
     def has_short_runs(self) -> bool:
-        """True if runs may be shortened.
+        """True if the randomized runs may be shorter than the configured duration.
 
         Only the register workload allows that; other workloads need the full time to converge.
         """
@@ -170,25 +175,35 @@ class Swarm:
         return (faults.DiskSlow(targets, delay_s),) if random.random() < _SLOW_DISKS_SHARE else ()
 
     def plain(self, overrides: faults.RunSetup, random: Random) -> Mix:
-        """Return a ``Mix`` with the settings ``overrides``, and at most a permanent partition."""
+        """Return a run's ``Mix`` with the settings ``overrides``, and no rules for random faults.
+
+        The run may still end with a permanent cut of some links.
+        """
         end_s = round(_FAULTY_SHARE * (overrides.duration_s or self.setup.duration_s), 6)
         has_cut = self.draw_ends_with_cut(random)
         return Mix(overrides, (), (), None, self.profile.timeout_s, end_s, ends_with_cut=has_cut)
 
     def draw_slow_kind(self, random: Random) -> str:
-        """Half of the time, pick a kind of message that announces commits, to delay; else ""."""
+        """Pick a kind of message to delay throughout a run, among those that announce commits.
+
+        Half of the time, no kind is picked and the result is "".
+        """
         kinds = self.profile.announcements if "straggler" in self.names else ()
         return random.choice(kinds) if kinds and random.randrange(2) else ""
 
     def draw_transient_rule(self, random: Random) -> tuple[Rule, ...]:
-        """Pick a random fault rule that loses no node for good, for a branch of an earlier run."""
+        """Pick a random rule for injecting a fault that loses no node permanently.
+
+        The rule is for a run that branches off an earlier run.
+        """
         names = [name for name in self.names if name not in PERMANENT]
         return tuple(_draw_rules(random, self.profile, names, count=1))
 
     def draw_ends_with_cut(self, random: Random) -> bool:
         """Decide whether a run ends with a permanent cut of some links.
 
-        Only a protocol that replaces its leaders gets such a cut, in a run that loses no node.
+        Such a cut requires a protocol that replaces its leaders, and a run in which no node is lost
+        permanently.
         """
         if "residual-cut" not in self.names or {*PERMANENT} & {*self.names}:
             return False
@@ -197,7 +212,7 @@ class Swarm:
         return len(self.names) == 1 or (is_fit and random.random() < _LASTING_CUT_SHARE)
 
     def draw_overrides(self, random: Random) -> faults.RunSetup:
-        """Draw values for the settings that the user has not fixed."""
+        """Pick random values for the run's settings that the user has not set."""
         node, setup, default = self.node, self.setup, Setup()
         settings = {}
         for name, value in _draw_settings(random, self.profile).items():
@@ -216,7 +231,10 @@ class Swarm:
 
 
 def _reordered(random: Random, mix: Mix) -> Mix:
-    """Change a run's recipe to delay many messages, and read often enough to see brief states."""
+    """Return a copy of a run's settings in which many messages are delayed, and so reordered.
+
+    The clients also read more often, so that they observe short-lived states.
+    """
     overrides, unit_s = mix.overrides, mix.timeout_s
     load: dict[str, Any] = {"think_s": rounded(0.3 * unit_s), "reads": 0.7, "cas": 0.15}
     drawn = {name: value for name, value in load.items() if getattr(overrides, name)}
@@ -225,7 +243,7 @@ def _reordered(random: Random, mix: Mix) -> Mix:
 
 
 def _draw_recurring(random: Random, profile: Profile, names: Collection[str]) -> list[Rule]:
-    """Draw a few recurring faults of any kind."""
+    """Generate a few random rules, each of which injects one kind of fault repeatedly."""
     unit_s = profile.timeout_s
     rules = _draw_rules(random, profile, names, count=random.choice((1, 2, 2, 3)))
     if "partition" in names and random.random() < _ELECTIONS_SHARE:
@@ -240,8 +258,9 @@ def _draw_rotation(
 ) -> Rotation:
     """Generate a random ``Rotation``: a partition that keeps moving to another minority.
 
-    Without ``can_cut``, there is no partition, and the ``Rotation`` only restarts nodes. The pace
-    takes into account that an election needs more steps than a round of replication.
+    Without ``can_cut``, there is no partition, and the ``Rotation`` only restarts nodes. The
+    probability of moving after a step takes into account that an election needs more steps than a
+    round of replication.
     """
     pick = random.choice
     restart_faults = tuple(name for name in ("kill", "power-loss") if name in names)
@@ -263,7 +282,7 @@ def _draw_rotation(
 def _draw_held_syncs(
     random: Random, profile: Profile, names: Collection[str], can_cut: bool
 ) -> Rotation:
-    """Generate a ``Rotation`` that delays disk syncs by a few round trips or about one timeout."""
+    """Generate settings for delaying disk syncs, by a few round trips or about one timeout."""
     return evolve(
         _draw_rotation(random, profile, names, can_cut),
         pace=random.choice((0.2, 0.5)),
@@ -278,7 +297,10 @@ def _longest_link_s(profile: Profile) -> float:
 
 
 def _draw_replay(random: Random, profile: Profile) -> Rule:
-    """Draw faults that replay old responses after a node's broadcast, or replay old requests."""
+    """Generate random faults that deliver old messages again.
+
+    They either replay old responses after a node's broadcast, or replay old requests.
+    """
     unit_s = profile.timeout_s
     trigger, kinds = "broadcast", profile.acknowledgements
     if random.random() < 0.3:
@@ -295,7 +317,7 @@ def _draw_rules(random: Random, profile: Profile, names: Collection[str], count:
 
 
 def _draw_settings(random: Random, profile: Profile) -> dict[str, Any]:
-    """Draw a workload, and latencies under which any working protocol makes progress."""
+    """Pick a random workload, and latencies under which any correct protocol makes progress."""
     unit_s = profile.timeout_s
     pick = random.choice
     link_s = _longest_link_s(profile)
@@ -321,7 +343,7 @@ def _draw_settings(random: Random, profile: Profile) -> dict[str, Any]:
 def _draw_background(
     random: Random, profile: Profile, nodes: int, names: Collection[str]
 ) -> tuple[faults.Fault, ...]:
-    """Pick random background faults, such as packet loss, that last until all faults end."""
+    """Pick random background faults, such as packet loss, that last until the other faults end."""
     pick = random.choice
     all_nodes = "node/*"
     slow_disks = pick((all_nodes, all_nodes, f"node/{random.randint(1, nodes)}"))
@@ -344,7 +366,7 @@ def _draw_background(
 
 
 def _draw_rule(random: Random, name: str, profile: Profile) -> Rule:
-    """Draw a trigger, a target and the timing for the fault ``name``."""
+    """Generate a rule for injecting the fault ``name``: a random trigger, target and timing."""
     pick = random.choice
     unit_s = profile.timeout_s
     trigger = pick(("time", "step", "step"))

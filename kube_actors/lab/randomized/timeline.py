@@ -13,12 +13,12 @@ _FAULTS_MAX: Final = 400
 
 
 def selector(nodes: Iterable[int]) -> str:
-    """Return the selector of some nodes."""
+    """Return the fault target selector for some nodes, such as ``node/1,node/3``."""
     return ",".join(f"node/{node}" for node in sorted(nodes))
 
 
 def is_postponement(fault: Fault) -> bool:
-    """Return True for a delay of single messages, as opposed to a partition that holds them."""
+    """Return True if a fault delays chosen outgoing messages, and is not a delaying partition."""
     return isinstance(fault, Postpone) and fault.direction == "out"
 
 
@@ -28,9 +28,10 @@ def time_digits(timeout_s: float) -> int:
 
 
 class Timeline:
-    """Injects and records faults, which begin at multiples of ``slot_s`` and end by ``end_s``.
+    """Injects the faults that are chosen during a run, and records them as schedule entries.
 
-    ``entries`` begins with the faults that the run was started with.
+    Each fault begins at a multiple of ``slot_s`` and ends by ``end_s``. ``entries`` begins with the
+    faults that the run was started with.
     """
 
     def __init__(
@@ -50,14 +51,18 @@ class Timeline:
         return at_s, round(self.end_s - at_s, self.digits)
 
     def open_at(self, time_s: float) -> list[int]:
-        """Return the indexes of the faults that outlast ``time_s`` and are in ``CONTROLLED``."""
+        """Return the indexes in ``self.entries`` of the network faults that end after ``time_s``.
+
+        Only partitions, held links and postponed messages count (``CONTROLLED``).
+        """
         entries = enumerate(self.entries)
         return [at for at, e in entries if e.fault.name in CONTROLLED and e.end_s > time_s]
 
     def minority(self, positions: Iterable[int]) -> list[int]:
-        """Return the smaller side of the last partition among ``entries`` at ``positions``.
+        """Return the nodes on the smaller side of the last partition among some recorded faults.
 
-        The list is empty if none of these entries is a partition.
+        ``positions`` are the faults' indexes in ``self.entries``. The result is empty if none of
+        these faults is a partition.
         """
         for position in sorted(positions, reverse=True):
             fault = self.entries[position].fault
@@ -67,15 +72,16 @@ class Timeline:
         return []
 
     def add(self, entry: Entry) -> int:
-        """Schedule a fault, and return its index in ``entries``."""
+        """Schedule a fault, and return its index in the recorded schedule, ``self.entries``."""
         self.entries.append(entry)
         self._simulation.injector.schedule(entry)
         return len(self.entries) - 1
 
     def end(self, positions: Collection[int], at_s: float) -> None:
-        """End the faults at ``positions`` in ``entries`` just after ``at_s``.
+        """End the faults with the indexes ``positions`` in ``self.entries``, just after ``at_s``.
 
-        They end between two time slots, so that no other event has the same time.
+        They end between two of the times at which faults may start, so that no other event has the
+        same time.
         """
         for position in sorted(positions):  # In a replay, they end in the order of their starts.
             entry = self.entries[position]

@@ -21,7 +21,11 @@ _DEAF_SHARE: Final = 0.25
 
 @frozen
 class Branch:
-    """A time at which a run reached an abstract state, from which a new run can branch off."""
+    """A point in an earlier run from which a new run can branch off, with different faults.
+
+    It is the time at which the earlier run reached one of the abstract states that measure
+    coverage.
+    """
 
     seed: int
     mix: Mix
@@ -30,9 +34,10 @@ class Branch:
 
 
 def draw_opening(random: Random, swarm: Swarm) -> Mix:
-    """Generate the recipe for a short extra run, in which the adversary acts from the start.
+    """Generate the settings of a short extra run, in which faults are injected from the start.
 
-    The run has its own random settings, and repeats nothing of an earlier run.
+    The faults react to the nodes' steps. The run has its own random settings, and repeats nothing
+    of an earlier run.
     """
     overrides = swarm.draw_overrides(random)
     policy = draw_policy(random, swarm, members_share=0.4)
@@ -47,7 +52,7 @@ def draw_opening(random: Random, swarm: Swarm) -> Mix:
 
 
 def _burst(overrides: RunSetup, swarm: Swarm) -> RunSetup:
-    """Make a run short and its writes concurrent, unless the user has fixed those settings."""
+    """Return run settings for a short burst of concurrent writes, keeping what the user has set."""
     think_s = rounded(swarm.profile.timeout_s / 10)
     burst = {"clients": 5, "reads": 0.2, "think_s": think_s}
     changes: dict[str, Any] = {name: burst[name] for name in burst if getattr(overrides, name)}
@@ -57,7 +62,7 @@ def _burst(overrides: RunSetup, swarm: Swarm) -> RunSetup:
 
 
 def draw_variant(random: Random, branch: Branch, swarm: Swarm) -> Mix:
-    """Draw a variant of an earlier run: the same faults up to ``branch``, then new faults."""
+    """Generate a run that repeats an earlier run's faults up to ``branch``, then has new faults."""
     parent, start_s = branch.mix, branch.time_s
     unit_s = parent.timeout_s
     digits = time_digits(unit_s)

@@ -16,7 +16,7 @@ _RECORDS_NAMED: Final = 3
 
 @define
 class _Write:
-    """A written record; ``outputs_before`` counts the node's earlier sends and replies."""
+    """A record that a node wrote; ``outputs_before`` counts its sends and replies before that."""
 
     step: int
     time_s: float
@@ -28,7 +28,10 @@ class _Write:
 
 
 class WriteLog:
-    """Adds ``write``, ``lost`` and ``unsynced`` events to a recording; see ``RecordedEvent``."""
+    """Records each disk write of a run and whether it became durable or was lost, for the report.
+
+    It adds ``write``, ``lost`` and ``unsynced`` events to the recording; see ``RecordedEvent``.
+    """
 
     def __init__(self, recording: Recording) -> None:
         self._recording = recording
@@ -38,7 +41,7 @@ class WriteLog:
         self._outputs: defaultdict[int, list[tuple[int, float, str]]] = defaultdict(list)
 
     def add_effects(self, step: int, now_s: float, node: int, out: Effects) -> None:
-        """Record a handler's writes, and the messages and replies that leave before the sync."""
+        """Record a handler's disk writes, and the messages and replies sent before their sync."""
         outputs = self._outputs[node]
         for record, _ in out.writes:
             self._writes.append(_Write(step, now_s, node, _describe(record), len(outputs)))
@@ -60,7 +63,7 @@ class WriteLog:
             self._durable[node].append(write)
 
     def crash(self, step: int, now_s: float, node: int) -> None:
-        """Record the loss of a node's unsynced records, and what it sent after writing them."""
+        """Record that a crash lost a node's unsynced writes, and what the node sent after them."""
         if lost := list(self._pending.pop(node, ())):
             outputs = self._outputs[node][lost[0].outputs_before :]
             for write in lost:
@@ -103,7 +106,7 @@ def _shorten(text: str, length: int) -> str:
 
 
 def _summarize(writes: list[_Write], noun: str, remark: str = "") -> str:
-    """Describe some records by their number and the newest record."""
+    """Describe a list of disk records by how many there are and by the newest record."""
     names = ["…"] if len(writes) > _RECORDS_NAMED else []
     newest = writes[-_RECORDS_NAMED:]
     names += [_shorten(write.text, _TEXT_MAX // len(newest)) for write in newest]

@@ -1,7 +1,8 @@
-"""The stepper: a protocol or a model that moves one chosen step at a time.
+"""The stepper: runs a protocol or a model one step at a time, with the user choosing each step.
 
-``Stepper`` is the Python API, and ``Trace`` the file in which findings and sessions are kept.
-States are immutable, so going back and branching are cheap. This package also shrinks traces.
+``Stepper`` is the Python API, and a ``Trace`` is a saved sequence of steps, such as a
+counterexample. States are immutable, so going back and branching are cheap. This package also
+shrinks traces.
 """
 
 from kube_actors.lab.stepper.guard import guarded

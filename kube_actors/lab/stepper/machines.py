@@ -1,4 +1,4 @@
-"""The states that the stepper moves between, for a protocol and for a plain state machine."""
+"""The states of a protocol or model that is run step by step, and how a step changes them."""
 
 from collections.abc import Hashable, Iterable, Iterator
 from itertools import permutations, product
@@ -56,8 +56,9 @@ class GroupState:
 
     Attributes:
         cut: The source and the target of each link that a partition blocks.
-        lost: The local messages that crashes have lost. Programs of earlier releases drop them
-            by hand, and count them in the positions of later messages.
+        lost: The local messages (from a node to itself) that crashes have lost. Scripts written for
+            earlier releases drop them explicitly, and count them in the positions of later
+            messages.
         breaks_rules: A step so far has lost, duplicated or reordered a local message.
     """
 
@@ -79,7 +80,7 @@ class GroupState:
         return is_up and (message.source, message.target) not in self.cut
 
     def positions(self) -> Iterator[tuple[Message, int]]:
-        """Yield each message with its position on its link, counted from 1."""
+        """Yield each message in flight with its position on its link, counted from 1."""
         counts: dict[tuple[int, int], int] = {}
         for message in self.messages:
             link = message.source, message.target
@@ -88,7 +89,7 @@ class GroupState:
 
 
 class GroupMachine:
-    """Applies steps to the states of a protocol."""
+    """Applies steps, such as deliveries and crashes, to the joint state of a protocol's nodes."""
 
     def __init__(self, driver: Driver, subject: Subject) -> None:
         self.driver = driver
@@ -96,7 +97,10 @@ class GroupMachine:
         self._has_local_messages = subject.has_local_messages
 
     def initial(self) -> GroupState:
-        """Return the first state: all nodes started, or all down when replaying a seeded run."""
+        """Return the initial state, in which all nodes have started.
+
+        When a recorded simulation is replayed, the nodes begin down instead.
+        """
         state = GroupState(tuple(Process(node) for node in self.driver.ids))
         if self._recorded:
             return state
@@ -129,7 +133,7 @@ class GroupMachine:
             yield "heal"
 
     def apply(self, state: GroupState, text: str) -> tuple[GroupState, str, str]:
-        """Return the state after a step, the step as a trace spells it, and its description."""
+        """Apply a step; return the new state, the step's text for a trace, and a description."""
         step = parse_step(text)
         arguments: tuple[Any, ...] = step.arguments
         note = str(evolve(step, id=None, clock=None, draws=None))
@@ -165,7 +169,7 @@ class GroupMachine:
         return self._handle(state, step, arguments[0], self._input(state, step))
 
     def process(self, state: GroupState, node: int) -> Process:
-        """Return the process of a node. Raises LabError if there is no such node."""
+        """Return a node's state with its timers and disk. Raises LabError for an unknown node."""
         if node not in self.driver.ids:
             raise LabError(f"there is no node {node}; the nodes are 1 to {len(self.driver.ids)}")
         return state.processes[node - 1]
@@ -231,9 +235,10 @@ class GroupMachine:
         return _with_process(state, evolve(process, disk=process.disk[: len(process.disk) - count]))
 
     def _input(self, state: GroupState, step: Step) -> Input:
-        """Convert a step to the driver's input for its node. Raises LabError if it is impossible.
+        """Convert a step, such as a timeout or a request, to the input for its node's handler.
 
-        A node that is down is left for ``_handle`` to reject.
+        Raises LabError if the step is impossible. Whether the node is down is checked later, by
+        ``_handle``.
         """
         arguments: tuple[Any, ...] = step.arguments
         process = self.process(state, arguments[0])
@@ -301,7 +306,7 @@ def _with_process(state: GroupState, process: Process) -> GroupState:
 
 
 def next_request_id(state: GroupState) -> int:
-    """Return the lowest ID above those of all requests so far."""
+    """Return the next unused request ID: one more than the highest so far."""
     return 1 + max((request.id for _, request, _ in state.observer.history), default=0)
 
 
@@ -332,7 +337,7 @@ class ModelMachine:
         return iter(self._successors(state))
 
     def apply(self, state: ModelState, text: str) -> tuple[ModelState, str, str]:
-        """Return the state after a step, the step as a trace spells it, and its description."""
+        """Apply a step; return the new state, the step's text for a trace, and a description."""
         successors = self._successors(state)
         if text not in successors:
             possible = "; ".join(successors) or "none"

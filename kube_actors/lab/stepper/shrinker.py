@@ -1,8 +1,9 @@
-"""Shrinks the steps of a violation by delta debugging.
+"""Shrinks a trace that leads to a violation, by delta debugging.
 
-Removing a step changes the positions, and often the contents, of later messages. So a delivery
-here names the step that sent its message, and a sync the step that began its write. A step whose
-cause is gone is skipped, which removes a request together with all that follows from it.
+Removing a step changes the positions, and often the contents, of later messages. So the shrinker
+identifies a delivered message by the step that sent it, and a synced write by the step that began
+it. A step whose cause is gone is skipped, which removes a request together with all that follows
+from it.
 """
 
 import re
@@ -34,9 +35,10 @@ class _Action:
     """A step of a trace, in a form that stays valid when the shrinker removes other steps.
 
     Attributes:
-        id: Identifies the action in every attempt.
+        id: Identifies the action across all candidate traces.
         step: The step; a plain model's step has its text as the action.
-        cause: The tag of its message or its write; None takes the step literally.
+        cause: Identifies the earlier step that sent this step's message or began its write. With
+            None, the step is replayed as it is written.
     """
 
     id: Hashable
@@ -58,11 +60,11 @@ class _Checkpoint:
 
 
 class _BudgetSpentError(Exception):
-    """Ends the shrinking with the best trace so far."""
+    """Raised when the shrinker has tried its maximum of steps; the best trace so far is kept."""
 
 
 def shrink_trace(trace: Trace, steps_max: int, expired: Callable[[], bool]) -> Trace:
-    """Return a trace with the same violation, or ``trace`` itself if it has none."""
+    """Return a shrunk trace with the same violation, or ``trace`` itself if it has no violation."""
     machine = load_machine(trace.subject)
     shrinker = _Shrinker(trace.subject, machine, steps_max, expired)
     with guarded(machine), suppress(_BudgetSpentError):
@@ -123,7 +125,7 @@ class _Shrinker:
     def _remove_chunks(self, kinds: Sequence[str], finest: int) -> None:
         """Try to remove steps of the given kinds from the trace, in ever smaller chunks.
 
-        The chunks halve in size, down to ``1 / finest`` of those steps.
+        The chunks halve in size, down to the fraction ``1 / finest`` of the steps of those kinds.
         """
 
         def ids() -> list[Hashable]:
@@ -134,7 +136,7 @@ class _Shrinker:
         remove_chunks(ids, lambda chunk: self._remove(set(chunk)), coarse_sizes(ids, finest))
 
     def _remove_pairs(self) -> None:
-        """Try to remove one or two nearby actions.
+        """Try to shorten the trace by removing one step, or two steps that are close together.
 
         A delivery whose message no longer exists may take another message of the same kind.
         """
@@ -152,7 +154,7 @@ class _Shrinker:
             self._attempt(self._machine, self._best[: first + 1], remaining)
 
     def _simplify_subject(self) -> None:
-        """Try a simpler trace: without clock values and ticks, and with instant disk writes."""
+        """Try to reproduce the violation without clock values or ticks, and with instant writes."""
         if isinstance(self._machine, ModelMachine):
             return
         if self._subject.recorded and not self._machine.driver.read_clock:
@@ -170,7 +172,7 @@ class _Shrinker:
             return
 
     def _untimed(self) -> Iterator[_Action]:
-        """Yield the trace's steps without timing, so that they fit the untimed model.
+        """Yield the steps of a recorded simulation, converted for replay without clocks.
 
         Each node's first start is dropped, and Raft's ticks become timeouts.
         """
@@ -218,9 +220,9 @@ class _Shrinker:
         path: list[_Checkpoint],
         actions: Sequence[_Action],
     ) -> bool:
-        """Replay ``actions`` after ``path``, and keep the result if it is the best so far.
+        """Replay ``actions`` after ``path``, and keep the result if it is the shortest so far.
 
-        The result must end in the same violation, and have no more steps than the best path.
+        The result must end in the original violation, and have no more steps than the best path.
         """
         path = path or [_checkpoint(None, _Action(None, Step("", ())), machine.initial())]
         for action in actions:
@@ -242,7 +244,7 @@ class _Shrinker:
     def _apply_action(
         self, machine: GroupMachine | ModelMachine, path: list[_Checkpoint], action: _Action
     ) -> None:
-        """Extend ``path`` by an action, or skip the action if it is no longer possible."""
+        """Append the state after an action to ``path``; skip an action that is now impossible."""
         is_model = isinstance(machine, ModelMachine)
         bound_actions = [action] if is_model else self._bind(path[-1], action)
         for bound in bound_actions:
@@ -266,9 +268,9 @@ class _Shrinker:
     def _bind(self, checkpoint: _Checkpoint, action: _Action) -> list[_Action]:
         """Find the message that a step delivers, or the write that it syncs, in the current state.
 
-        If it no longer exists, a similar message or write that no other step uses is taken. Returns
-        the actions to apply: none if there is no match, and several if earlier writes must be
-        synced first.
+        If shrinking has removed that message or write, a similar message or write that no other
+        step uses is taken. Returns the actions to apply: none if there is no match, and several if
+        earlier writes must be synced first.
         """
         step, cause = action.step, action.cause
         arguments: Any = step.arguments

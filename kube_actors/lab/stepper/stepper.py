@@ -39,7 +39,7 @@ class Moment:
     depth: int = 0
 
     def path(self) -> list["Moment"]:
-        """List the moments from the initial state to the current state."""
+        """List each state so far with the step that led to it, from the initial state on."""
         moments = [self]
         while (parent := moments[-1].parent) is not None:
             moments.append(parent)
@@ -50,7 +50,8 @@ class Stepper:
     """Runs a protocol's nodes by hand: the caller chooses each delivery, timeout and crash.
 
     Every step is checked, and ``violation`` holds the first violation. A step that is not possible
-    raises ``LabError`` and changes nothing. A plain model takes only ``step``.
+    raises ``LabError`` and changes nothing. For a ``Model``, use ``step``; methods such as
+    ``deliver`` are for protocols.
 
     Args:
         source: A built-in name, ``file.py:Class``, or a subclass of ``Node`` or ``Model``.
@@ -58,7 +59,7 @@ class Stepper:
         options: Values that replace the class's ``defaults``.
         mutant: The name of a mutant of Raft's rules to inject.
         slow_disks: A write stays unfinished until ``sync``; otherwise it finishes at once.
-        recorded: The steps come from a seeded run, in which the nodes begin down.
+        recorded: The steps replay a randomized simulation, in which the nodes begin down.
 
     Attributes:
         moment: The current state and its past. Assign an earlier value to return to it.
@@ -138,11 +139,11 @@ class Stepper:
         self._take("deliver", source, target, position)
 
     def drop(self, source: int, target: int, position: int = 1) -> None:
-        """Lose one message of a link."""
+        """Drop one message in flight between two nodes."""
         self._take("drop", source, target, position)
 
     def duplicate(self, source: int, target: int, position: int = 1) -> None:
-        """Put a copy of a message at the end of its link."""
+        """Duplicate a message in flight; the copy is queued last between the same two nodes."""
         self._take("duplicate", source, target, position)
 
     def timeout(self, node: int, timer: str) -> None:
@@ -154,7 +155,7 @@ class Stepper:
         self._take("sync", node)
 
     def crash(self, node: int) -> None:
-        """Stop a node. It loses its attributes, timers, unfinished writes and local messages."""
+        """Crash a node. It loses its memory, timers, unfinished writes and messages to itself."""
         self._take("crash", node)
 
     def restart(self, node: int) -> None:
@@ -164,7 +165,8 @@ class Stepper:
     def partition(self, *groups: Collection[int]) -> None:
         """Block the links between groups of nodes, or between one group and all other nodes.
 
-        Partitions add up. Their messages stay in flight until ``heal``, unless they are dropped.
+        Earlier partitions remain. Messages on a blocked link stay in flight until ``heal``, unless
+        they are dropped.
         """
         if not all(isinstance(group, Collection) for group in groups):
             raise LabError("a partition takes groups of nodes, as in partition([1, 2], [3])")
@@ -262,14 +264,14 @@ class Stepper:
         return list(self.machine.enabled(self.moment.state))
 
     def node(self, node: int) -> Any:
-        """Return a running node for reading only, since earlier moments share the object."""
+        """Return a running node's object. Do not modify it, since earlier states share it."""
         instance = self._require_protocol().process(self._state(), node).node
         if instance is None:
             raise LabError(f"node {node} is down")
         return instance
 
     def status(self, node: int) -> Status:
-        """Return a node's role, term and log. A node that is ``down`` shows what its disk holds."""
+        """Return a node's role, term and log. For a node that is down, they come from its disk."""
         process = self._require_protocol().process(self._state(), node)
         if process.node is not None:
             return process.node.status()
@@ -326,7 +328,7 @@ class Stepper:
             raise error
 
     def show(self) -> str:
-        """Describe each node, with its log and unfinished writes.
+        """Return a text that describes each node, with its log and unfinished writes.
 
         In a log, a ``|`` follows the committed entries.
         """
@@ -369,7 +371,10 @@ class Stepper:
 
 
 def with_slow_disks(start: Stepper) -> Stepper:
-    """Return a stepper at the start of the same protocol, whose writes wait for a ``sync``."""
+    """Return a new stepper for the protocol of ``start``, in its initial state, with slow disks.
+
+    On a slow disk, a write stays unfinished until a ``sync`` step.
+    """
     assert isinstance(start.machine, GroupMachine)
     stepper = start.branch()
     stepper.subject = evolve(start.subject, slow_disks=True)

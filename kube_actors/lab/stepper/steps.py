@@ -38,8 +38,8 @@ class Step:
 
     Attributes:
         action: A key of ``USAGE``.
-        arguments: The words after it; they are integers, except for a timer's name, a membership
-            change, a group and ``none``.
+        arguments: The words after the action; they are integers, except for a timer's name, a
+            membership change, a group of nodes and the word ``none``.
         key: The register of a request.
         id: The ID of a request; by default the next free ID.
         clock: The node's clock in a recorded step.

@@ -63,7 +63,10 @@ class Trace:
         return cls(subject, file.steps, document)
 
     def error(self, index: int, problem: str) -> LabError:
-        """Create an error about a step, counted from 0, with the trace's file and line if known."""
+        """Create an error about a step, with the trace's file and line if known.
+
+        Steps are counted from 0.
+        """
         problem = f"step {index + 1} ({self.steps[index][:60]}): {problem}"
         return LabError(
             self._document.error(problem, "steps", index) if self._document else problem
@@ -92,7 +95,7 @@ class Trace:
             raise LabError(f"{path}: cannot write the trace: {error.strerror}") from error
 
     def to_test(self) -> str:
-        """Return a pytest module that takes the steps and fails at a violation."""
+        """Return the source of a pytest module that replays the trace and fails at a violation."""
         subject = self.subject
         settings: dict[str, Any] = {"nodes": subject.nodes, "options": dict(subject.options)}
         settings |= {name: getattr(subject, name) for name in ("mutant", "slow_disks", "recorded")}

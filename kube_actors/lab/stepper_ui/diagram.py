@@ -1,4 +1,4 @@
-"""Describes a sequence of steps as a message diagram, in JSON data for the page."""
+"""Describes a sequence of steps as a message diagram, in JSON data for the web UI."""
 
 from collections.abc import Sequence
 from itertools import pairwise
@@ -14,7 +14,8 @@ def describe_diagram(moments: Sequence[Moment]) -> dict[str, Any]:
     """Return a sequence diagram: a column per step, an arrow per message, and the disk writes.
 
     An arrow's ``sent`` and ``ended`` are step numbers. A message that was sent before the first of
-    ``moments`` counts as sent at that moment, and is left out unless it arrives or is dropped.
+    ``moments`` is drawn as if sent at that first moment. It is shown only if it is delivered or
+    dropped within ``moments``.
     """
     columns = []
     arrows = []

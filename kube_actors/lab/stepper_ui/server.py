@@ -53,7 +53,10 @@ class StepperServer(ThreadingHTTPServer):
         self._calls: SimpleQueue[tuple[str, bytes, Future[tuple[int, Any]]]] | None = None
 
     def serve_until_interrupted(self) -> None:
-        """Serve, and take steps in the main thread, which alone can end an endless handler."""
+        """Serve HTTP until interrupted, and run the requested steps in the main thread.
+
+        Only in the main thread can a protocol handler that never returns be interrupted.
+        """
         self._calls = SimpleQueue()
         threading.Thread(target=self.serve_forever, daemon=True).start()
         try:

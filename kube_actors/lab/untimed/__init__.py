@@ -1,4 +1,4 @@
-"""An untimed model of a protocol's nodes, shared by the exhaustive search and the stepper.
+"""Runs a protocol's nodes without a clock, for the exhaustive search and the stepper.
 
 A ``Process`` is the immutable state of one node. A ``Driver`` applies one input to a process and
 returns the next state, and an ``Observer`` checks the outputs. Any timer that is set may expire,

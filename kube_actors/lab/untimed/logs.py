@@ -12,9 +12,9 @@ from kube_actors.lab.untimed.values import freeze, show
 def first_conflict(statuses: Collection[Status], violation: Violation | None) -> int | None:
     """Return the position, from 0, of the first entry on which the nodes' logs differ, or None.
 
-    An entry that violates agreement is preferred, since the node that it conflicts with may have
-    overwritten its own entry. Next, committed entries are preferred, because uncommitted entries
-    also differ in correct runs.
+    If ``violation`` is about agreement, its index is used, since one of the two conflicting entries
+    may have been overwritten by now. Otherwise committed entries are compared first, because
+    uncommitted entries also differ in correct runs.
     """
     if violation is not None and violation.invariant == "agreement":
         match = re.search(r" at index (\d+),", violation.text)
@@ -36,7 +36,7 @@ def show_entry(entry: object) -> str:
 
 
 def check_compacted(node: int, status: Status) -> None:
-    """Raise LabError unless ``status.compacted`` is a number of entries."""
+    """Raise LabError unless ``status.compacted`` is a valid count of compacted log entries."""
     if type(status.compacted) is not int or status.compacted < 0:
         raise LabError(
             f"status() of node/{node} has compacted={status.compacted!r}; give the number of "

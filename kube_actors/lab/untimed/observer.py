@@ -25,7 +25,7 @@ _REGISTER: Final = CasRegister(strict=True)
 
 
 class _Gap(Enum):
-    """The placeholder for an entry that was compacted before any node showed it as committed."""
+    """A placeholder for a log entry that was compacted before any node reported it as committed."""
 
     UNSEEN = 0
 
@@ -77,7 +77,7 @@ class Observer:
 def _merge_committed(
     known: tuple[Hashable, ...], node: int, status: Status
 ) -> tuple[tuple[Hashable, ...], Violation | None]:
-    """Add a node's committed entries to the known entries, and report the first conflict."""
+    """Merge a node's committed entries with those seen on any node; report the first conflict."""
     start = status.compacted
     log = tuple(status.log[: max(0, status.committed - start)])
     if log == known[start : start + len(log)]:
@@ -159,7 +159,8 @@ def check_property(holds: Callable[[Any], object], state: object) -> object:
     """Return the result of a ``sometimes`` or ``eventually`` property on a state.
 
     Raises:
-        LabError: The result is true only because ``all`` or ``any`` was forgotten.
+        LabError: The property returned a value that is truthy only because the user forgot ``all``
+            or ``any``.
     """
     result = holds(state)
     if type(result) is bool:

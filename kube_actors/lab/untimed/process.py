@@ -85,7 +85,8 @@ class Driver:
         protocol: The node class and its options.
         nodes: The number of nodes.
         slow_disks: A write stays unfinished until a ``sync``; otherwise it finishes at once.
-        mutant: Returns a context in which the handlers run.
+        mutant: Returns a context manager around each handler call, which may inject a deliberate
+            bug.
 
     Attributes:
         read_clock: True once a handler has read ``out.now_s``.
@@ -108,7 +109,7 @@ class Driver:
         self._mutant = mutant
 
     def with_slow_disks(self) -> "Driver":
-        """Return a driver of the same loaded protocol, whose writes wait for a ``sync``."""
+        """Return a copy of this driver in which a write stays unfinished until a ``sync`` input."""
         driver = copy(self)
         driver._slow_disks = True
         return driver
@@ -121,7 +122,10 @@ class Driver:
         *,
         in_place: bool = False,
     ) -> tuple[Process, Output]:
-        """Return a process after an input, and its output. Raises LabError."""
+        """Apply an input, such as a message, to a node; return its new state and its output.
+
+        Raises LabError.
+        """
         if given[0] in ("crash", "restart"):
             process = _crashed(process, *given[1:])
             if given[0] == "crash":
@@ -137,14 +141,14 @@ class Driver:
             return _crashed(process), Output(error=problem)
 
     def key(self, process: Process) -> Hashable:
-        """Return a key that is equal for processes whose state, apart from the disk, is equal."""
+        """Return a hashable key for a node's memory, timers and unfinished writes, but not disk."""
         try:
             return (process.id, process.timers, freeze((process.node, process.writes)))
         except (LabError, RecursionError) as error:
             raise LabError(f"{self.node_class.__name__}: {error}") from error
 
     def _run(self, process: Process, node_input: Input, in_place: bool) -> tuple[Process, Output]:
-        """Run the handler, and finish its writes unless disks are slow."""
+        """Run a node's handler for one input; its writes finish at once unless disks are slow."""
         state: Any = process.node, process.writes
         try:
             node, pending = state if in_place else clone(state, {})
@@ -201,7 +205,7 @@ class Driver:
 
 
 def _crashed(process: Process, kept_count: int = 0) -> Process:
-    """Return a process after a crash: only its disk is left, with some of the unfinished writes."""
+    """Return a node's state after a crash: only its disk is left, with some unfinished writes."""
     kept, _ = split_at_crash(process.writes, kept_count)
     disk = (*process.disk, *(record for record, _ in kept))
     return evolve(process, node=None, timers=(), timer_names=(), writes=(), disk=disk)
@@ -213,9 +217,9 @@ def timer_label(name: object) -> str:
 
 
 def _without_duration(name: str, after_s: float) -> None:
-    """Ignore a timer's duration: in the untimed model, a timer may expire at any moment."""
+    """Ignore a timer's duration: in a search or a stepper, a timer may expire at any moment."""
 
 
 def request_of(given: Input) -> Request | None:
-    """Return the client request in an input, or None for any other input."""
+    """Return the client request if a node's input is one, and None for any other input."""
     return given[1] if given[0] == "request" else None

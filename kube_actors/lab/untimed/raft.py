@@ -17,8 +17,9 @@ class RaftTimers(Node):
     """A mix-in with the timers ``election``, ``heartbeat`` and ``check-quorum``.
 
     Unless ``keeps_ticks`` is set, Raft's tick counters are reset after each handler. A follower
-    then never ignores a candidate for having heard from a leader recently. That loses no behaviour,
-    because an ignored message is like an undelivered message.
+    then never ignores a vote request on the grounds that it has recently heard from a leader. The
+    search misses no behaviour through that, because an ignored message is like an undelivered
+    message.
     """
 
     keeps_ticks: ClassVar[bool] = False
@@ -32,15 +33,15 @@ class RaftTimers(Node):
             raise LabError("lease reads depend on clocks; check them with a seeded run")
 
     def on_message(self, out: Effects, source: int, message: Any) -> None:
-        """Handle a message."""
+        """Pass a peer's message to Raft, and then set the timers for the node's role."""
         self.__handle(super().on_message, out, source, message)
 
     def on_request(self, out: Effects, request: Request) -> None:
-        """Handle a request."""
+        """Pass a client's request to Raft, and then set the timers for the node's role."""
         self.__handle(super().on_request, out, request)
 
     def on_durable(self, out: Effects, token: Any) -> None:
-        """Handle the completion of a write."""
+        """Tell Raft that a write is durable, and then set the timers for the node's role."""
         self._writes_pending -= 1
         self.__handle(super().on_durable, out, token)
 
@@ -58,7 +59,7 @@ class RaftTimers(Node):
 
     # Mangled, so that it overrides no method of the user's subclass.
     def __handle(self, handler: Callable[..., None], out: Effects, *arguments: Any) -> None:
-        """Run a handler, set the timers of the node's role, and normalize Raft's counters."""
+        """Run a handler, set the timers for the node's role, and normalize Raft's tick counters."""
         writes_before = len(out.writes)
         handler(out, *arguments)
         self._writes_pending += len(out.writes) - writes_before
@@ -80,5 +81,5 @@ class RaftTimers(Node):
 
 @lru_cache(maxsize=16)
 def with_timers(node: type[Node], keeps_ticks: bool) -> type[Node]:
-    """Return a subclass of a Raft node class with the timers of ``RaftTimers``."""
+    """Return a subclass of a Raft node class that uses named timers instead of counting ticks."""
     return type(node.__name__, (RaftTimers, node), {"keeps_ticks": keeps_ticks})

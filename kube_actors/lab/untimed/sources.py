@@ -11,13 +11,13 @@ NONCE_BITS: Final = 32
 
 
 class Draws(Random, Shared):
-    """Random numbers that depend only on the node, or that repeat a recording.
+    """A node's random generator in a search or stepper: deterministic, or replaying recorded draws.
 
     A number of 32 bits or more counts as a nonce and is new every time. Other draws repeat the same
     sequence in each handler, so that a random timeout does not make every state distinct.
 
     Attributes:
-        nonces: How many nonces the current node has drawn in all its incarnations.
+        nonces: How many nonces the current node has drawn in total, across restarts.
         chose: True once a node has drawn anything but a nonce or a duration (``uniform``).
     """
 
@@ -42,7 +42,7 @@ class Draws(Random, Shared):
         return self._fraction()
 
     def uniform(self, a: float, b: float) -> float:
-        """Draw a duration."""
+        """Draw a number from a range. Such a draw is assumed to be a duration, like a timeout."""
         return a + (b - a) * self._fraction()
 
     def getrandbits(self, k: int, /) -> int:
@@ -75,7 +75,7 @@ class Draws(Random, Shared):
 
 
 class WatchedEffects(Effects):
-    """Handler effects that record in ``read_clock`` whether the handler has read ``now_s``."""
+    """A handler's ``out`` argument, which sets ``read_clock`` if the handler reads ``now_s``."""
 
     read_clock = False
 

@@ -27,7 +27,7 @@ NODES_MAX: Final = 64
 
 @frozen
 class Subject:
-    """A protocol or a model with the settings that a trace of it needs.
+    """A protocol or a model, with the settings that are needed to replay a trace of it.
 
     Attributes:
         source: A built-in name, ``file.py:Class``, or the class itself.
@@ -35,7 +35,8 @@ class Subject:
         options: Values that replace the class's ``defaults``.
         mutant: The name of a mutant of ``kube_actors.raft`` to inject.
         slow_disks: Finishing a write is a step of its own, and a crash loses unfinished writes.
-        recorded: The steps come from a seeded run. Nodes then begin down, and Raft keeps its ticks.
+        recorded: The steps replay a randomized simulation. Nodes then begin down, and Raft keeps
+            its ticks.
         has_local_messages: False for a trace of version 1, in which a message to the sender itself
             is treated like any other, and so survives a crash.
     """
@@ -50,7 +51,7 @@ class Subject:
 
     @property
     def name(self) -> str:
-        """The built-in name, or ``file.py:Class``."""
+        """The protocol's or model's built-in name, or ``file.py:Class``."""
         if isinstance(self.source, str):
             return self.source
         cls = self.source
@@ -86,7 +87,7 @@ class Subject:
         return ", ".join(parts)
 
     def load(self) -> Driver | Model:
-        """Return the driver of a protocol, or an instance of a model. Raises LabError."""
+        """Return the protocol's ``Driver``, or an instance of the model. Raises LabError."""
         if not 1 <= self.nodes <= NODES_MAX:
             raise LabError(f"nodes must be from 1 to {NODES_MAX}, not {self.nodes}")
         resolved = find_model(self.source)
@@ -105,7 +106,10 @@ class Subject:
         return cls(self.nodes, load_protocol(cls, self.options).options)  # type: ignore[arg-type]
 
     def _load_protocol(self, source: str | type[Node]) -> Driver:
-        """Validate a protocol and return its driver; Raft also gets timers and any mutant."""
+        """Validate a protocol and return its ``Driver``.
+
+        For Raft, this also replaces ticks by timers, and injects the requested bug, if any.
+        """
         protocol = load_protocol(source, self.options)
         require_register(protocol.node, "the search and the stepper")
         protocol.validate(self.nodes)
@@ -123,8 +127,8 @@ class Subject:
 def with_mutant(source: str, mutant: str) -> tuple[str, str]:
     """Resolve a mutant's name to (protocol to load, bug to inject into Raft's rules or "").
 
-    A mutant is a deliberately broken version. Some are built-in protocols: ``no-sync`` of ``raft``
-    is ``raft/no-sync``. Raises LabError.
+    A mutant is a deliberately broken version. Some mutants are built-in protocols: for ``raft`` and
+    ``no-sync``, the result is ``("raft/no-sync", "")``. Raises LabError.
     """
     mutants = [name.partition("/")[2] for name in SHIPPED if name.startswith(f"{source}/")]
     if mutant in mutants:

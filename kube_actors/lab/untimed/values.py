@@ -1,8 +1,8 @@
 """Copies, compares and displays the state of nodes, whatever classes the state uses.
 
 A protocol writes no code for this. Containers, attrs classes, dataclasses and plain objects are
-taken apart by their fields. Two states are equal if their fields are: as with ``==``, the order of
-a dict does not count.
+taken apart by their fields. Two states are equal if their fields are equal. As with ``==``, the
+order of a dict does not count.
 """
 
 import copy
@@ -36,7 +36,7 @@ _is_known_immutable: Final = _IMMUTABLE.__contains__
 
 
 class Shared:
-    """Marks an object that the driver owns, so that it is neither copied nor compared."""
+    """Marks an object that belongs to the lab: copying or comparing a node's state skips it."""
 
     __slots__ = ()
 
