@@ -116,7 +116,10 @@ def _outer_id(kind: str) -> int:
 
 
 def _keep_only(kept: int) -> None:
-    """Close every descriptor except ``kept``, so that this process keeps no inherited pipe open."""
+    """Point every descriptor except ``kept`` at /dev/null.
+
+    Otherwise the reader of an inherited pipe would wait for this process to exit.
+    """
     null = os.open(os.devnull, os.O_RDWR)
     for descriptor in map(int, os.listdir("/proc/self/fd")):
         if descriptor not in (kept, null):

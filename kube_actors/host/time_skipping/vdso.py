@@ -73,7 +73,7 @@ class Adjustment(NamedTuple):
 
     @property
     def rate(self) -> float:
-        """The speed of the process's clocks relative to the other processes'; 1 means no drift."""
+        """The speed of the process's clocks relative to the shared clock; 1 means no drift."""
         return 1 + self.drift / _ONE
 
     def read(self, shared_ns: int, *, is_wall: bool) -> int:

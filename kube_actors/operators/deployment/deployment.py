@@ -226,7 +226,10 @@ def _account(spec: Object) -> str:
 
 
 def _find_workload(objects: Sequence[Object], name: str) -> Object | None:
-    """Return the operator's workload. Raises ValueError if there is no clear candidate."""
+    """Return the operator's workload; None if the manifests have no workload.
+
+    Raises ValueError if several workloads are equally likely, or if none has the given ``name``.
+    """
     candidates = [
         obj for obj in objects if obj["kind"] in _WORKLOADS and obj["apiVersion"] == "apps/v1"
     ]

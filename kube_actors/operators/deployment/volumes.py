@@ -20,7 +20,7 @@ _LOG_LINE = re.compile(r".{0,24}\d\d:\d\d:\d\d")
 
 
 def writable_mounts(pod: Object) -> list[str]:
-    """Return the absolute paths of the container's writable volume mounts."""
+    """Return the absolute paths of the container's writable volume mounts, except /tmp."""
     return [path for path in _writable(pod) if path != "/tmp"]
 
 
@@ -42,10 +42,10 @@ def _writable(pod: Object) -> list[str]:
 
 
 def move_shared_tmp(container: Object, containers: Sequence[Object]) -> list[str]:
-    """Remount at another path a /tmp volume that containers share; return a note if it moved.
+    """Move a /tmp volume that holds output for another container; return a note if it moved.
 
-    The machine's /tmp must stay visible. The container's variables and arguments are changed to
-    match.
+    The machine's /tmp must stay visible. The volume moves only if the container's variables or
+    arguments name /tmp, and these are changed to match.
     """
     mounts = [m for m in container.get("volumeMounts") or () if _TMP.match(m.get("mountPath", ""))]
     if [mount["mountPath"].rstrip("/") for mount in mounts] != ["/tmp"]:

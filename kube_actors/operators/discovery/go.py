@@ -74,7 +74,10 @@ def find_go_programs(repository: Repository, executable: str) -> Iterator[list[C
 
 
 def _build_without_module(repository: Repository, output: str, package: str) -> str:
-    """Return a command that builds a copy of the source: in a GOPATH, or as a new module."""
+    """Return a command that builds a copy of Go source that is not a module.
+
+    The copy is built in a GOPATH if the source has a ``vendor`` directory, or else as a new module.
+    """
     packages = {path.parent.as_posix() for path in repository.sources(".go")}
     imports = set(re.findall(r'"(\w[\w.-]*(?:/\w[\w.-]*)+)"', repository.source))
     roots = Counter(

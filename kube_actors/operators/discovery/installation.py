@@ -28,9 +28,8 @@ def find_installations(
 ) -> Iterator[list[Choice]]:
     """Yield the test options for each set of manifests that installs the operator.
 
-    Sets without RBAC roles come last.
-
-    ``passed_over`` gets the error of each set that cannot be rendered.
+    Of the sets that bind no role to the operator, at most one is yielded, and it comes last.
+    ``passed_over`` gets the error of each set that cannot be rendered, unless it is an example.
     """
     unbound: list[Choice] = []
     has_found = False

@@ -53,7 +53,10 @@ class Layout:
         return None
 
     def file(self, name: str) -> Path | None:
-        """Return the repository's file for an image path, or the file with the closest path."""
+        """Return the repository's file that the Dockerfile copies to an image path.
+
+        Failing that, return the file whose path shares the longest ending with that path, or None.
+        """
         if (local := self.copied(name)) and local.is_file():
             return local
         parts = PurePosixPath(name).parts

@@ -154,7 +154,10 @@ class _Finder:
 
 
 def watched_namespace(program: Sequence[Choice], deployment: Deployment | None) -> str:
-    """Return the only namespace that the operator watches; "" if all, several, or its own."""
+    """Return the namespace that the operator is told to watch; the first, if it has a list.
+
+    Returns "" if the operator watches all namespaces, or if that namespace is its own.
+    """
     container = deployment.pod["spec"]["containers"][0] if deployment and deployment.pod else {}
     own_namespace = deployment.namespace if deployment else "default"
     env = _known_variables(container, own_namespace)

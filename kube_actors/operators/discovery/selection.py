@@ -180,8 +180,9 @@ class Selection:
     def _is_promising(self, candidate: Candidate) -> bool:
         """Check whether a candidate is still worth running, given the earlier candidates' results.
 
-        A candidate is skipped if the operator has already reacted, or its manifests were wrong.
-        After a missing dependency, only the same program in another environment is tried.
+        Once a program has reacted, other programs with the same manifests are skipped. So is a
+        candidate that would hide an error in the manifests. After a missing dependency, only the
+        same program in another environment is tried.
         """
         if candidate.is_image and self._results:
             return False
@@ -334,9 +335,10 @@ class _InputSearch:
         self._start: Reaction | None = None
 
     def propose(self, choices: Iterator[Choice], record: Record) -> None:
-        """Add test options for the next trial run.
+        """Add new test options for the next trial run.
 
-        Options that would override the user's own, or hide an error in the manifests, are left out.
+        Options that would override an environment variable that the user set, or hide an error in
+        the manifests, are left out.
         """
         given = self._candidates.given.get("env", ())
         variables = tuple(f"{text.partition('=')[0]}=" for text in given)
@@ -360,7 +362,7 @@ class _InputSearch:
         self.propose(repairs.missing_definitions(record, self._candidates.repository), record)
 
     def note_denials(self, record: Record, namespaces: Sequence[str] = ()) -> bool:
-        """Record a run's 403 responses as errors in the operator's RBAC roles.
+        """Record a run's 403 responses as errors in the operator's RBAC roles, if it has roles.
 
         With ``namespaces``, only requests in those namespaces count. Returns True if an error is
         new.
@@ -461,7 +463,11 @@ class _InputSearch:
 
 
 def _closeness(tried: Input, reaction: Reaction) -> tuple[int, ...]:
-    """Rank how close sample objects came to making the operator work; generated ones rank lower."""
+    """Rank how close sample objects came to making the operator work.
+
+    Among reactions of equal merit, generated objects rank lower, since an error about such an
+    object says little about the operator.
+    """
     return (
         _merit(reaction.grade),
         bool(reaction.grade),

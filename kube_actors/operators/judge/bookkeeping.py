@@ -37,7 +37,10 @@ _Field = tuple[Key, str]
 
 
 def is_redundant(path: str) -> bool:
-    """Check whether a field is a retry counter, or a tool's stored copy of the whole object."""
+    """Check whether a field is a retry counter, or a tool's stored copy of the whole object.
+
+    Comparing such a copy would repeat every difference of the object.
+    """
     return bool(_COPY.fullmatch(path) or _TRANSIENT.fullmatch(path))
 
 
@@ -137,7 +140,8 @@ def _follows_merged_steps(field: _Field, one: _Handled, other: _Handled) -> bool
     """Check whether a kopf handler's result differs because one run saw two changes as one.
 
     Only creation handlers or only update handlers may have written the field, once for each change
-    that they handled, and for different versions of the object in the two runs.
+    that they handled, and for different versions of the object in the two runs. Any other field
+    describes the object, and so is still compared.
     """
     key = field[0]
     written = [run.causes.get(field, []) for run in (one, other)]

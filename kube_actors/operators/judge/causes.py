@@ -101,7 +101,10 @@ class Cause:
 
     @property
     def _gave_up(self) -> bool:
-        """True if the operator logged a failed request and went on, without a retry."""
+        """True if the operator logged an error after a failed request.
+
+        That points to the operator's error handling as the cause.
+        """
         return self.logged_error and self.situation == "a failed request"
 
     def same_trigger(self, other: "Cause") -> bool:
@@ -192,9 +195,11 @@ def _final_exception(errors: Sequence[LoggedError]) -> str:
 
 
 def _interrupted(record: Record, point: InjectionPoint) -> str:
-    """Describe the operator's last successful write before the fault at ``point``.
+    """Describe the operator's last write that took effect before the fault at ``point``.
 
-    Returns "" if that write was in an earlier test step.
+    That is the request at ``point`` itself, if the fault only lost its response. Returns "" if the
+    write was in an earlier test step, or if the fault neither failed a request nor restarted the
+    operator at a request or watch event.
     """
     if point.fault in _UNACKNOWLEDGED:
         return " ".join(_request(point))

@@ -110,7 +110,7 @@ class Mask:
         return mask.hide(_generated_keys(mask.variations(records)))
 
     def learn_standing(self, record: Record) -> "Mask":
-        """Return a mask that also lists the objects the operator created before the user acted."""
+        """Return a mask that also lists the objects created before the user's first step."""
         aliases = self.names.aliases(record.objects)
         startup_changes = (
             moment.what

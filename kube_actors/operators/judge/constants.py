@@ -85,7 +85,7 @@ def varying_lines(
     """Return the constant words of each line of a text that varies between runs.
 
     ``values`` has the text's lines in each run. With ``known``, a word must also be constant in
-    that earlier result.
+    that earlier result. The result is empty if the number of lines varies, or nothing is constant.
     """
     if len({len(lines) for lines in values}) != 1:
         return ()

@@ -35,8 +35,6 @@ class Trigger(NamedTuple):
     """An additional failed run that has the same cause as an existing finding.
 
     ``symptom`` is empty if the run also failed in the same way as the finding.
-
-    ``symptom`` is empty if the run also failed in the same way as the finding.
     """
 
     faults: tuple[InjectionPoint, ...]

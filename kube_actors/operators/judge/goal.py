@@ -101,7 +101,7 @@ class Unmet(NamedTuple):
     def is_from_log(self) -> bool:
         """True if only the operator's log shows this sign of unfinished work.
 
-        Such a sign is too weak to explain a difference between two runs.
+        Such a sign may raise a doubt, but does not by itself excuse a difference between two runs.
         """
         return self.sign in (Sign.LOGGED_GIVING_UP, Sign.LOGGED_LAST, Sign.LOGGED_REPEATEDLY)
 
@@ -205,7 +205,8 @@ def _collected_children(record: Record) -> Iterator[Unmet]:
 def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
     """Exempt from findings the denied or failing requests that the operator can do without.
 
-    A request counts as optional if the fault-free run reached its goal regardless.
+    In the fault-free run ``record``, a 403 is exempt unless it blocked the operator's work. An
+    endless retry is exempt only if the run met all its goals regardless.
     """
     denied = {line.about for line in record.lines if line.code == 403}
     if _all_ready(record) and not (unmet_goals(record, steps) or _unready_real_pods(record, ())):

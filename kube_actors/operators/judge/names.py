@@ -109,7 +109,10 @@ def _without_hash(name: str, metadata: dict[str, dict[str, str]]) -> str:
 
 
 def _patterns(unique: Sequence[dict[Key, Key | None]]) -> Iterator[tuple[str, str]]:
-    """Derive patterns of generated names, by pairing each name with the closest in another run."""
+    """Derive patterns of generated names, by pairing each name with the closest in another run.
+
+    Only objects with the same resource, namespace and owner are paired.
+    """
     for run in unique:
         for key, owner in run.items():
             candidates = [

@@ -99,7 +99,7 @@ def unreached_goal(first: Record, steps: int) -> Symptom | None:
 
 
 def missed_work(record: Record, first: Record, steps: int) -> Symptom | None:
-    """Return a symptom if the operator wrote resources in run ``first`` but not in ``record``."""
+    """Return a symptom if a passing run lacks resources that the operator wrote in ``first``."""
     moments = [moment for moment in first.moments if moment.step <= steps]
     missed = {work.key.resource for work in real_work(moments) if not work.is_status}
     missed &= written(first) - written(record)

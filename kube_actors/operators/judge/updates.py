@@ -206,7 +206,10 @@ class TwoWays:
         return Ruling(differs if doubtful else self._regenerated(mask), True, exempted)
 
     def _regenerated(self, mask: Mask) -> Symptom | None:
-        """Return a symptom if updating the spec made the operator regenerate a Secret's value."""
+        """Return a symptom if updating the spec made the operator regenerate a Secret's value.
+
+        Only values that are masked as generated count.
+        """
         if any(step.deleted for step in self.steps):
             return None
         for replacement in replaced_passwords(self.changed, mask.names):

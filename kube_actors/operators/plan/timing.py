@@ -87,7 +87,11 @@ def last_change_s(test: OperatorTest, record: Record, matters: Callable[[Change]
 
 
 def _poll_periods(moments: list[Moment]) -> Iterator[tuple[str, float]]:
-    """Yield the resources that the operator polls: reads repeatedly, without a watch event."""
+    """Yield each resource that the operator polls, with the period in seconds.
+
+    A resource is polled if it is not watched, and is read repeatedly with no watch event as the
+    cause.
+    """
     watched = set()
     last_s: dict[str, float] = {}
     gaps: dict[str, list[float]] = defaultdict(list)

@@ -266,7 +266,8 @@ def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
 def _last_relevant(entries: Sequence[Entry], finding: Diagnosis) -> int:
     """Return the index of the timeline entry to focus on, for a finding that needed no fault.
 
-    That is the line that logged a secret, or the user's last step, or else an entry near the end.
+    That is the line that logged a secret, or the user's last step if the finding has differences,
+    or else an entry near the end.
     """
     for number, (_, _, event, _) in reversed(list(enumerate(entries))):
         if (

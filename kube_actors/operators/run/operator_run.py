@@ -165,7 +165,10 @@ class OperatorRun(ClusterRun[Record]):
         add_incident(self.record, Incident(IncidentType.CLUSTER_ERROR, text))
 
     def suspend(self) -> bool:
-        """Before the run is forked, end the operator's process and delete its temporary files."""
+        """Before the run is forked, end the operator's process.
+
+        If this run is itself a fork, the files that it made for the operator are deleted.
+        """
         suspended = bool(self._pod and self._pod.suspend())
         if self._fork_directory:
             shutil.rmtree(self._fork_directory, ignore_errors=True)

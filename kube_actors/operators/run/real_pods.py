@@ -151,9 +151,10 @@ class RealPods:
                 await changed.wait()
 
     def _check_images(self, pod: Object, one_user: str) -> None:
-        """Raise ImageUnusable if a pod's image cannot be used, unless a fault may be the cause.
+        """Raise ImageUnusable if a pod's image cannot be used, unless the test may be the cause.
 
-        After such a fault, the pod is judged like a simulated pod.
+        The test may be the cause if it injected a fault, reordered requests or restarted the
+        operator. The pod is then judged like a simulated pod.
         """
         if not (problem := image_problem(pod, one_user)):
             return

@@ -46,7 +46,10 @@ class UnknownInputs(Exception):
 
 
 def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
-    """Hash a test's inputs, without the paths in ``outputs``. Raises UnknownInputs."""
+    """Hash a test's inputs. Raises UnknownInputs.
+
+    ``outputs`` are the paths that the test only writes, which are left out of the hash.
+    """
     inherited = {
         name: value for name, value in sorted(os.environ.items()) if name not in _SHELL_VARIABLES
     }

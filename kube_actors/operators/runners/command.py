@@ -127,7 +127,7 @@ class Command:
         return {}
 
     def life(self, stage: Stage) -> OperatorInstance:
-        """Return a new instance of the operator: a process group that cannot outlive the test."""
+        """Return a new instance of the operator: a process group that dies with this process."""
         # Clients prefer the cluster that they run in, and a test must never reach that one.
         inherited = {
             name: value for name, value in os.environ.items() if not name.startswith("KUBERNETES_")

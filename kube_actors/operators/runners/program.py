@@ -190,7 +190,7 @@ class Program:
 def at_date(operator: Operator, date_s: float | None) -> Operator:
     """Return a copy of a ``Program`` whose runs start at the Unix time ``date_s``.
 
-    Any other operator is returned unchanged.
+    Any other operator is returned unchanged, since only a ``Program`` has its own clock.
     """
     if date_s is None or not isinstance(operator, Program):
         return operator

@@ -177,7 +177,10 @@ class Stage:
 
 
 def environment_without(prefixes: tuple[str, ...]) -> dict[str, str]:
-    """Return this process's environment without the variables that have any of the prefixes."""
+    """Return this process's environment without the variables that have any of the prefixes.
+
+    Names are converted to capitals before they are matched.
+    """
     return {key: text for key, text in os.environ.items() if not key.upper().startswith(prefixes)}
 
 

@@ -27,7 +27,10 @@ def _warn_once(obstacle: str) -> None:
 
 
 def shared_directory(owner: object) -> str:
-    """Make a temporary directory that is removed when ``owner`` is garbage-collected."""
+    """Make a temporary directory that lasts as long as ``owner`` does in this process.
+
+    A forked child does not remove the directory.
+    """
     directory = mkdtemp(prefix="kube-actors-runs-")
     weakref.finalize(owner, _remove, Path(directory), os.getpid())
     return directory

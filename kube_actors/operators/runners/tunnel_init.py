@@ -67,7 +67,11 @@ def _tunnel(sock: socket.socket, host: str, port: int, proxy_port: int, header: 
 
 
 def install(proxy_port: int, authority: str) -> None:
-    """Patch this process to send refused TCP connections to the test's proxy, and trust its CA."""
+    """Patch this process to send its TCP connections to the test's proxy, and trust its CA.
+
+    A connection to this machine goes to the proxy only if it is refused. Beside real pods, a
+    connection that the proxy does not take is made directly.
+    """
 
     def connect_ex(sock: socket.socket, address: Any) -> int:
         if (sock.family, sock.type) != (socket.AF_INET, socket.SOCK_STREAM):

@@ -104,7 +104,10 @@ class Adoption:
 
 
 def _decode(body: bytes, content_type: str) -> Object:
-    """Return the object in a request body, or an object with empty metadata if it is malformed."""
+    """Return the object in a request body, or an object with empty metadata if it is malformed.
+
+    Reporting a malformed body is left to the API.
+    """
     with suppress(ValueError, MalformedProtobuf):
         obj = decode(body) if content_type.startswith(MEDIA_TYPE) else orjson.loads(body)
         if isinstance(obj, dict) and isinstance(obj.get("metadata"), dict):

@@ -162,7 +162,7 @@ class _Example:
 
 
 def select_scenarios(scenarios: Sequence[Scenario], patterns: Sequence[str]) -> list[Scenario]:
-    """Return the scenarios that match ``patterns``.
+    """Return the scenarios whose names match ``patterns``, in which ``*`` is a wildcard.
 
     Raises InvalidTest if a pattern matches no scenario.
     """

@@ -199,14 +199,17 @@ class Prober:
         return record
 
     def _learn(self, direct: Record, steps: Sequence[Step]) -> Mask:
-        """Rerun ``steps`` with another seed; return a mask of what differs from ``direct``."""
+        """Rerun ``steps`` with another seed; return the mask plus what differs from ``direct``.
+
+        A scenario may create new objects, with values that differ in every run.
+        """
         return self.mask.learn(direct, self._run(steps, seed=1))
 
     def _without_obstacle(self, ways: updates.TwoWays) -> updates.TwoWays:
         """Try to make an updating run comparable with the run that created its spec directly.
 
-        If their final specs differ, the creation is rerun with the same specs. If the operator did
-        no work, the runs are repeated with a longer wait.
+        If their final specs differ, the creation is rerun with the same specs. For any other
+        obstacle, the runs are repeated with a longer wait.
         """
         if ways.obstacle is updates.Obstacle.OTHER_SPEC:
             steps = ways.steps_to_same_spec()

@@ -118,7 +118,7 @@ class Baseline:
         )
 
     def _establish(self, test: OperatorTest, jobs: int) -> None:
-        """Make the fault-free runs, and repeat them with failing checks relaxed until they pass.
+        """Make the fault-free runs, relaxing the checks that fail until the runs pass, if possible.
 
         This sets ``test``, ``usable`` and ``verdict``, whose notes say what was relaxed.
         """

@@ -82,7 +82,7 @@ class Checkpoints(runner.Forks[Record]):
     ) -> Record:
         """Make a run as ``run_once`` does, but forked from a checkpoint if possible.
 
-        ``test`` may differ from the checkpoints' test only in its steps and ``expect``.
+        ``test`` must be the checkpoints' test, or a copy of it with other steps and no ``expect``.
         """
         timing = timing or (fault_free.timing if fault_free else None)
         if seed == SEED and mask and timing:

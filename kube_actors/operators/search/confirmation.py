@@ -121,7 +121,10 @@ class Attempt:
     def _with_recurrence(
         self, findings: Sequence[Diagnosis], faults: Faults, made: Sequence[Record]
     ) -> list[Diagnosis]:
-        """Add to each finding how often it recurs, in the reruns ``made`` and any further ones."""
+        """Add to each finding how often it recurs in the reruns ``made``.
+
+        If the operator's idle time is skipped, further reruns are made and counted too.
+        """
         missing = (
             _REPETITIONS - len(made) if getattr(self.test.operator, "skips_idle", False) else 0
         )
