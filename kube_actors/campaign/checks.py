@@ -92,7 +92,8 @@ def read_checks(given: Any) -> tuple[Check, ...]:
 def check_failure(checks: Sequence[Check], found: Objects, *, skip_unknown: bool = False) -> str:
     """Run the user's checks on the objects ``found``; return the first failure message, or "".
 
-    ``skip_unknown`` ignores checks that name an unknown kind, resource or field.
+    A missing field is a failure. ``skip_unknown`` ignores checks that name an unknown kind,
+    resource or field.
     """
     objects = _Objects(found)
     for check in checks:

@@ -24,7 +24,10 @@ class Repetitions(Generic[R]):
 def repeat(
     reruns: Iterable[R], fails: Callable[[R], object], *, counts_all: bool = False
 ) -> Repetitions[R]:
-    """Execute the ``reruns`` of a failed run until ``fails`` says that one failed too."""
+    """Execute the ``reruns`` of a failed run until ``fails`` says that one failed too.
+
+    With ``counts_all``, execute all of the reruns.
+    """
     runs: list[R] = []
     failures: list[R] = []
     for run in reruns:

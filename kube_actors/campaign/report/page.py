@@ -84,7 +84,10 @@ class Log:
 
 @frozen
 class Table:
-    """A table, left out if it has no rows. A row with a single cell is a subheading."""
+    """A table, left out if it has no rows.
+
+    A row with a single cell is a subheading, if the table has several columns.
+    """
 
     head: Sequence[str]
     rows: Sequence[Sequence[str | int | Text]]

@@ -153,7 +153,10 @@ class ClusterRun(ABC, Generic[R]):
         self.tasks.cancel_scope.cancel()
 
     async def play(self, schedule: Schedule, end_s: float) -> None:
-        """Inject each scheduled fault at its time; heal all faults ``end_s`` seconds from now."""
+        """Inject each scheduled fault at its time; heal all faults ``end_s`` seconds from now.
+
+        The times in the schedule count from now too.
+        """
         began_s = anyio.current_time()
         for entry in schedule.entries:
             await anyio.sleep_until(began_s + entry.at_s)

@@ -190,7 +190,7 @@ class Limited:
 
 @frozen
 class UnusableClient:
-    """The functions of the ``--client`` file never succeeded, even before the first fault."""
+    """The ``--client`` file's set-up, or one of its functions, never succeeded before any fault."""
 
     stop: Stop
 

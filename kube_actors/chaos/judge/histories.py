@@ -198,7 +198,7 @@ def _doubt(history: OperationHistory, overlapping: int) -> str:
 
 
 def _count_overlapping(operations: Iterable[Operation]) -> int:
-    """Count the answered operations that overlapped another operation on the same key."""
+    """Count the answered operations that began while another on the same key was running."""
     running_until: dict[object, int] = {}
     overlapping = 0
     for each in operations:

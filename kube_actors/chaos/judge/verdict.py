@@ -33,7 +33,8 @@ from kube_actors.invariants import Violation
 def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdict:
     """Return the verdict on one run.
 
-    With ``may_miss``, a fault of ``plan.schedule`` may find no target without that being an error.
+    With ``may_miss``, a fault of ``plan.schedule`` may find no target without that being an error,
+    as a generated fault may.
 
     Raises:
         ValueError: The run did not test what the plan asks for: a fault was not injected, or the

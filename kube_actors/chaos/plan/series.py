@@ -63,9 +63,9 @@ def needs_first_placement(schedule: Schedule) -> bool:
 
 
 def is_spent(fault: Fault, nodes: Collection[str], lasted_s: float, objects: Objects) -> bool:
-    """Check whether a drain or node kill can end early, because all pods have been rescheduled.
+    """Check whether a drain or node kill can end early, because no pod is left to move or start.
 
-    That is so when no pod is left to move off ``nodes`` or to start elsewhere.
+    ``nodes`` are the nodes that the fault hit.
     """
     if fault.name == "kill" and lasted_s < _LONG_S:
         return False

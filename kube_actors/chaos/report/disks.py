@@ -35,9 +35,9 @@ def describe_loss(loss: FileLoss) -> str:
 
 
 def loss_lines(losses: list[FileLoss], count: int = _LINES_MAX) -> Iterator[str]:
-    """Yield a line for each of the first ``count`` damaged files.
+    """Yield a line for each of the first ``count`` changes that faults made to files.
 
-    The last line also says how many more files were damaged.
+    The last line also says how many more changes there are.
     """
     for number, loss in enumerate(losses[:count], 1):
         rest = len(losses) - count if number == count else 0

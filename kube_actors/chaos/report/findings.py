@@ -60,7 +60,7 @@ class FindingText(NamedTuple):
 
 
 class Findings(NamedTuple):
-    """The findings of a chaos test, and the names of the unharmed Services and workloads."""
+    """The findings of a chaos test, and the lines that name the unharmed Services and workloads."""
 
     ranked: Sequence[FindingText]
     single_replicas: FindingText | None

@@ -194,7 +194,7 @@ def _visits(results: Sequence[Result]) -> dict[str, Visit]:
 
 
 def services_with_only_errors(results: Sequence[Result]) -> list[str]:
-    """Return the Services that answered HTTP requests with errors even before any fault."""
+    """Return the Services that gave HTTP errors, or no answer for ``/``, even before any fault."""
     return [name for name, visit in _visits(results).items() if visit.is_broken]
 
 

@@ -30,7 +30,8 @@ class Damage:
     def end_faults(self, objects: Objects) -> None:
         """Record the containers' restart counts at the end of the disk faults.
 
-        Only later restarts count as failures to start on a damaged disk.
+        Only later restarts count as failures to start on a damaged disk, since the disk was still
+        failing before.
         """
         self._restarts = {
             (pod["metadata"]["uid"], status["name"]): status["restartCount"]

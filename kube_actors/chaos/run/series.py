@@ -61,8 +61,8 @@ class SeriesRun(ChaosRun):
     async def play(self, schedule: Schedule, end_s: float) -> None:
         """Inject the scheduled faults.
 
-        If the only fault is a node kill or a drain, end it early once the pods have been
-        rescheduled.
+        If the only fault is a node kill or a drain, end it early once no pod is left to move or
+        start.
         """
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(self._end_when_spent, schedule, tasks.cancel_scope)

@@ -102,8 +102,9 @@ def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
 def confirm(plan: Plan, results: Iterable[Result]) -> Iterator[Result]:
     """Rerun failed runs on a fresh application, and yield each with how often it failed again.
 
-    By default, only the first run with each kind of violation is repeated, and only once. With
-    ``plan.repeats``, every failed run is repeated that many times.
+    Each run is repeated alone, without the runs that preceded it. By default, only the first run
+    with each kind of violation is repeated, and only once. With ``plan.repeats``, every failed run
+    is repeated that many times.
     """
     kinds: set[tuple[str, str]] = set()
     once = evolve(plan, repeats=1) if plan.repeats is None else plan

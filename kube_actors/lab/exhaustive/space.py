@@ -133,7 +133,7 @@ class Space(Model):
     """The state space of a protocol within ``Bounds``, as a ``Model`` that can be searched.
 
     A step's label is an action and the index of its input. A step is pruned if it enables no new
-    behaviour: it only uses up a message, or one of the allowed timeouts or faults.
+    behaviour: it only uses up a message, or one of the allowed timeouts, requests or faults.
     """
 
     def __init__(self, transitions: Transitions, bounds: Bounds) -> None:

@@ -112,7 +112,7 @@ class Transitions:
         return transition
 
     def audited(self, process: Process, given: Input) -> tuple[Process, Output]:
-        """Apply an input to a node, and check that the node's handler is deterministic."""
+        """Apply an input to a node, with the same spot checks of determinism as in a search."""
         self.after(self.number(process), self.input(process.id, *given))
         return self.driver.apply(process, given)
 

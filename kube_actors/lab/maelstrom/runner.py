@@ -267,9 +267,9 @@ class _Bridge(Watcher):
             self.deliver(node, encode(name, sender, reply | {"in_reply_to": body["msg_id"]}))
 
     def _fail(self, error: LabError) -> None:
-        """End the run with an error, without raising it here.
+        """Raise an error that ends the run, and store the error so that ``run`` raises it too.
 
-        An exception inside a handler would be reported as a violation by the protocol.
+        Otherwise an exception inside a handler would be reported as a violation by the protocol.
         """
         self.failure = error
         raise error

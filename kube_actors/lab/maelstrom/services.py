@@ -99,7 +99,7 @@ class _SequentialStore(_Store):
         self._seen: dict[str, int] = {}
 
     def _serve(self, client: str, key: str, body: Mapping[str, Any]) -> dict[str, Any]:
-        """Execute a request on a random recent version, no older than the client's last read.
+        """Execute a request on a random recent version, no older than the client last saw.
 
         If the request would change the value, execute it on the latest version instead.
         """

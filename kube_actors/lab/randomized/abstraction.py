@@ -2,8 +2,8 @@
 
 Abstract states are built only from what any protocol's nodes expose: ``Status``, kinds of message,
 writes and replies. The states hold no node ID and no number that only grows, so that different runs
-share them. There are two families of abstract states: kinds of event, as in the fuzzer Mallory, and
-states of the whole group, as in ModelFuzz.
+share them. The families of abstract states follow the fuzzers Mallory (kinds of event) and
+ModelFuzz (states of the whole group).
 """
 
 from collections.abc import Hashable

@@ -27,7 +27,7 @@ class _Progress:
 
 
 class Agreement:
-    """Checks that all nodes commit the same entry at each index, and keep it across restarts."""
+    """Checks that all nodes commit the same entry at each index, and keep it, even in a restart."""
 
     def __init__(self) -> None:
         self._log: dict[int, tuple[Hashable, int]] = {}

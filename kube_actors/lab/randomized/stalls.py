@@ -10,7 +10,7 @@ _TEXT_MAX: Final = 120
 
 
 def describe_stall(simulator: Simulator, since_s: float, node: int = 0) -> str:
-    """Describe each node of a stuck group, and the messages that were sent since a given time.
+    """Describe each node of a stuck group, and the messages that have repeated since a given time.
 
     The messages of ``node`` come first.
     """

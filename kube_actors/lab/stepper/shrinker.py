@@ -60,7 +60,7 @@ class _Checkpoint:
 
 
 class _BudgetSpentError(Exception):
-    """Raised when the shrinker has tried its maximum of steps; the best trace so far is kept."""
+    """Raised when the shrinker runs out of steps or time; the best trace so far is kept."""
 
 
 def shrink_trace(trace: Trace, steps_max: int, expired: Callable[[], bool]) -> Trace:
@@ -126,6 +126,7 @@ class _Shrinker:
         """Try to remove steps of the given kinds from the trace, in ever smaller chunks.
 
         The chunks halve in size, down to the fraction ``1 / finest`` of the steps of those kinds.
+        If ``kinds`` is empty, steps of any kind may be removed.
         """
 
         def ids() -> list[Hashable]:

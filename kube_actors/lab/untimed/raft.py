@@ -81,5 +81,8 @@ class RaftTimers(Node):
 
 @lru_cache(maxsize=16)
 def with_timers(node: type[Node], keeps_ticks: bool) -> type[Node]:
-    """Return a subclass of a Raft node class that uses named timers instead of counting ticks."""
+    """Return a subclass of a Raft node class with the named timers of ``RaftTimers``.
+
+    The timers replace Raft's counting of ticks, unless ``keeps_ticks`` is set.
+    """
     return type(node.__name__, (RaftTimers, node), {"keeps_ticks": keeps_ticks})

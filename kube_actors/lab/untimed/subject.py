@@ -108,7 +108,7 @@ class Subject:
     def _load_protocol(self, source: str | type[Node]) -> Driver:
         """Validate a protocol and return its ``Driver``.
 
-        For Raft, this also replaces ticks by timers, and injects the requested bug, if any.
+        For Raft, this also adds named timers, and injects the requested bug, if any.
         """
         protocol = load_protocol(source, self.options)
         require_register(protocol.node, "the search and the stepper")

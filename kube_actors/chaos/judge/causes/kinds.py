@@ -197,7 +197,10 @@ class NoRoom:
 
 @frozen
 class CrashBesideOldPod:
-    """A root cause: a rollout's new pod crashed while an old pod still used the same PVCs."""
+    """A root cause: a rollout's new pod crashed while an old pod still ran.
+
+    ``claims`` names the PVCs that both pods mount, if any.
+    """
 
     crash: Exit
     claims: tuple[str, ...]

@@ -58,7 +58,7 @@ class Weakness(NamedTuple):
         cause: The cause or, if the run showed no cause, only the evidence.
         signals: Identifies the reports and dependencies that ``cause`` names, if one fault led to
             them.
-        gist: ``cause`` without its request counts.
+        gist: If ``cause`` counts requests, the same text without those counts.
         log_lines: The decisive lines of the pods' logs, as (container, line).
     """
 

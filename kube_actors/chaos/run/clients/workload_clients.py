@@ -436,7 +436,10 @@ class WorkloadClients:
                 return
 
     def history(self, origin_s: float) -> OperationHistory:
-        """Return the run's operations. ``origin_s`` is the event loop's time when the run began."""
+        """Return the run's client operations.
+
+        ``origin_s`` is the event loop's time at the run's time 0.
+        """
         return self._log.history(self.subject, origin_s)
 
     def carry_over(self) -> None:

@@ -164,7 +164,10 @@ class Writer:
                 return
 
     async def overlap(self, *, keeps_lock: bool = False) -> None:
-        """Run several writers concurrently; each keeps writing until one of its writes fails."""
+        """Run several writers concurrently, each for a limited number of writes.
+
+        A writer stops early if one of its writes fails.
+        """
 
         async def write_some() -> None:
             try:
