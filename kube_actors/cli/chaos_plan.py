@@ -224,7 +224,7 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     elif (plan.client or runtime) and options["real_time"]:
         network = network or "namespaces"
     needs = [need, runtime and f"--runtime {runtime} runs real containers"]
-    needs += (f"the cluster file has the runtime {name}" for name in real)
+    needs += (f"the cluster file asks for real pods (runtime {name})" for name in real)
     needs += ["the --client file runs as a real process"] if plan.client else []
     choice = pod_programs.choose_time(
         usages,

@@ -228,7 +228,7 @@ class _Test:
             if result.series and not result.recurrences:
                 number = next(index for index, each in enumerate(self.results) if each is result)
                 replay = self._commands.replay(result, number, result.series)
-                echo(f"replay with the faults before it: {replay}")
+                echo(f"replay together with the earlier faults: {replay}")
 
     def _wants_sweep(self, plan: "Plan") -> bool:
         """Decide whether the sweep runs, and say how to add it if the seeds take its place."""

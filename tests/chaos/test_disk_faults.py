@@ -80,7 +80,7 @@ def test_unavailable_disk_faults_are_reported_with_a_remedy_before_the_first_run
     machine("")
     assert chaos.check_disks(PLAN) == ""
     warning = chaos.check_disks(CHECKED)
-    assert warning.startswith("left out: power cuts")
+    assert warning.startswith("faults left out: power cuts")
     assert "sudo modprobe fuse" in warning
     machine("loop")
     assert chaos.check_disks(CHECKED) == ""

@@ -83,9 +83,9 @@ def test_a_rollout_warns_about_each_misconfigured_workload_and_about_no_correct_
     expected = {
         "rolling": "claim rolling attaches to one node at a time",
         "secret": 'secret "key" not found',
-        "live": "the liveness probe of main can restart it after 2 s",
+        "live": "the liveness probe of main can restart the container after 2 s",
         "local": "externalTrafficPolicy: Local, the load balancer",
-        "port": "the nodes without one of its pods drop requests",
+        "port": "nodes without a pod of this Service drop requests",
         "unready": "publishNotReadyAddresses",
     }
     found = warnings_of(result)

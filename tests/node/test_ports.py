@@ -51,4 +51,4 @@ async def test_only_the_pod_that_is_answered_for_is_warned(monkeypatch: pytest.M
         substituted = await cluster.client.items("events", field_selector="reason=ImageSubstituted")
     assert (event["type"], event["involvedObject"]["name"]) == ("Warning", "idle")
     assert event["message"].startswith(f"pod default/server listens on TCP port {port}")
-    assert 'the stock entry "python"' in substituted[0]["message"]
+    assert 'the built-in substitute "python"' in substituted[0]["message"]

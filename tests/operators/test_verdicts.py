@@ -257,7 +257,7 @@ def test_a_passing_test_without_steps_or_operator_writes_suggests_the_example_op
 def test_an_operator_that_only_reads_passes_with_a_warning() -> None:
     verdict = verdict_on(polling(lambda client, database: asyncio.sleep(0)), settle_s=3)
     assert verdict.findings == []
-    assert verdict.headline.endswith("but it never reached its goal")
+    assert verdict.headline.endswith("but the operator never finished its work")
 
 
 @pytest.mark.system
@@ -383,7 +383,7 @@ def test_the_report_has_the_log_after_the_fault_and_a_junit_case_for_each_run(
     page = write_report(two_findings, tmp_path).read_text()
     timeline = page[page.index('id="diverged-finding-2"') :].partition('class="fold"')[0]
     assert 0 < timeline.index("→ 500") < timeline.index("&lt;b&gt;giving up")
-    assert "it lacks a change of configmaps default/settings" in timeline
+    assert "this run lacks a change of configmaps default/settings" in timeline
     evidence = two_findings.evidence
     assert evidence.injected.total() == two_findings.runs - two_findings.missed
     assert evidence.checked & {"final-state", "always"} == {"final-state"}

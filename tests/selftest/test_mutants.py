@@ -64,7 +64,7 @@ def test_sim_mutants_lists_details_and_filters_by_simulation() -> None:
 def test_sim_mutants_with_seeds_prints_the_mutation_score() -> None:
     result = sim("--seeds", "20", "votes twice in a term", "appends without a match")
     assert result.exit_code == 0
-    assert result.stdout.endswith("2 of 2 found within 20 seeds each\n")
+    assert result.stdout.endswith("2 of 2 mutants found within 20 seeds each\n")
     assert "found by raft-elections seed" in result.stdout
     report = json.loads(sim("--seeds", "20", "--json", "votes twice in a term").stdout)
     assert report["score"] == {"found": 1, "of": 1, "wrong": []}
@@ -76,7 +76,7 @@ def test_surviving_mutant_fails_the_command_unless_it_is_harmless() -> None:
     assert result.exit_code == 1
     assert "SURVIVES: 1 seeds of silenced" in result.stdout
     assert "is not found, as expected" in result.stdout
-    assert result.stdout.endswith("0 of 1 found within 1 seeds each\n")
+    assert result.stdout.endswith("0 of 1 mutants found within 1 seeds each\n")
 
 
 def test_unknown_mutant_name_is_a_usage_error() -> None:

@@ -91,16 +91,18 @@ def _partitions(group: Group, name: str, app: Application) -> Iterator[GroupFaul
     deposed = [ranks(1), ",".join((ranks(2, size), *electors))]
     others = _name_of(("its peers", *group.dependencies))
     shapes = [
-        (f"the primary of {name} from {others}", deposed, _FAILOVER_S),
-        (f"the primary of {name} from its peers for 2 min", primary, _LONG_S),
+        (f"partition of the primary of {name} from {others}", deposed, _FAILOVER_S),
+        (f"partition of the primary of {name} from its peers for 2 min", primary, _LONG_S),
     ]
     if size > 2:
         last = [ranks(size), ranks(1, size - 1)]
-        shapes.append((f"one member of {name} from its peers for 2 min", last, _LONG_S))
+        shapes.append(
+            (f"partition of one member of {name} from its peers for 2 min", last, _LONG_S)
+        )
         bridge = [ranks(1, (size - 1) // 2), ranks((size + 3) // 2, size)]
-        shapes.append((f"{name} with one member as a bridge", bridge, _BRIDGE_S))
+        shapes.append((f"partition of {name} with one member as a bridge", bridge, _BRIDGE_S))
     for title, sides, for_s in shapes:
-        yield GroupFault(f"partition of {title}", faults.Partition(sides), for_s, size > 2)
+        yield GroupFault(title, faults.Partition(sides), for_s, size > 2)
     if size > 3:
         halves = faults.Partition([ranks(1, size // 2), ranks(size // 2 + 1, size)])
         yield GroupFault(f"partition of {name} into halves", halves, _LONG_S, size % 2 == 1)

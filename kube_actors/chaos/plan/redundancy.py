@@ -107,7 +107,7 @@ def why_together(workload: Workload, *, is_zone: bool, has_moved: bool) -> str:
             if not counts_own_pods(workload, term):
                 return "the labelSelector of the podAntiAffinity does not match the workload's pods"
             if strength == "preferred":
-                return "its podAntiAffinity is only preferred"
+                return "its podAntiAffinity is only preferred, not required"
     pinned = spec.get("nodeSelector", {}).get(key)
     if "nodeName" in spec or pinned:
         return f"nodeSelector pins the pods to {pinned}" if pinned else "nodeName pins the pods"

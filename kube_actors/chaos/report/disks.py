@@ -14,10 +14,10 @@ _KINDS: Final = {
     "flipped bit": "a bit was flipped in byte {offset:,}",
     "tail": "the last {size} were cut off, from byte {offset:,}",
     "write": "unsynced writes were lost in {size}, from byte {offset:,}",
-    "creation": "its unsynced creation was undone",
-    "rename": "its unsynced rename was undone",
-    "truncation": "its unsynced change of size by {size}, from byte {offset:,}, was undone",
-    "removal": "its unsynced removal was undone",
+    "creation": "the file's unsynced creation was undone",
+    "rename": "the file's unsynced rename was undone",
+    "truncation": "the file's unsynced resize by {size}, from byte {offset:,}, was undone",
+    "removal": "the file's unsynced removal was undone",
 }
 """The kinds of file loss, ordered by how likely they are to explain a finding."""
 

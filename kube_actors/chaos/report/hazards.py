@@ -94,8 +94,8 @@ def _early_probes(workload: Workload, is_scripted: _Scripted) -> Iterator[Hazard
         if needed_s <= patience_s:
             continue
         cause = (
-            f"the {probe.kind.value} probe of {container['name']} can restart it after "
-            f"{patience_s:g} s, and its start takes {needed_s:g} s"
+            f"the {probe.kind.value} probe of {container['name']} can restart the container after "
+            f"{patience_s:g} s, but its start takes {needed_s:g} s"
         )
         remedy = "raise its failureThreshold" if startup else "add a startupProbe"
         if not (startup or is_stated or liveness_sees_start(pod["spec"], container)):
@@ -150,11 +150,11 @@ def _routing(service: Object, workloads: Sequence[Workload], nodes: int) -> Iter
     spec, name = service["spec"], name_of(service)
     if spec.get("publishNotReadyAddresses") and spec.get("clusterIP") != "None":
         cause = "publishNotReadyAddresses sends requests to pods that start, stop or have failed"
-        yield Hazard(name, cause, "use that setting only on a headless Service")
+        yield Hazard(name, cause, "use publishNotReadyAddresses only on a headless Service")
     if is_node_local(spec) and min(map(_stop_s, workloads)) <= HEALTH_CHECK_S:
         cause = (
-            "with externalTrafficPolicy: Local, the load balancer sends to a node for about "
-            f"{HEALTH_CHECK_S:g} s after its last pod has begun to stop"
+            "with externalTrafficPolicy: Local, the load balancer sends requests to a node for "
+            f"about {HEALTH_CHECK_S:g} s after the node's last pod has begun to stop"
         )
         yield Hazard(name, cause, f"a preStop sleep of {HEALTH_CHECK_S + 5:g} s or more")
     hosts = {pod["spec"].get("nodeName") for workload in workloads for pod in workload.pods}
@@ -162,7 +162,7 @@ def _routing(service: Object, workloads: Sequence[Workload], nodes: int) -> Iter
         policies = ["internal"] if spec["type"] == "LoadBalancer" else ["internal", "external"]
         for field in (f"{side}TrafficPolicy" for side in policies):
             if spec.get(field) == "Local":
-                cause = f"with {field}: Local, the nodes without one of its pods drop requests"
+                cause = f"with {field}: Local, nodes without a pod of this Service drop requests"
                 yield Hazard(name, cause, f"{field}: Cluster, or a DaemonSet")
 
 
@@ -203,9 +203,12 @@ def _short_grace(workload: Workload) -> Iterator[Hazard]:
     grace_s = spec["terminationGracePeriodSeconds"]
     for container in spec["containers"]:
         if (hook_s := pre_stop_sleep_s(container)) and hook_s + stop_s > grace_s:
-            shutdown = f" and its shutdown {stop_s:g} s" if stop_s else ""
+            shutdown = f" and the container's shutdown {stop_s:g} s" if stop_s else ""
             cause = (
-                f"the preStop hook of {container['name']} takes {hook_s:g} s{shutdown}, so it is "
-                f"killed before it has stopped (terminationGracePeriodSeconds: {grace_s})"
+                f"the preStop hook of {container['name']} takes {hook_s:g} s{shutdown}, so the "
+                "container is killed before it has stopped "
+                f"(terminationGracePeriodSeconds: {grace_s})"
             )
-            yield Hazard(workload.name, cause, "a grace period that covers hook and shutdown")
+            yield Hazard(
+                workload.name, cause, "a grace period that covers the hook and the shutdown"
+            )

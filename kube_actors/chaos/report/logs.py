@@ -25,7 +25,12 @@ def _lines(result: Result) -> list[LogLine]:
     lines += (LogLine(end, "HEALED", text, "fault") for at, end, text in faults if end > at)
     lines += (LogLine(*line) for line in result.pod_logs)
     lines += (
-        LogLine(gap.begin_s, gap.container, f"[{gap.lines:,} lines beyond the size limit]", "fault")
+        LogLine(
+            gap.begin_s,
+            gap.container,
+            f"[{gap.lines:,} lines omitted, beyond the size limit]",
+            "fault",
+        )
         for gap in result.log_gaps
     )
     return sorted(lines, key=lambda line: line.at_s)

@@ -126,7 +126,7 @@ def spread(workload: Workload, *, zones: bool) -> Remedy:
         constraint["matchLabelKeys"] = ["pod-template-hash"]
     if old := spread_constraint(workload, is_zone=zones):
         changes = {
-            "a labelSelector that matches its pods": not counts_own_pods(workload, old),
+            "a labelSelector that matches the workload's pods": not counts_own_pods(workload, old),
             "whenUnsatisfiable: DoNotSchedule": old["whenUnsatisfiable"] != "DoNotSchedule",
             "maxSkew: 1": old["maxSkew"] > 1,
             "matchLabelKeys: [pod-template-hash]": counts_old_pods(workload, old),

@@ -198,7 +198,7 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
         case StaleReads(audit, limit_s):
             return f"{describe_reads([audit])}; --max-stale allows {limit_s:g} s"
         case UnfinishedReads(waited_s, failed):
-            text = f"the read was still changing after {waited_s:g} s; raise --recover"
+            text = f"the final read was still changing after {waited_s:g} s; raise --recover"
             if failed and failed.rejection:
                 source = f" from {_pod_name(failed.replica)}" if failed.replica else ""
                 text = f"no final read{source} in {waited_s:g} s; reads {_why(failed.rejection)}"
@@ -300,7 +300,7 @@ def _wrong_writes(found: WrongWrites) -> str:
         return f"{text}. The replicas differ: the last read was wrong on {wrong}, right on {right}"
     if len(audit.lost) == audit.acknowledged:
         advice = "check that the read returns the written values, and does not remove them"
-        return f"{text}. Since all are missing, {advice}"
+        return f"{text}. Since all values are missing, {advice}"
     if len(audit.duplicated) == audit.acknowledged:
         advice = (
             "return each value once from read(), or set `read.occurrences` in the requests file"
@@ -397,9 +397,9 @@ def _set_up_warnings(plan: Plan, record: Record) -> Iterator[str]:
     yield from (_note(note, plan) for note in notes)
     is_one_read = record.writes and not any(read.replica for read in record.writes.before)
     if plan.client and record.groups and is_one_read:
-        yield "read() may reach only one member: add read_member(address) to check each of them"
+        yield "read() may reach only one member: add read_member(address) to check each member"
     if plan.client and plan.workload and record.groups and not plan.client.takes_address:
-        yield "all clients may reach the same member: define connect(address) to spread them"
+        yield "all clients may reach the same member: define connect(address) to spread the clients"
     if plan.client and not plan.workload:
         for name in defined_workloads(plan.client.functions):
             yield f"only write and read are checked; add --model {name} to use the other functions"

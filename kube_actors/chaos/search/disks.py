@@ -36,4 +36,4 @@ def check_disks(plan: Plan) -> str:
     wanted = [each.fault.name for each in plan.schedule.entries] if plan.schedule else plan.faults
     if obstacle and plan.checks_data and is_wanted("kill", wanted):
         missing.insert(0, "power cuts (a node's kill is only a restart)")
-    return f"left out: {', '.join(missing)}; {why}" if missing else ""
+    return f"faults left out: {', '.join(missing)}; {why}" if missing else ""

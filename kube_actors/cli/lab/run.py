@@ -222,7 +222,7 @@ def _print_finding(finding: "Counterexample") -> None:
     setup = [entry for entry in finding.schedule.entries if entry.fault.name == "setup"]
     echo(*(f"  {entry}" for entry in (*setup, *shown)))
     if len(shown) < len(entries):
-        echo(f"  These are the last {len(shown)} faults; the schedule has all.")
+        echo(f"  These are the last {len(shown)} faults; the schedule lists all of them.")
     _print_losses(finding)
     echo("")
     if finding.is_variant:

@@ -308,7 +308,7 @@ def _give_up(ctx: click.Context, error: Exception) -> NoReturn:
     lines = [
         *f"error: {error}".splitlines(),
         "",
-        f"Complete this, and save it as {DEFAULT_FILE}:",
+        f"Complete this template, and save it as {DEFAULT_FILE}:",
         "",
     ]
     lines += text.splitlines()

@@ -255,7 +255,7 @@ def test(
         shown.is_complete = True
         if update:
             added = operators.add_accepted(accepted, shown.verdict.findings)
-            shown.verdict.notes.append(f"ids added to {accepted}: {added}")
+            shown.verdict.notes.append(f"finding ids added to {accepted}: {added}")
     except operators.StartFailure as error:
         show_progress("", err=True)
         echo(*f"error: {error}".splitlines(), err=True)

@@ -75,7 +75,7 @@ def _trace_actors(
         request_body = REQUESTS.write(AskedMessages(after, stop, as_json))
         answer = request_json(kubeconfig, "messages", request_body)
         if not (answer["end"] or stop or follow):
-            echo("recording; run this again, or use --follow", err=True)
+            echo("recording messages; run this command again, or use --follow", err=True)
         if answer["missed"]:
             echo(f"{answer['missed']} older messages were dropped from the trace buffer", err=True)
         for line in answer["messages"]:

@@ -18,7 +18,7 @@ def image_lines(
 
 def _fate(usage: Usage, choice: Choice, suggest: Callable[[Usage], str]) -> str:
     if usage.kind == "program" and choice.time == "skipped":
-        return f"runs {usage.runs}, on skipped time"
+        return f"runs {usage.runs}, with idle time skipped"
     if usage.kind != "unknown":
         if choice.time != "virtual" or usage.kind == "python":
             offer = f"; {_OFFER}" if usage.kind in ("server", "tool") else ""

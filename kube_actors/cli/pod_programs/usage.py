@@ -117,15 +117,22 @@ def _stand_in(image: str, images: Mapping[str, Image]) -> tuple[Kind, str]:
     catalogue = Catalogue().with_images(images)
     if server := catalogue.stock_server(image):
         if program := describe(server):
-            return "server", f'the stock entry "{server.name}", with {program}'
+            return "server", f'the built-in substitute "{server.name}", with {program}'
         return "unknown", missing_program(server)
     if (key := catalogue.key_for(image)) is None:
         return "unknown", ""
     version = catalogue.other_version(image)
     if (entry := images.get(key)) is None:
-        return "tool", f'the stock entry "{key}", with this machine\'s programs{version}'
+        return "tool", f'the built-in substitute "{key}", with this machine\'s programs{version}'
     if isinstance(entry, PythonImage):
-        return "python", f'the entry "{key}", Python from {entry.directory}'
+        return "python", f'the catalogue entry "{key}", Python from {entry.directory}'
     command = (*entry.entrypoint, *entry.arguments)
-    what = f"on the stock entry for {entry.base}" if entry.base else "with this machine's programs"
-    return "program", f'the entry "{key}", {f"{command[0]} " if command else ""}{what}{version}'
+    what = (
+        f"on the built-in substitute for {entry.base}"
+        if entry.base
+        else "with this machine's programs"
+    )
+    return (
+        "program",
+        f'the catalogue entry "{key}", {f"{command[0]} " if command else ""}{what}{version}',
+    )

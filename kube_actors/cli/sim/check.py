@@ -228,7 +228,9 @@ def _queue_result(audit: "consistency.QueueAudit", counts: str) -> tuple[int, st
     if audit.duplicated:
         lines.append(f"duplicates, which are allowed: {len(audit.duplicated):,}")
     if audit.excused:
-        lines.append(f"missing, but perhaps taken by unanswered dequeues: {len(audit.excused):,}")
+        lines.append(
+            f"elements missing, but perhaps taken by unanswered dequeues: {len(audit.excused):,}"
+        )
     if audit.is_drained:
         return 0, "valid for queue: " + "\n".join(lines)
     lines.append("no final dequeue or drain found the queue empty, so elements may have been lost")

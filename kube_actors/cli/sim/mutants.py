@@ -60,7 +60,7 @@ def mutants(names: tuple[str, ...], target: str | None, seeds: int | None, as_js
         report = {"found": found, "of": len(bugs), "wrong": wrong}
         echo_json({"score": report, "mutants": list(map(_outcome, caught))}, indent=1)
     else:
-        echo(f"{found} of {len(bugs)} found within {seeds} seeds each")
+        echo(f"{found} of {len(bugs)} mutants found within {seeds} seeds each")
     if wrong:
         sys.exit(FOUND_EXIT)
 

@@ -178,8 +178,8 @@ class Catalogue:
             from kube_actors.node.images.stock import describe
 
             return (
-                f'Image "{name}" was not pulled: the stock entry "{server.name}" stands in for it, '
-                f"with {describe(server) or 'the programs of this machine'}"
+                f'Image "{name}" was not pulled: the built-in substitute "{server.name}" '
+                f"stands in for it, with {describe(server) or 'the programs of this machine'}"
             )
         if key is None:
             return (
@@ -188,9 +188,9 @@ class Catalogue:
             )
         if key in BUILTIN_IMAGES and self.images[key] == BUILTIN_IMAGES[key]:
             return ""
-        source = "catalogue" if key in self.images else "stock"
+        source = "catalogue entry" if key in self.images else "built-in substitute"
         return (
-            f'Image "{name}" was not pulled: the {source} entry "{key}" stands in for it, '
+            f'Image "{name}" was not pulled: the {source} "{key}" stands in for it, '
             f"with this machine's programs{self.other_version(name)}"
         )
 

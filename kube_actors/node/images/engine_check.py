@@ -83,7 +83,7 @@ def _check_copy(engine: str, names: list[str]) -> EngineCheck:
             return EngineCheck(
                 subject,
                 None,
-                "not tried; build or pull an image, and run `kube-actors doctor` again",
+                "no copy was tried; build or pull an image, and run `kube-actors doctor` again",
             )
         name = min(images, key=lambda each: images[each].size_bytes)
         copy_local(ImageStore(directory), name, images[name], stop_early)

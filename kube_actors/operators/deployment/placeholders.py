@@ -21,7 +21,11 @@ def fill_placeholders(objects: Sequence[Object], namespace: str) -> list[str]:
         for obj in objects
         for field in (*_fill_object(obj, namespace), *_fill_fields(obj, namespace))
     ]
-    return [f"placeholders were filled: {', '.join(dict.fromkeys(filled))}"] if filled else []
+    return (
+        [f"placeholders in the manifests were filled: {', '.join(dict.fromkeys(filled))}"]
+        if filled
+        else []
+    )
 
 
 def _replace(fields: Any, name: str, value: str) -> Iterator[str]:

@@ -43,7 +43,9 @@ def find_go_programs(repository: Repository, executable: str) -> Iterator[list[C
         build = shlex.join(["go", "build", *chdir_option, "-o", output, package])
         data = main.parent / "kodata"
         variable = Choice(
-            "env", f"KO_DATA_PATH={data.as_posix()}", "ko puts this directory into the image"
+            "env",
+            f"KO_DATA_PATH={data.as_posix()}",
+            "the build tool ko puts this directory into the image",
         )
         env = [variable] if data.is_dir() else []
         names = (executable, Path(output).name, main.absolute().parent.name, Path.cwd().name)

@@ -121,7 +121,7 @@ def _renderable(
                 Choice(
                     "deployment",
                     name,
-                    "the manifests have several workloads; this one may be the operator",
+                    "the manifests have several workloads; this workload may be the operator",
                 ),
             ]
     except ValueError as error:

@@ -172,7 +172,11 @@ def assess(record: Record) -> Reaction:
         return Reaction(
             Grade.STATUS, f"the operator writes only a status: `{work[0].text}`", record
         )
-    text = "the operator does only bookkeeping" if record.wrote else "the operator writes nothing"
+    text = (
+        "the operator does only bookkeeping, such as adding finalizers"
+        if record.wrote
+        else "the operator writes nothing"
+    )
     if error := last_error(without_probes(record.output)):
         return Reaction(failed, f"{text}, and logs {error.text}", record, error.text)
     return Reaction(Grade.IDLE, text, record)

@@ -72,7 +72,8 @@ OTHER_INPUT: Final = Exemption(
     "The spec cannot be satisfied, or update and direct creation ended with different specs.",
 )
 NEVER_REPAIRED: Final = Exemption(
-    "never-repaired", "The operator's object was deleted or edited, and no restart repairs it."
+    "never-repaired",
+    "The test deleted or edited an object that the operator created, and no restart repairs it.",
 )
 
 EXEMPTIONS: Final = (

@@ -58,7 +58,7 @@ class Diagnosis(Failure):
             deleted = self.invariant != "idempotent" and CleanUpStarted() in remarks
             then = ", then deleted the steps' objects" if deleted else ""
             lines.append(f"after the last step, the test killed and restarted the operator{then}")
-        lines = lines or ["this happens without any fault"]
+        lines = lines or ["this failure happens without any fault"]
         exits = [each for each in remarks if isinstance(each, Exited)]
         if exits and self.invariant != "alive":
             lines.append(f"the operator exited, and was restarted: {exits[0].reason[:300]}")

@@ -102,7 +102,8 @@ def learned(mask: Mask) -> str:
     if not (fields := learned_fields(mask)):
         return ""
     override = f"if a field must not vary, say so as in --ignore '!{fields[0]}'"
-    return f"varies without faults, so masked: {abbreviate(fields, ', ')} ({override})"
+    listed = abbreviate(fields, ", ")
+    return f"these fields vary without faults, so they are masked: {listed} ({override})"
 
 
 def unmatched(pattern: str, similar: str) -> str:

@@ -32,7 +32,7 @@ _GAPS = {
     Gap.OUT_OF_TIME: "no fault was injected before the time was up (give a longer --time)",
     Gap.NO_SCENARIO: "no scenario was run (give a longer --time, or choose other scenarios)",
     Gap.NOTHING_COMPARED: (
-        "all that the operator wrote is exempted from comparison (give --expect to check it)"
+        "everything the operator wrote is exempted from comparison (give --expect to check it)"
     ),
 }
 _CAVEATS: dict[object, str] = {
@@ -171,7 +171,7 @@ class Verdict:
             text = "the operator passes the fault-free runs (no fault was injected)"
         kinds = [warning.symptom.kind for warning in self.warnings if warning.invariant == "goal"]
         if kinds and not self.findings:
-            caveats = (_CAVEATS.get(kind, "it never reached its goal") for kind in kinds)
+            caveats = (_CAVEATS.get(kind, "the operator never finished its work") for kind in kinds)
             return f"{text}, but {' and '.join(dict.fromkeys(caveats))}"
         if count := len(self.warnings):
             text += f", with {count} {'warning' if count == 1 else 'warnings'}"

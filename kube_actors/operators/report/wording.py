@@ -7,7 +7,9 @@ from kube_actors.operators.judge import Doubt, Flaw, Sign, Symptom, Unmet
 from kube_actors.operators.record import COUNT, HOT_LOOP_WINDOW_S, IncidentType, truncated
 
 _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
-    IncidentType.HOT_LOOP: f"`{{s.subject}}` came {{s.count}} times within {HOT_LOOP_WINDOW_S} s",
+    IncidentType.HOT_LOOP: (
+        f"`{{s.subject}}` was sent {{s.count}} times within {HOT_LOOP_WINDOW_S} s"
+    ),
     IncidentType.NO_QUIESCENCE: "the operator never stops writing; last write: {last_write}",
     IncidentType.LIVELOCK: "the operator spins without waiting for anything: {s.subject}",
     IncidentType.EXIT_AT_START: "the operator exits: {s.subject}",
@@ -38,7 +40,9 @@ _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
     Flaw.ONLY_RESTART_REPAIRS: (
         "only a restart of the operator repairs its {s.key.resource}: {damage} for {s.count} s"
     ),
-    Flaw.NEVER_REPAIRED: "not even a restart repairs its objects, which may be intended: {damage}",
+    Flaw.NEVER_REPAIRED: (
+        "not even a restart repairs the operator's objects, which may be intended: {damage}"
+    ),
 }
 """The template for each kind of symptom. A kind that is not listed prints its ``subject``."""
 _DOUBTS: Mapping[Doubt, str] = {

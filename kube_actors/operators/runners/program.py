@@ -240,7 +240,7 @@ class _ProgramAsCommand(Command):
 
     def life(self, stage: Stage) -> OperatorInstance:
         if stage.real_network:
-            stage.note("beside real pods a Python operator runs as a command, not on virtual time")
+            stage.note("with real pods, a Python operator runs as a command, not on virtual time")
         files, env = {**stage.files, **self._files}, {"HOSTNAME": HOSTNAME, **stage.env}
         return super().life(evolve(stage, files=files, env=env, private_network=True))
 

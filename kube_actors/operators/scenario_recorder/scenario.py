@@ -130,7 +130,8 @@ def _leave_out_unmet_waits(test: OperatorTest, entries: Sequence[Entry]) -> None
             return
         unmet = kept[violation.step - len(test.steps) - 1]
         unmet.left_out = (
-            "the wait timed out in a replay: the state is transient or random, or a bug"
+            "the wait timed out in a replay: "
+            "the awaited state is transient or random, or there is a bug"
         )
 
 

@@ -66,7 +66,9 @@ def _network(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
     if action == "bandwidth":
         bandwidth = spec.child("bandwidth")
         bandwidth.skip("limit", "buffer", "peakrate", "minburst")
-        spec.warn("bandwidth", "only the rate applies, without bursts or a limit on the queue")
+        spec.warn(
+            "bandwidth", "only the bandwidth rate applies, without bursts or a limit on the queue"
+        )
         yield faults.Bandwidth(pods, _bytes_per_s(bandwidth), **link)
     elif action != "partition":
         yield from _netem(spec, action, pods, link)
@@ -95,7 +97,7 @@ def _netem(spec: Fields, action: str, pods: str, link: dict[str, Any]) -> Iterat
             if "reorder" in details:
                 reorder = _uncorrelated(details.child("reorder"))
                 if reorder.take("gap", int, 0) > 1:
-                    reorder.warn("gap", "the gap is ignored; any packet may be reordered")
+                    reorder.warn("gap", "the field `gap` is ignored; any packet may be reordered")
                 yield faults.Reorder(pods, reorder.share("reorder"), **link)
 
 

@@ -42,7 +42,9 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
         case kinds.RolloutPace() if isinstance(diagnosis.harm, kinds.LostMargin):
             return _pace(workload), remedies.roll(workload, unavailable=1)
         case kinds.RolloutPace():
-            text = f"its strategy stops every pod before a new pod is ready ({_pace(workload)})"
+            text = (
+                f"its update strategy stops every pod before a new pod is ready ({_pace(workload)})"
+            )
             return text, remedies.roll(workload, unavailable=0)
         case kinds.Colocated():
             return _colocated(cause, workload, result)
@@ -52,11 +54,15 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
         case kinds.EvenQuorum():
             return f"{majority(workload)} replicas", Remedy("run 3 replicas, so that one may fail")
         case kinds.UnlimitedDrains():
-            return "no budget limits the drains", Remedy("add a PodDisruptionBudget")
+            return "no PodDisruptionBudget limits the drains", Remedy("add a PodDisruptionBudget")
         case kinds.Dependency():
             restarts = (each for each in diagnosis.obstacles if each.has(Blocker.PROBE_RESTART))
             is_restarted = any(each.had_started for each in restarts)
-            advice = "let its liveness probe check only its own process" if is_restarted else ""
+            advice = (
+                "let the liveness probe check only the container's own process"
+                if is_restarted
+                else ""
+            )
             return _dependency(cause, diagnosis.subject, evidence), Remedy(advice)
         case kinds.EarlyStop():
             text = evidence + _assumption(workload, result.scripted)
@@ -134,10 +140,12 @@ def _colocated(cause: kinds.Colocated, workload: Workload, result: Result) -> tu
 def _strict_budgets(budgets: tuple[Object, ...]) -> tuple[str, Remedy]:
     if len(budgets) > 1:
         names = ", ".join(budget["metadata"]["name"] for budget in budgets)
-        text = f"{len(budgets)} budgets select its pods ({names}), so evictions are refused"
+        count = len(budgets)
+        text = f"{count} PodDisruptionBudgets select its pods ({names}), so evictions are refused"
         return text, Remedy("keep only one PodDisruptionBudget")
     (budget,) = budgets
-    text, terms, status = "its budget allows no disruption", budget_terms(budget), budget["status"]
+    text = "its PodDisruptionBudget allows no disruption"
+    terms, status = budget_terms(budget), budget["status"]
     for condition in status.get("conditions") or ():
         if condition["reason"] == "SyncFailed":
             text += f" ({terms}), because its pods cannot be counted: {condition['message']}"
