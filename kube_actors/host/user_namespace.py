@@ -23,7 +23,7 @@ from kube_actors.host.user_ids import has_other_ids, map_subordinate_ids
 
 _CLONE_NEWUSER: Final = 1 << 28
 _DYING_S: Final = 1.0
-"""Lets the pods of a killed process end."""
+"""How long to wait, after a process was killed, for its pods to end before cleaning up."""
 _AS_USER: Final = """
 import ctypes, os, signal, sys
 if not ctypes.CDLL(None).unshare(1 << 28):

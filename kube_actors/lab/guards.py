@@ -93,7 +93,7 @@ class _Variable(NamedTuple):
     """A global variable, a class attribute, or the default arguments of a method."""
 
     owner: Any
-    """The class, or a function of the module."""
+    """The class that holds the variable or, for a global variable, a function of its module."""
     name: str
 
     def get(self) -> object:

@@ -25,13 +25,13 @@ from kube_actors.consensus import Node, Protocol, load_protocol
 from kube_actors.faults import CATALOGUE, Entry, Fault, Schedule, Topology, UnsupportedFault
 
 _KILL_S: Final = 420.0
-"""Long enough for a node's pods to be evicted, after 50 + 300 s, and to start elsewhere."""
+"""How long a killed node stays down: its pods are evicted after 50 + 300 s and start elsewhere."""
 _DRAIN_S: Final = 120.0
 _PROGRAM_S: Final = (40.0, 40.0, 61.0)
 """The durations of faults inside a pod, used in turn. They exceed timeouts of 30 s or 60 s."""
 _REAL_PROGRAM_S: Final = (31.0, 31.0, 31.0, 31.0, 61.0)
 _NODES_LOST_S: Final = 60.0
-"""Long enough for the cluster to notice that the nodes are gone."""
+"""How long all nodes are down before their pods are killed: enough for the cluster to notice."""
 _MASTERS_DOWN_S: Final = 5.0
 _MEMBERS_MAX: Final = 5
 _STORE_S: Final = 30.0

@@ -17,14 +17,14 @@ from kube_actors.faults import Entry, Fault, Schedule
 
 _POWER_CUT_S: Final = 5.0
 _FAILOVER_S: Final = 45.0
-"""Long enough for a failure timeout of 30 s and the following election."""
+"""The duration of a fault that forces a failover: a failure timeout of 30 s, and an election."""
 _BRIDGE_S: Final = 61.0
 _LONG_S: Final = 130.0
-"""Longer than a failure timeout of two minutes."""
+"""The duration of a long partition, which exceeds a failure timeout of two minutes."""
 _AHEAD_S: Final = 10.0
 """For how long a primary takes writes that its replicas miss, before it crashes."""
 _DOWN_S: Final = 75.0
-"""Long enough for a lease of one minute to expire, and for the following election."""
+"""How long a crashed member stays down: a lease of one minute expires, and an election follows."""
 _JUMP_S: Final = 120.0
 
 

@@ -78,7 +78,7 @@ class Requests:
 
     Attributes:
         acknowledgements: The statuses that acknowledge a write.
-        occurrences: How often the read's response has a value that was applied once.
+        occurrences: How many times a value that was written once appears in the read's response.
         settle_s: For how long the read must not change before a missing write counts as lost.
         watch_s: For how long the read must not change if no write is missing, to catch late
             duplicates.

@@ -17,7 +17,10 @@ from kube_actors.faults import Fault, Schedule, parse_selectors
 _SHORT_S: Final = 15.0
 _MEDIUM_S: Final = 50.0
 _LONG_S: Final = 130.0
-"""After this long, a dead node has been noticed, and the programs' own timeouts have expired."""
+"""A node kill counts as long from this duration on.
+
+By then the dead node has been noticed, and the programs' own timeouts have expired.
+"""
 _ROUTINE: Final = ("rollout-restart", "pod-kill")
 _KEEPS_PODS: Final = ("container-exit", "partition", "pause", "kill", "clock-skew")
 

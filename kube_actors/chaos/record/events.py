@@ -169,9 +169,9 @@ class WriteHistory:
     A round consists of one read from each ready replica.
 
     Attributes:
-        before: The last round before the faults.
-        rounds: The rounds after the recovery, which began when no write was in flight.
-        during: The single reads between them.
+        before: The last round of reads before the faults.
+        rounds: The rounds of reads after the recovery, which began when no write was in flight.
+        during: The single reads between ``before`` and ``rounds``.
         acknowledged_s: When each value was acknowledged.
         earlier: How many of the ``writes`` come from earlier runs on the same application.
         subject: The Service or workload that got the writes.
@@ -256,7 +256,7 @@ class HookFails:
 
 
 Problem = NotReady | RequestsFail | CheckFails | NoFirstResponse | HookFails | Violation
-"""A ``Violation`` comes from the monitor of the store's protocol."""
+"""What ended a run early. A ``Violation`` comes from the monitor of the store's protocol."""
 Phase = Literal["start", "faults", "recovery"]
 
 

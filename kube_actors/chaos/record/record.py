@@ -38,7 +38,8 @@ class Record:
 
     Attributes:
         group: For a single-fault run, the kind of its experiment; otherwise empty.
-        is_preparation: True if no system could serve through the faults, or they only move pods.
+        is_preparation: True if the faults only move pods, or are so severe that no application
+            could keep serving, as in a restart of all pods.
         title: The experiment's name, if it has one.
         series: All faults since the application started, if it also served earlier runs.
         groups: The pods that replicated among themselves before the faults.
@@ -73,7 +74,7 @@ class Record:
         stalls: The begin and end of each period in which the machine did not let the load run.
         real_nodes: The nodes whose pods are processes or containers.
         programs: The images for which a simulated node runs a program.
-        scripted: The images of the first pods that did not run.
+        scripted: The images of the initial pods that were only simulated, and not really run.
         real_pod_faults: The names of the faults inside a pod that reach its real pods.
         has_skipped: True if the clock could jump over idle time.
         lacks: After a failed start, why the machine lacks each feature that real pods may need.

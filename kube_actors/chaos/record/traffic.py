@@ -50,9 +50,10 @@ class Traffic:
         is_cut_short: True if requests were still failing when the run ended.
         declined: The number of requests in which only the page of a pod's probe failed, and no
             visitor suffered from that. They are not among the failures.
-        changes: The number of requests that did not fail but got another response than before the
-            faults, by the difference.
-        stays_changed: True if the last response for some page was such a response.
+        changes: The number of requests that did not fail but got a different response than before
+            the faults, by the kind of difference.
+        stays_changed: True if the last response for some page still differed from that before the
+            faults.
     """
 
     workloads: tuple[str, ...]

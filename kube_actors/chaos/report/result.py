@@ -40,15 +40,16 @@ class Result:
         traffic: The figures of each Service and probe, and of each workload without a Service.
         pods: Each workload's pods, as (time, states) at each change.
         signals: The Events and pod conditions of the workloads.
-        is_preparation: True if no system could serve through the faults, or they only moved pods.
-            Such a run is judged by its data and its recovery, and has no ``traffic``.
+        is_preparation: True if the faults only moved pods, or were so severe that no application
+            could keep serving. Such a run is judged by its data and its recovery, and has no
+            ``traffic``.
         holdups: The longest that each workload held up a drain.
         unfinished: The workloads whose rollout did not finish.
         pod_logs: What each container and client wrote, as (time, container, line).
         event_lines: The cluster's Events, as (time, object, text).
         properties: What the pods reported.
         hazards: The risks that the manifests show, but the run did not.
-        scripted: The images that did not run.
+        scripted: The images that were only simulated, and not really run.
         warnings: What the run could not reach, measure or decide.
         real_pod_faults: The names of the faults inside a pod that reach its real pods.
         writes: Which of the client's writes were kept, lost or duplicated, if they were checked.
@@ -66,7 +67,7 @@ class Result:
         addresses: The name of the pod or Service that had each IP address.
         log_gaps: The lines that are not in ``pod_logs``.
         reads: What the reads during the faults showed, if any read succeeded.
-        sent: The run's own writes.
+        sent: The writes that this run's client sent, without those of earlier runs.
         outdated_images: Why Docker or Podman may have a newer build, by image.
         has_skipped: True if the clock could jump over idle time.
         visits: What the load sent to each Service that runs a program, and has no probe or writes.

@@ -27,7 +27,10 @@ from kube_actors.faults import (
 )
 
 _PROBATION_POLL_S: Final = 5.0
-"""Shorter than the kubelet's back-off, so that no crash loop hides between two polls."""
+"""The interval for polling recovered pods.
+
+It is shorter than the kubelet's back-off, so that no crash loop hides between two polls.
+"""
 _ENDS: Final = ("simulate.kube-actors.dev/run-s", "simulate.kube-actors.dev/unhealthy-after-s")
 
 

@@ -25,7 +25,7 @@ class Responses:
         failed: The failed requests of this run, by number.
         timings: The requests of a probe or a writer, as (time, latency, succeeded).
         declined: The number of requests in which only the page of a pod's probe failed.
-        changes: The number of requests with another response than usual, by the difference.
+        changes: The number of requests with an unusual response, by the kind of difference.
         has_changed: For each page that has given its usual response, whether its latest differed.
         lost_pages: The pages that no longer work but give no server error, and what they give.
     """

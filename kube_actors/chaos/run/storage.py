@@ -109,7 +109,7 @@ class Storage:
     pods, but places their volumes as it would for real pods.
 
     Attributes:
-        notes: What has been substituted.
+        notes: The storage classes that are simulated, each with its provisioner and kind of volume.
         provisioner: The built-in provisioner that stands in for the others, with real pods.
     """
 

@@ -21,8 +21,9 @@ class Survey:
     Packets on the loopback network are not counted.
 
     Attributes:
-        ever: The packets of the start and of every ``measure``.
-        lately: The packets of the last ``measure``.
+        ever: The packet counts by pair of pods, summed over the start-up and every call of
+            ``measure``.
+        lately: The packet counts by pair of pods from the latest measurement.
         dialled: The pairs of a pod and the pod, or the API, to which it has opened a connection.
     """
 

@@ -21,7 +21,10 @@ from kube_actors.chaos.run.dialer import PROGRAM, REAL, Backend, Dialer
 from kube_actors.chaos.run.http_get import Get
 
 WARM_UP_S: Final = 60.0
-"""A ready pod may still wait for its database. An error counts as usual only after this long."""
+"""How long a page must return an error, before any fault, for that to count as its usual answer.
+
+A pod that is ready may still be waiting for its database.
+"""
 _FIRST_RESPONSE_S: Final = 10.0
 """The timeout of the first request, for which a program may have to load much of its code."""
 _PERIOD_S: Final = 2.0

@@ -37,10 +37,10 @@ _SA_RESETHAND: Final = 0x80000000
 _SEGV: Final = 1 << signal.SIGSEGV - 1
 _OTHER_FAULTS: Final = sum(1 << each - 1 for each in (signal.SIGILL, signal.SIGBUS, signal.SIGFPE))
 _FREE_AFTER: Final = 200
-"""After so many reads, a program that has seen no jump gets the machine's counter."""
+"""After this many emulated reads, a program that has seen no clock jump gets the real counter."""
 _RETRIES_MAX: Final = 1000
 _OFTEN_NS: Final = 200_000
-"""Reads that follow each other more closely than this take most of a program's time."""
+"""Counter reads closer together than this are reported, as emulating them slows the program."""
 _CODE_32_BIT, _PRCTL_32_BIT = 0x23, 172
 
 Caller = Callable[[Thread, int, tuple[int, ...]], int | None]

@@ -23,7 +23,7 @@ _SO_PEERCRED, _SO_NETNS_COOKIE = 17, 71
 # there all descriptors are read each time.
 _ROOT_SCAN_NS, _SCAN_NS = 2 * SECOND, 30 * SECOND
 _BACKLOG: Final = slice(11 * 9, 12 * 9 - 1)
-"""The twelfth column of /proc/net/softnet_stat."""
+"""The position of the backlog length, the twelfth column, in a row of /proc/net/softnet_stat."""
 _INTERNET: Final = (socket.AF_INET, socket.AF_INET6)
 
 

@@ -21,13 +21,16 @@ _RESULTS: Final[dict[int, int]] = {
     Syscall.NEWFSTATAT: 2,
     Syscall.STATX: 4,
 }
-"""The index of the argument that points to the result."""
+"""For each ``stat`` system call, the index of the argument that points to its result."""
 STATS: Final = tuple(_RESULTS)
 _STAT_TIMES, _STATX_TIMES = range(72, 120, 16), range(64, 128, 16)
 _STAMP: Final = struct.Struct("<qI4x")
 _COARSE_CLOCK: Final = 5
 _EXACT_MIN_NS: Final = SECOND
-"""Stamps lag by up to a tick of the kernel, which is awaited after a jump of this length."""
+"""After a clock jump of at least this length, the tracer waits for the kernel's next tick.
+
+File timestamps lag the clock by up to one tick.
+"""
 _NAMED_MAX: Final = 100_000
 
 

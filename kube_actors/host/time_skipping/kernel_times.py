@@ -14,7 +14,10 @@ from kube_actors.host.time_skipping.syscalls import Syscall
 STAMP_REQUESTS: Final = {0x8906: 1000, 0x8907: 1, 0x80108906: 1000, 0x80108907: 1}
 """The old and new SIOCGSTAMP and SIOCGSTAMPNS, each with the nanoseconds of its fraction."""
 _STAMP_MESSAGES: Final = {29: 1000, 35: 1, 37: 1, 63: 1000, 64: 1, 65: 1}
-"""Likewise SO_TIMESTAMP, SO_TIMESTAMPNS and SO_TIMESTAMPING."""
+"""The old and new SO_TIMESTAMP, SO_TIMESTAMPNS and SO_TIMESTAMPING control messages.
+
+Each maps to the nanoseconds in one unit of its fraction of a second.
+"""
 IPC_STATS: Final[dict[int, tuple[int, tuple[int, ...], tuple[int, ...]]]] = {
     Syscall.MSGCTL: (1, (2, 11, 13), (48, 56, 64)),
     Syscall.SEMCTL: (2, (2, 18, 20), (48, 64)),

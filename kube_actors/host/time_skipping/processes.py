@@ -66,13 +66,16 @@ class Process:
     """A traced process. Its methods raise OSError once it has ended.
 
     Attributes:
-        cpu_ns: The process's CPU time when its threads were last read, or -1 if they must be read
-            again.
-        counted_ns: The CPU time that readings of its threads have shown, in all.
-        uncounted_ns: The CPU time beyond ``counted_ns`` when all threads were last read, or None.
-        has_run: Whether the process has run since its descriptors were last read.
-        has_connected: Whether the process has called ``connect`` since that same reading.
-        shares_memory: Whether its clocks are its parent's, as between ``vfork`` and ``exec``.
+        cpu_ns: The process's CPU time when the tracer last read its threads' states, or -1 if they
+            must be read again.
+        counted_ns: The total CPU time that the tracer has seen in the process's individual threads.
+        uncounted_ns: By how much the process's CPU time exceeded ``counted_ns`` when the tracer
+            last read all its threads, or None.
+        has_run: Whether the process has run since the tracer last listed its file descriptors.
+        has_connected: Whether the process has called ``connect`` since the tracer last listed its
+            file descriptors.
+        shares_memory: Whether the process shares its parent's memory, and so its clock offsets, as
+            between ``vfork`` and ``exec``.
     """
 
     clocks: ShiftedClocks

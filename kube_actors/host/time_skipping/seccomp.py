@@ -45,18 +45,18 @@ _IN_MILLISECONDS: Final[dict[int, int]] = {
     Syscall.EPOLL_WAIT: 3,
     Syscall.EPOLL_PWAIT: 3,
 }
-"""The index of the argument that is the timeout."""
+"""For each system call with a timeout in milliseconds, the index of that argument."""
 _BY_ADDRESS: Final[dict[int, int]] = {
     Syscall.SELECT: 4,
     Syscall.PSELECT6: 4,
     Syscall.PPOLL: 2,
     Syscall.EPOLL_PWAIT2: 3,
 }
-"""The index of the argument that points to the timeout."""
+"""For each system call that takes its timeout by address, the index of that argument."""
 POLLS: Final = frozenset((*_IN_MILLISECONDS, *_BY_ADDRESS))
 """The waits that can wake and sleep again inside the kernel, which looks like a new call."""
 _POLL_MIN_MS: Final = 250
-"""A stop at each shorter wait would slow busy event loops too much."""
+"""The shortest poll timeout that is traced; tracing shorter ones would slow busy event loops."""
 _LOAD, _IF_EQUAL, _IF_AT_LEAST, _IF_ANY_BIT, _RETURN = 0x20, 0x15, 0x35, 0x45, 0x06
 _NUMBER, _ARCHITECTURE, _FIRST_ARGUMENT, _FIFTH_ARGUMENT = 0, 4, 16, 48
 _X86_64, _ALLOW, _TRACE = 0xC000003E, 0x7FFF0000, 0x7FF00000

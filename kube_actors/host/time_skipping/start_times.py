@@ -18,12 +18,15 @@ from kube_actors.host.time_skipping.processes import Process, field, read_file
 from kube_actors.host.time_skipping.syscalls import Syscall
 
 _RESULTS: Final[dict[int, int]] = {Syscall.FSTAT: 1, Syscall.NEWFSTATAT: 2}
-"""The index of the argument that points to the result."""
+"""For each ``stat`` system call, the index of the argument that points to its result."""
 _MODE_AND_SIZE: Final = struct.Struct("<24xI20xq")
 _SIZE_AT: Final = 48
 _PATH: Final = re.compile(r"/proc/[0-9]+/stat$")
 _START_FIELD: Final = 20
-"""Its index among the fields after the program's name, of which the first is empty."""
+"""The index of the start time in /proc/PID/stat, among the fields after the program's name.
+
+The first of those fields is empty.
+"""
 _TICK_NS: Final = 10_000_000
 _KNOWN_MAX: Final = 100_000
 
@@ -34,7 +37,7 @@ class StartTimes:
     def __init__(self, history: FileTimes) -> None:
         self._history = history
         self._known: dict[int, int] = {}
-        """A corrected time must not change, since programs detect reused PIDs by it."""
+        """The corrected start times. They must not change: programs detect PID reuse by them."""
 
     def correct(self, process: Process, thread: int, registers: ptrace.Registers) -> None:
         """Correct the start time in ``/proc/PID/stat`` when a program calls ``fstat`` on it.

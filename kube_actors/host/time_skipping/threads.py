@@ -48,13 +48,13 @@ class _State(Enum):
     """
 
     UNKNOWN = auto()
-    """It has not been seen in a wait since its last stop."""
+    """The thread has not been seen in a blocking call since its last ptrace stop."""
     ASLEEP = auto()
-    """It was seen in its last wait, and is still there unless it has run since."""
+    """The thread was seen in a blocking call, and is still there unless it has run since."""
     INTERRUPTED = auto()
-    """A stop interrupted its last wait, which the kernel restarts with the same deadline."""
+    """A ptrace stop interrupted the call, which the kernel restarts with the same deadline."""
     EXPIRING = auto()
-    """The wait is due, and the tracer has requested the stop that will end it."""
+    """The call's timeout is due, and the tracer has requested the ptrace stop that will end it."""
 
 
 class _JobControl(Enum):
@@ -62,9 +62,9 @@ class _JobControl(Enum):
 
     NONE = auto()
     SIGNALLED = auto()
-    """It runs, but has had a stop signal since it was last seen in a wait."""
+    """The thread runs, but has had a stop signal since it was last seen in a blocking call."""
     PAUSED = auto()
-    """It does not run until SIGCONT, or it has ended."""
+    """The thread does not run until SIGCONT, or it has ended."""
 
 
 _SLEEPS_MAX: Final = {_State.ASLEEP: 1, _State.INTERRUPTED: 2}

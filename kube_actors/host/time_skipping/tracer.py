@@ -32,11 +32,14 @@ _PAUSE_MIN_NS, _PAUSE_MAX_NS = 120_000, 2_000_000
 Looking more often slows them down where two processors share a core.
 """
 _READ_ALL_NS: Final = 8_000_000
-"""While threads work, all are read this often. A wait may end that much later than it should."""
+"""How often the tracer reads the state of all threads while some are busy.
+
+A thread's timeout may therefore fire this much too late.
+"""
 _RELAXATION: Final = 5
-"""On request, the pauses and the period of reading are this many times as long."""
+"""The ``relax`` request makes the tracer's intervals between checks this many times as long."""
 _SLACK_SHARE, _SLACK_MAX_NS = 0.25, 50_000_000
-"""How much later a wait may end, so that one jump serves several."""
+"""How much later a thread's timeout may fire, so that one clock jump serves several timeouts."""
 _ORPHANS_NS: Final = 3 * SECOND
 """The time in which helpers may clean up after the root has been killed."""
 _WAKERS: Final = (signal.SIGCHLD, signal.SIGIO)

@@ -60,7 +60,8 @@ class Wait(NamedTuple):
         result: What the call then returns; None if the call restarts with the time in ``left_at``.
         is_absolute: Whether the program named a point in time, and not a duration.
         left_at: The address at which the kernel reports the time that is left, or 0.
-        unit_ns: The unit of that time's fraction.
+        unit_ns: The nanoseconds in one unit of the sub-second field at ``left_at``: 1 for a
+            ``timespec``, 1000 for a ``timeval``.
         hold: If not empty, why the clock must not jump during the wait.
         lock: The file lock that the thread waits for, if any.
     """

@@ -71,7 +71,7 @@ class Deepening:
 
     Args:
         first: The bounds to begin with.
-        fixed: The fields that stay as they are.
+        fixed: The names of the fields of ``Bounds`` that are never widened.
     """
 
     def __init__(self, first: Bounds, fixed: Collection[str]) -> None:

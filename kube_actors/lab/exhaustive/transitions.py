@@ -67,10 +67,11 @@ class Transitions:
 
     Args:
         driver: Runs the handlers.
-        keeps_disks: False if no node ever restarts, so that its records do not matter.
+        keeps_disks: False if no node ever restarts, so that disk contents can be left out of its
+            state.
 
     Attributes:
-        processes: The states of nodes.
+        processes: The distinct states of single nodes, each with a number.
         inputs: Pairs of a node's ID and an input for it.
     """
 

@@ -51,7 +51,7 @@ _RATES: Final = {
     # The chance that one node is on both sides of a cut.
     "bridge": (0.0, 0.0, 0.5),
 }
-"""Each walk draws one value of each (swarm testing)."""
+"""The possible rates of each kind of event. Each random walk picks one per kind (swarm testing)."""
 
 
 class Message(NamedTuple):

@@ -151,7 +151,7 @@ class _Run(ClusterRun[Sample | Violation]):
         self._probe = MemberProbe(self._masters, self._raft.tick_s) if self._raft else None
         self._network = _RegionalNetwork(seed, point.setup, self._probe)
         self._violations: list[Violation] = []
-        """Those of the default store, which has no monitor."""
+        """The violations seen with the cluster's default store, which has no protocol monitor."""
         self._disks = {master: _Disk() for master in self._masters}
         self._elections = ElectionTimer(point.setup.nodes, point.warmup_s or 1e-9)
         self._attempts: list[Attempt] = []

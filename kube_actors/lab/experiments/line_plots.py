@@ -32,7 +32,7 @@ _AXIS_LABELS: Final = {
 }
 
 Noted = tuple[Estimate, str]
-"""An estimate, and the note on what it lacks."""
+"""An estimate of a metric, and a note on any data that is missing from it."""
 
 
 def axis_label(name: str) -> str:

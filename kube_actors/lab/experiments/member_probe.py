@@ -13,7 +13,10 @@ from kube_actors.store import GetStatus, MemberStatus
 PROBE: Final = "client/member-probe"
 """The probe's address. The network must deliver its messages at once, whatever the faults."""
 _PATIENCE_S: Final = 3600.0
-"""A paused member answers when it resumes, and a dead one fails the call."""
+"""The timeout of a status call. It is long, since a paused member answers when it resumes.
+
+A call to a dead member fails without this timeout.
+"""
 
 
 class MemberProbe:

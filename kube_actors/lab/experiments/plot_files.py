@@ -31,7 +31,7 @@ METADATA: Final[dict[str, dict[str, str | None]]] = {
     "png": {"Creator": "kube-actors"},
     "pdf": {"Creator": "kube-actors"},
 }
-"""By format. In the other formats, nothing tells a plot from another picture."""
+"""The metadata that marks a file as our plot, by format. Other formats cannot be marked."""
 _MARK: Final = re.compile(
     rb"<cc:Agent>\s*<dc:title>kube-actors<|tEXtCreator\0kube-actors|/Creator \(kube-actors\)"
 )

@@ -39,7 +39,10 @@ INIT_S: Final = 30.0
 _POLL_S: Final = 0.002
 _SERVICE_S: Final = 0.002
 _SLOWDOWN: Final = 10
-"""Maelstrom's nodes usually have timeouts of seconds, about this much above the lab's."""
+"""The factor by which fault schedules are stretched for Maelstrom nodes.
+
+Their timeouts are usually seconds, about this many times those of the lab's protocols.
+"""
 
 
 def maelstrom_schedule(seed: int, setup: Setup, faults: Collection[str] = ()) -> Schedule:

@@ -58,9 +58,9 @@ class _History:
     highest_term: int = 0
     highest_since_s: float = 0.0
     longest: int = 0
-    """The greatest length since the node began to append in this term."""
+    """The greatest length of the node's log since the node began to append in this term."""
     announced: tuple[int, int] = (0, 0)
-    """The highest term and that length, as of the last message that may have shown them."""
+    """The values of ``highest_term`` and ``longest`` when a message last may have revealed them."""
     is_recovering: bool = False
     change_index: int = 0
     """The index of a change of the members that this node has proposed, until it commits that."""
@@ -82,7 +82,10 @@ class Abstraction:
         self._histories = {node: _History() for node in simulation.hosts}
         self._committed = 0
         self._shows_proposals = False
-        """False while logs hold only commits; a short one then says nothing of a node's votes."""
+        """True once any node's log has shown an uncommitted entry.
+
+        Until then, a short log says nothing about what a node has voted for.
+        """
         self._is_even = len(simulation.hosts) % 2 == 0
         self._last_committed: Hashable = None
         self.states: dict[State, tuple[int, float]] = {}

@@ -23,7 +23,7 @@ from kube_actors.simulation.protocol import MEMBERSHIP, Packet, message_kind
 
 _HINDERING: Final = ("straggler", "loss", "delay", "disk-slow")
 _NOTABLE: Final = {"elected": 0.8, "truncate": 0.5, "first-commit": 0.3}
-"""The share of policies that react to these changes of a status."""
+"""The probability that a fault policy reacts to each of these changes of a node's status."""
 
 
 class Adversary:

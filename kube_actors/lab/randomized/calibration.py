@@ -147,7 +147,7 @@ class _Probe(Watcher):
         duration_s = self._simulation.now_s + scale_s
         settings = evolve(overrides, clients=setup.clients, duration_s=min(duration_s, 1e6))
         self.schedule = Schedule([Entry(0, settings), *self._faults])
-        """Repeats this run without the probe."""
+        """The fault schedule that repeats this run without the calibration probe."""
 
     @property
     def timer_s(self) -> float:

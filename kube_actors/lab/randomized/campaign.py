@@ -50,7 +50,10 @@ _FIRST_SEEDS: Final = 24
 _ROUND_SEEDS: Final = 2
 _OPENING_SHARE: Final = 0.2
 _VARIANT_WORK: Final = 2.5
-"""The steps that variants take for each step of a seed, if leaders give them states to aim at."""
+"""The steps spent on runs branched from earlier runs, per step of a fresh seed.
+
+It applies only to protocols that elect leaders, which have rare states to aim at.
+"""
 _VARIANTS_PER_SEED_MAX: Final = 24
 _BUSY_STEPS: Final = 200
 _EXCUSED_CUTS_MAX: Final = 3

@@ -27,9 +27,9 @@ __all__ = ["Clients", "Operation"]
 
 BACKOFF_S: Final = 0.01
 _DRAIN_STEP_S: Final = 0.001
-"""Lets time pass during a drain, even if every latency is 0."""
+"""The pause between the final reads that empty a queue, so that time passes at latency 0 too."""
 _REDELIVERIES_MAX: Final = 100
-"""A queue may deliver an element again, but a queue that does so this often never removes it."""
+"""A queue that delivers one element this many times is taken never to remove that element."""
 _PROBES: Final = 20
 _QUIET_S: Final = 0.5
 _Result = TypeVar("_Result")

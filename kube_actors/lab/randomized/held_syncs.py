@@ -19,7 +19,10 @@ from kube_actors.lab.randomized.timeline import Timeline, selector
 _DECISIONS: Final = ("commit", "first-commit", "elected")
 _CRASH_AT_DECISION: Final = 0.7
 _CRASH_AT_END: Final = 0.25
-"""A node may also have told others of the write, which shows only later."""
+"""The probability that a node is crashed at the end of a delayed disk sync.
+
+The node may have told others of the unsynced write, which shows only later.
+"""
 
 
 class SyncHolder(Rotator):

@@ -11,7 +11,10 @@ from kube_actors.lab.randomized.simulator import Simulation
 from kube_actors.lab.randomized.timeline import Timeline, selector
 
 CHANCE_MAX: Final = 0.8
-"""Even the rarest step is sometimes left alone, or nothing could follow from it."""
+"""The highest probability that a node's step moves the partition.
+
+It is below 1, or a run could never show what follows the rarest steps undisturbed.
+"""
 
 
 class Rotator:

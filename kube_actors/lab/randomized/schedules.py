@@ -19,7 +19,10 @@ GENERATED: Final = (
 """The default faults of ``random_schedule``. It generates ``disk-loss`` only on request."""
 
 _SPEED_UP: Final = 100
-"""The generator's faults suit a cluster, whose timeouts are about this much longer."""
+"""The factor by which generated faults are sped up.
+
+The generator's faults suit a Kubernetes cluster, whose timeouts are about this much longer.
+"""
 _FAULTY_SHARE: Final = 0.75
 
 

@@ -49,7 +49,10 @@ from kube_actors.simulation.protocol import (
 )
 
 ATTEMPTS_PER_NODE: Final = 20
-"""So many requests fail by chance once in 10^9 runs, if only one node can serve them."""
+"""How many requests per node must fail before a run counts as making no progress.
+
+If only one node can serve requests, that many fail by chance once in 10^9 runs.
+"""
 
 
 @frozen

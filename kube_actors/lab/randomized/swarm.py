@@ -33,20 +33,29 @@ GROUPS: Final[Mapping[str, Mapping[str, float]]] = {
 PERMANENT: Final = ("destroy", "corrupt-log", "corrupt-write", "misdirected-write")
 """The faults that take a node out for good. A seed aims them all at one node."""
 _ONLY_SCHEDULED: Final = ("residual-delay", "residual-latency", "operations", "setup")
-"""Never generated. Other faults outside ``GROUPS`` must be named, as few protocols take them."""
+"""The faults that are never generated, and come only from an explicit schedule.
+
+Other faults outside ``GROUPS`` are generated only if named, as few protocols tolerate them.
+"""
 SIZES: Final = ("nodes", "clients", "keys", "duration_s")
 
 _WEIGHTS: Final = {name: weight for group in GROUPS.values() for name, weight in group.items()}
 _ROTATION_SHARE: Final = 0.7
-"""Most seeds move a minority, which finds the most bugs for its cost."""
+"""The share of seeds that cut off one minority after another, which finds most bugs per cost."""
 _REORDERED_EVERY: Final = 7
-"""Without a leader, concurrent requests race without any cut. One seed in so many tests that."""
+"""For a leaderless protocol, one seed in this many only reorders messages.
+
+Without a leader, concurrent requests race even if there is no partition.
+"""
 _HELD_SYNCS_EVERY: Final = 6
 _SLOW_DISKS_SHARE: Final = 0.2
-"""The moving minorities in which a sync takes longer than a round trip."""
+"""The share of runs with a moving partition in which a disk sync outlasts a round trip."""
 _REPLAY_SHARE: Final = 0.3
 _ELECTIONS_SHARE: Final = 0.4
-"""Of the other seeds, these keep replacing the leader: a wrong clock alone breaks no lease."""
+"""The share of runs with recurring faults that also keep partitioning the leader away.
+
+A wrong clock breaks a lease only if the leader is replaced.
+"""
 _LASTING_CUT_SHARE: Final = 0.25
 _FAULTY_SHARE: Final = 0.9
 _RECOVERY_TIMEOUTS: Final = 100

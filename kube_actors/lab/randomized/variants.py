@@ -14,9 +14,12 @@ from kube_actors.lab.randomized.timeline import CONTROLLED, is_postponement, tim
 from kube_actors.simulation.protocol import MEMBERSHIP
 
 _TIMEOUTS: Final = (2, 3, 5)
-"""The lengths of a variant's own faulty phase."""
+"""How long a run branched from an earlier run injects new faults, in the protocol's timeouts."""
 _DEAF_SHARE: Final = 0.25
-"""The variants in which a node hears nothing at the branch, so the same has one witness fewer."""
+"""The share of branched runs in which one node loses its messages around the branch point.
+
+The events of the earlier run then have one witness fewer.
+"""
 
 
 @frozen

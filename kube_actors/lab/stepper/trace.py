@@ -19,7 +19,7 @@ from kube_actors.serialization import (
 )
 
 VERSION: Final = 2
-"""In version 1, a message from a node to itself survives a crash of the node."""
+"""The version of the trace format. In version 1, a node's message to itself survives its crash."""
 _CONVERTER: Final = StrictConverter(camel=True, omit_defaults=True)
 
 

@@ -12,7 +12,10 @@ from kube_actors.api import Object
 from kube_actors.apiserver.auth import YEAR_S, KeyPair, create_authority, issue_server
 
 _VALID = {"now_s": 30 * YEAR_S, "valid_s": 100 * YEAR_S}
-"""From 2000 to 2100, which covers the machine's clock and that of every seed."""
+"""The validity of the webhook certificates: 2000 to 2100.
+
+This covers the machine's clock and the simulated clock of every seed.
+"""
 
 
 @frozen

@@ -30,7 +30,7 @@ _TOOL_IMAGE = re.compile(
 _IDLE_COMMAND = re.compile(r"\bsleep (inf|\d{4})|\btail .*-[fF]|\bwhile (true|:)|^\S*\b(ba)?sh$")
 _DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 _CERTIFICATE_DIRECTORY = "/tmp/k8s-webhook-server/serving-certs"
-"""The default of controller-runtime."""
+"""The directory in which controller-runtime looks for webhook certificates by default."""
 
 
 @frozen
@@ -40,11 +40,11 @@ class Deployment:
     Attributes:
         objects: What is applied before the operator starts. Its own workload has no replicas.
         namespace: The operator's namespace, and the default for objects without a namespace.
-        pod: The pod that the operator stands in for, with its container alone; None if the
+        pod: The pod whose place the operator takes, with only the operator's container; None if the
             manifests have no workload.
         files: Contents, by absolute path, that the pod gets from outside its manifests.
         notes: The differences from a real installation.
-        no_args: Whether the container's arguments are kept from the operator.
+        no_args: If True, the container's arguments are not passed to the operator.
         host_network: Whether a ``Command`` shares this machine's network.
         origin: The arguments of ``read_deployment`` that made this object.
         whole_pod: ``pod`` with all its containers, of which the operator's is the first.

@@ -87,8 +87,8 @@ class Candidates:
     nothing.
 
     Args:
-        given: The values of the user's options, by their names without dashes.
-        read: Replaces ``read_deployment``, to share its results.
+        given: The values of the user's command-line options, by their names without dashes.
+        read: A function to call in place of ``read_deployment``, so that callers can share a cache.
     """
 
     def __init__(

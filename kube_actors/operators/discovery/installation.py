@@ -17,7 +17,10 @@ CRD = "CustomResourceDefinition"
 _TRIES_MAX, _WORKLOADS_MAX = 8, 30
 _OPERATOR = re.compile("operator|controller|manager")
 _PART = re.compile("crds?|rbac|samples|scorecard|prometheus|certmanager|webhook|manager")
-"""Kustomizations that are only a part of an installation. Rendering large CRDs takes long."""
+"""Matches kustomization directories that hold only a part of an operator's manifests.
+
+They are skipped, since rendering large CRDs takes long.
+"""
 _SUPPORTING = rf"{CRD}|Namespace|ServiceAccount|(Cluster)?Role(Binding)?|ConfigMap|Secret|Service"
 _CRD_SWITCH = re.compile(r"(install|create)crds?|crds?\.(install|create|enabled)", re.IGNORECASE)
 Reader = Callable[[Sequence[Choice]], Deployment]

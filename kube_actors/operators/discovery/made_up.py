@@ -11,7 +11,11 @@ from kube_actors.operators.record import name_ends_with
 from kube_actors.operators.scenarios import required_of
 
 NAME = "sample"
-"""Too short for the check that no value of a Secret is logged, which would find it everywhere."""
+"""The name used in generated objects.
+
+It is too short for the check that no Secret value is logged, which would otherwise find it all over
+the log.
+"""
 
 _DATE = {"required": ["day"], "properties": {"day": {"type": "string", "format": "date"}}}
 _YEAR, _PAST_YEAR = required_of(_DATE)["day"][:4], "2020"

@@ -75,7 +75,7 @@ class Observation:
     watches: Sequence[Watch]
     namespace: str
     polls: bool = False
-    """True if it only lists, and waiting costs little."""
+    """True if the operator only lists and never watches, and waiting for its polls costs little."""
 
     def kind_of(self, obj: Object) -> Served | None:
         """Return the kind of an object, if the API serves that kind."""
@@ -110,14 +110,14 @@ class Grade(IntEnum):
     REJECTED = 0
     IDLE = 1
     FAILS = 2
-    """It only reports an error."""
+    """The operator only reports an error."""
     UNFINISHED = 3
-    """It reports an error or needs a server, but writes something that runs can compare."""
+    """The operator reports an error or needs a server, but writes objects that runs can compare."""
     FAULTY = 4
-    """It crashes, spins or lacks a permission, which the test reports as a finding."""
+    """The operator crashes, spins or lacks a permission, which the test reports as a finding."""
     STATUS = 5
     STUCK = 6
-    """It does real work, but cannot finish."""
+    """The operator does real work, but cannot finish."""
     WORKS = 7
 
 

@@ -43,7 +43,10 @@ _NOT_A_SETTING = re.compile(
     r"|DEBUG|INFO|WARN(ING)?|ERROR|CRITICAL|FATAL|GET|POST|PUT|PATCH|DELETED?|ADDED|MODIFIED"
 )
 _REQUIRED_SETTING = re.compile(r"(?m)^(\w+)\n +[Ff]ield required|required key (\w+) missing")
-"""The errors of pydantic and envconfig, whose variables the source does not spell out."""
+"""Matches the errors of pydantic and envconfig about a missing environment variable.
+
+The operator's source does not spell out the names of such variables.
+"""
 _NO_KEY = re.compile(
     r"""KeyError: '([\w.-]+)'|\bkey \\*["']?([\w.-]+)\\*["']? (?:not found|is missing)"""
 )
@@ -53,7 +56,10 @@ _SUBCOMMANDS = ("run", "start", "controller", "operator", "manager", "serve", "s
 _COMMAND_LIST = re.compile(r"(?im)^(?:available )?commands:\n((?:[ \t]+.*\n)+)")
 _REQUIRED_FLAGS = re.compile(r"(?:required flag\(s\)|arguments are required:|Missing option)(.*)")
 _UNRESOLVED = re.compile(r"Unresolved resources cannot be served.*")
-"""kopf asks for no resource that the API does not list, and logs its selectors instead."""
+"""Matches kopf's log line about resources that the API does not serve.
+
+kopf sends no request for such a resource, and logs its selectors instead.
+"""
 _BAD_FLAG = re.compile(r"(?i)no such option|unrecognized arguments|flag provided but|unknown flag")
 _NO_DEPENDENCY = re.compile(
     r"(?:ModuleNotFoundError|python[\d.]*): No module named '?(\w+)"

@@ -32,12 +32,12 @@ from kube_actors.operators.report import describe_start_cause, describe_start_fa
 
 _RUNS_MAX, _REPAIRS_MAX, _STARTED_MAX = 24, 8, 3
 _FAILURES_MAX = 2
-"""The installations under which one program may fail to start, before it is tried without any."""
+"""After this many failed starts, a program is tried only without the operator's manifests."""
 _INPUTS_MAX, _REJECTED_MAX = 16, 24
 _ALTERNATIVES_MAX = 3
-"""The further inputs that are tried once the operator has done some work."""
+"""How many more sample inputs are tried once the operator has done some work."""
 _TIME_MIN_S = 60.0
-"""A shorter ``--time`` would often end before the operator is found."""
+"""The least time for finding the operator; a shorter ``--time`` would often not suffice."""
 _LINE_MAX = 300
 _OF_KOPF = ("customresourcedefinitions", "namespaces")
 _OF_PYTHON = ("python", "interpreter", "workdir")
@@ -75,7 +75,7 @@ class Selection:
         candidates: The ranked candidates, with the user's options.
         make_test: Builds the operator, and returns the test with these further options. It raises
             ValueError if the options cannot be used.
-        show: Gets a line for each attempt.
+        show: Called with a line of text about each attempt.
         clock: Returns the time in seconds.
     """
 
@@ -96,7 +96,7 @@ class Selection:
         self._lacking: tuple[str, _Result] | None = None
         """A missing dependency, with the result that shows it."""
         self._defective: _InputSearch | None = None
-        """The search that has shown an error of an installation."""
+        """The search for sample inputs that has revealed an error in the operator's manifests."""
 
     def choose(self) -> list[Choice]:
         """Return options with which the operator works, or starts if it needs no input.
@@ -312,7 +312,7 @@ class _InputSearch:
     """Chooses the inputs (sample objects) to apply while one way to run the operator is tried.
 
     Attributes:
-        repairs: The options to add before further inputs are tried.
+        repairs: The command-line options to add before further inputs are tried.
         is_finished: False while inputs are left, as when an input has ended a trial early.
         defects: The errors in the operator's manifests, which must not be worked around.
         is_denied: True once an input needs a permission that the roles lack. That input is kept.

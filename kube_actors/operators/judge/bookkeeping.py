@@ -66,8 +66,8 @@ class _Handled:
     kopf stores a result along with its own record of the handling, or in its very next write.
 
     Attributes:
-        handlings: The handled changes of each object.
-        causes: For each write of a field, its handling; None if the write was not part of one.
+        handlings: For each object, the changes to it that kopf handled.
+        causes: For each write of a status field, the handled change that caused the write, or None.
         resumed: The fields that first appeared because a restarted operator took over an object.
     """
 

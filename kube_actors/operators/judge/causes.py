@@ -42,7 +42,7 @@ _SITUATIONS = {
     "api-cut-watch": "a broken watch",
 }
 _UNACKNOWLEDGED = ("crash-after", "api-lose-answer")
-"""After either, a write has happened and the operator does not know it."""
+"""The faults after which a write has taken effect without the operator knowing it."""
 _SAME_EFFECT = (
     {"api-expire-watch", "kill:operator"},  # Events are missed.
     {"api-expire-watch", "api-hold-event", "api-delay"},  # The view is stale for a while.

@@ -45,7 +45,7 @@ from kube_actors.operators.record import (
 )
 
 _IDENTITY = re.compile(r"\.metadata\.(uid|creationTimestamp|ownerReferences\[\d+\]\.uid)$")
-"""These differ in every object of every run, and no operator can choose them."""
+"""Matches the UIDs and creation times, which differ in every run whatever the operator does."""
 _BACK_OFF = 2.1
 
 
@@ -68,10 +68,11 @@ class Mask:
             do not vary, so they are compared.
         copies: The fields that share a generated value. The value is masked, but the fields must
             agree.
-        lists: How the histories outside a status vary without faults.
+        lists: How the history lists (lists that only grow) outside ``status`` vary without faults.
         reported: Fields, in the form of ``learned``, that are wrong without any fault, or that
             depend on how the spec was reached. No fault is blamed for these fields.
-        varying_lines: The constant parts of the ``learned`` texts that have any.
+        varying_lines: For each text field in ``learned``, the parts of its text that stay constant,
+            if any.
     """
 
     ignored: tuple[str, ...] = ()

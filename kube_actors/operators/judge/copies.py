@@ -34,7 +34,7 @@ Copies = frozenset[tuple[Field, ...]]
 """The groups of fields, by alias and path, that hold one generated value."""
 
 _LENGTH_MIN = 8
-"""Shorter values may be equal by chance."""
+"""The least length of a value that counts as a copy; shorter values may be equal by chance."""
 _NTH_WORD = " word "
 """Joins a field's path and the index of a word in that field."""
 _DIGITS = re.compile(r"\d+")

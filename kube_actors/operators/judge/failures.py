@@ -53,7 +53,7 @@ class Failure:
         invariant: The name of the violated invariant.
         faults: The smallest set of faults that causes the failure.
         record: A run with only these faults.
-        run: The number of runs with faults up to the first failing run.
+        run: How many runs with faults were made up to the first run that failed.
         replay: The options or the command that repeat that run.
         repeats: Whether a second run violated the same invariant.
         differences: How the final state differs from the expected one, with metadata last.

@@ -58,7 +58,7 @@ They count only towards a warning, and only in a run that cannot count connectio
 """
 _LINE_MAX = 160
 _BURST_S = 0.5
-"""Failures that are closer together belong to one attempt."""
+"""Logged failures that are less than this far apart count as one attempt of the operator."""
 
 
 class Sign(Enum):
@@ -86,7 +86,7 @@ class Unmet(NamedTuple):
     """One piece of evidence that the operator has not finished its work.
 
     Attributes:
-        key: The object that shows the sign, if any.
+        key: The object that shows the unfinished work, if any.
         subject: The handler, condition, phase, request or server.
         message: What the operator or the cluster says about the subject, or a request's status
             code.

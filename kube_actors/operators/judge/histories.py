@@ -17,7 +17,7 @@ from kube_actors.operators.record import Record, fields_of, has_time, is_custom
 
 _LOG_LINE = re.compile(r"\d\d:\d\d:\d\d\S* .*[a-z]{3}")
 _LEADING_TIME = re.compile(r"(\w+=)?([^a-z]|(?<=[A-Z])[a-z]{2}\b)*\d\d:\d\d:\d\d")
-"""Only a date, a level or a key such as ``time=`` comes before it."""
+"""Matches a line that starts with a time of day, after at most a date, level or ``time=`` key."""
 
 
 class History(NamedTuple):
@@ -40,7 +40,7 @@ class History(NamedTuple):
 
 
 Histories = Mapping[tuple[str, str], History]
-"""By resource and field path."""
+"""The list fields that only grow at one end, by resource and field path."""
 
 
 class _Version(NamedTuple):

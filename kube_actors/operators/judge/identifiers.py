@@ -38,7 +38,10 @@ _KINDS: Final[Mapping[Flaw | IncidentType, str]] = {
     Flaw.ONLY_RESTART_REPAIRS: "only a restart of the operator repairs its {s.key.resource}",
     Flaw.NEVER_REPAIRED: "not even a restart repairs its objects, which may be intended",
 }
-"""The signature of any other kind is its subject."""
+"""Templates for the signature that identifies a symptom, by the symptom's kind.
+
+For a kind that is not listed, the signature is the symptom's ``subject``.
+"""
 _SIGNS: Final = {
     Sign.FAILING_HANDLER: "{0} has a handler that is still failing, {1}: {2}",
     Sign.UNSCHEDULABLE: "{0} is unschedulable: {2}",
@@ -71,7 +74,7 @@ _DOUBTS: Final = {
 _RACE: Final = "; another fault-free schedule passed, so this is a race"
 _GOALS_MAX, _MESSAGE_MAX = 3, 160
 _PARTICULARS: Final = re.compile(r"/\S+|\w*\d\w*")
-"""Names and numbers, which vary between runs with one cause."""
+"""Matches the names and numbers in a message, which vary between runs that fail from one cause."""
 
 
 def signature(symptom: Symptom) -> str:

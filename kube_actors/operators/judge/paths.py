@@ -38,7 +38,10 @@ from kube_actors.operators.record import (
 ORACLE = "path-independence"
 _HISTORY = ("controllerrevisions", "replicasets")
 _LASTING = ("jobs", "persistentvolumeclaims")
-"""A Job runs once, and a volume outlives its pod and cannot shrink."""
+"""Resources that may keep traces of an earlier spec by design.
+
+A Job runs once, and a volume outlives its pod and cannot shrink.
+"""
 _HEALTH = re.compile(r"^\.status\.(conditions\[\w+\]\.status|readyReplicas)$")
 
 

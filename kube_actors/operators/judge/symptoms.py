@@ -65,7 +65,7 @@ class Symptom:
         count: A number of requests or exits, or the seconds of a wait.
         names: The finalizers, resources or servers, or a field's value in each run.
         check: The index of the user's check that failed.
-        is_race: Whether another fault-free schedule has passed.
+        is_race: Whether the test passed with another fault-free ordering of requests.
     """
 
     invariant: str

@@ -33,13 +33,16 @@ from kube_actors.operators.record import (
 )
 
 RULES = (ISSUED, IGNORED, BOOKKEEPING, HISTORY, LAPSED, OPAQUE_FILE, REPORTED, VARIES)
-"""The exemptions that apply to a field, in the order in which they get the credit for it."""
+"""The reasons to ignore a field when runs are compared; the first that applies is reported."""
 _UNORDERED = re.compile(r"^\.status\.|^\.metadata\.(finalizers|ownerReferences)$")
 _UNSORTABLE = re.compile(r"\d+(\.\d+){3}|(?<![\w-])\d+\b")
-"""Addresses and revisions differ between runs, so they must not decide the order of a list."""
+"""Matches addresses and revisions, which differ between runs and so must not affect sorting."""
 _KOPF_RETRIES = re.compile(r'(?<="retries":)\d+(?=,"success":)')
 _COPIED_TYPE = re.compile(r'(?<=^\{)"kind":"\w+","apiVersion":"[^"]+",(?="metadata":\{.*"uid":)')
-"""client-go keeps the type of an object from a list, and clears that of one from a watch."""
+"""Matches the ``kind`` and ``apiVersion`` of an object embedded as JSON, which are ignored.
+
+client-go keeps them in an object from a list, and clears them in an object from a watch.
+"""
 _AUTHORITIES = ("kube-root-ca.crt", "extension-apiserver-authentication")
 _ALIASED_MIN = 5
 """A shorter generated name is not replaced inside values, where it may occur by chance."""

@@ -68,7 +68,7 @@ _ORDER = (
     "api-status:500 api-hold-event api-lose-answer kill:master api-delay time-travel"
 )
 _RANK = {name: rank for rank, name in enumerate(_ORDER.split())}
-"""The order in which points are numbered. Changing it invalidates saved replay commands."""
+"""Each fault's rank when injection points are numbered. Saved replay commands depend on it."""
 _FAULTS_PER_RUN_MAX = 4
 _AFTER_LAST_CHANGE_S = 2.0
 _FIELDS = {"step": int, "verb": str, "resource": str, "nth": int, "span": int, "name": str}

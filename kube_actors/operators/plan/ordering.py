@@ -40,16 +40,19 @@ _MEASURED: Mapping[str, Mapping[str, tuple[int, int]]] = {
 }
 """The failed runs and all runs, by fault and verb, in ``benchmarks.simulation.operator_yield``."""
 _POOLED_RUNS = 10
-"""A verb has few runs, so its fault's overall yield is mixed in with this weight."""
+"""The weight, in runs, of a fault's overall failure rate in its estimated rate for one verb.
+
+The overall rate is mixed in because each verb has few measured runs.
+"""
 _VERBS = {"patch": "update", "POST": "create", "PUT": "update", "PATCH": "update", "GET": "get"}
-"""Verbs that count as another; those in capitals are calls to stand-ins."""
+"""Maps a verb to the verb that it counts as. Capitals are HTTP calls to mocked servers."""
 _YIELD_MIN = 0.03
 _PRIOR_RUNS = 4
-"""The measured yield weighs as much as this many runs of the operator under test."""
+"""A fault's failure rate in the benchmark weighs as much as this many runs of the operator."""
 _PATTERN_WEIGHT = 4.0
-"""The factor for a site that fits a known pattern of bugs."""
+"""The factor on the priority of an injection point that fits a known pattern of bugs."""
 _NOVELTY = 0.1
-"""The worth of new behaviour, where that of a finding is 1."""
+"""The reward for a run that shows new behaviour of the operator; a finding earns 1."""
 Faults = tuple[InjectionPoint, ...]
 
 

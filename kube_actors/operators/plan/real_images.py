@@ -12,7 +12,10 @@ from kube_actors.operators.runners import Operator
 VARYING_FIELDS: Final = tuple(
     f"pods.status.*ontainerStatuses*.{name}" for name in ("restartCount", "lastState.*")
 )
-"""How often a real container exits before what it needs is up depends on the timing alone."""
+"""The container status fields that vary between runs with real pods.
+
+Timing alone decides how often a container exits before its dependencies are up.
+"""
 NO_SCHEDULER: Final = "kube-actors-operator"
 
 

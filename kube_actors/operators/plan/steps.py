@@ -18,7 +18,7 @@ from kube_actors.serialization import Document, InputError, parse_duration, read
 SCENARIO_FORMAT = 2
 _FIELDS = {1: ("format", "steps"), 2: ("format", "date", "steps")}
 _YEARS = range(2000, 2100)
-"""The certificates of a test are valid in these."""
+"""The years that a step's date may be in; a test's certificates are valid only in these years."""
 _DELETE = re.compile(r"delete (\S+/\S+)(?: -n (\S+))?")
 _WAIT_FOR = re.compile(
     r"wait (\S+/\S+|\S+\]) (?!-n )(?:--for[= ])?(?:condition=)?(.+?)(?: -n (\S+))?"

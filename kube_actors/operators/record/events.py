@@ -131,7 +131,7 @@ class NamespacesDenied(Remark):
 
     reason: str
     lacks_network: bool = False
-    """It was to get a network of its own."""
+    """True if the operator was meant to get its own network namespace, and shares the host's."""
     who: str = field(default="note", init=False)
     text: str = field(init=False)
 

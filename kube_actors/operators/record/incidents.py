@@ -56,7 +56,7 @@ class Incident:
 
     Attributes:
         subject: The request, step or kind, or the message of an error or of a user's check.
-        count: How often the request came.
+        count: How often the operator repeated the request in ``subject``.
         check: The index of the user's check that failed.
         stuck: An object that the user has deleted, and that is still terminating.
         names: The finalizers of ``stuck``, or the resources that the steps changed.

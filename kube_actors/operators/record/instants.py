@@ -7,9 +7,15 @@ from datetime import datetime
 from kube_actors.operators.record.events import State
 
 UNIX_TIME = r"\b1[7-9]\d{8}(?:(?:\d{3}){1,3}|\.\d+)?\b"
-"""In seconds, or in milli-, micro- or nanoseconds. It may as well be a number of bytes."""
+"""Matches a Unix time in seconds, or in milli-, micro- or nanoseconds.
+
+A match may also be some other large number, such as a size in bytes.
+"""
 NEAR_S = 41 * 3600
-"""Far more than a run lasts, and no usual lifetime, so that no expiry date lies at the border."""
+"""A timestamp within this distance of a run's clock counts as generated during the run.
+
+This is far longer than a run, and is no usual lifetime, so no expiry date lies at the border.
+"""
 
 _UNIX_TIME = re.compile(UNIX_TIME)
 _CIVIL_TIME = re.compile(

@@ -22,7 +22,7 @@ _MESSAGE_KEYS = ("msg", "message", "event")
 _ERROR_KEYS = ("error", "err", "exception", "exc_info")
 _OMITTED_KEYS = ("ts", "time", "timestamp", "@timestamp", "asctime", "stacktrace", "errorVerbose")
 _ERROR_LEVELS = ("ERROR", "FATAL", "CRITICAL", "PANIC", "DPANIC", "50", "60")
-"""The numbers are those of pino and bunyan."""
+"""The log levels that mean an error. The numeric levels are those of pino and bunyan."""
 _HTTP_STATUS = re.compile(r"\b[45]\d\d\b")
 _VARIABLE = re.compile(r"\b[\w-]*\d[\w-]*")
 

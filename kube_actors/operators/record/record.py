@@ -37,16 +37,19 @@ INVARIANTS: Mapping[str, str] = {
     "internal-error": "kube_actors itself works; this is not your operator's bug, please report it",
 }
 WARNINGS = ("idempotent", "no-leak", "goal", "current-image")
-"""The invariants whose violation leaves a final state to compare, and may be on purpose."""
+"""The invariants whose violation is only a warning.
+
+Such a violation may be intended, and still leaves a final state to compare between runs.
+"""
 SAFETY = ("always", "no-loss", "no-secret-logged", "internal-error")
-"""The invariants whose violation no longer wait can undo."""
+"""The safety invariants: waiting longer cannot undo their violation."""
 NOISE = ("events", "leases")
-"""Resources that are written though nothing happens."""
+"""Resources that are written even while the cluster is idle."""
 VOLUME_FILES, STAND_IN = "volume-files", "stand-in"
 OUTSIDE_API = (VOLUME_FILES, STAND_IN)
-"""The resources under which a run's state holds the operator's files and stand-ins' variables."""
+"""The pseudo-resources for the operator's files and mocked servers' variables in a run's state."""
 EMPTY_FILE, LOG_FILE = "(empty)", "(log)"
-"""The content of such files in a run's state."""
+"""The placeholders that a run's state holds for the content of an empty file and of a log file."""
 
 TIME = (
     r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+|,\d{3}\b)?(?:Z|[+-]\d\d:?\d\d)?"
@@ -180,8 +183,8 @@ class Timing:
     Attributes:
         settle_s: The time in which the operator must converge.
         linger_s: The time in which a late write or a retry is expected.
-        learned: Whether the fields below were measured. If not, the run waits ``linger_s`` after
-            each step.
+        learned: Whether ``steps_s`` and the later fields were measured in an earlier run. If not,
+            the run waits ``linger_s`` after each step.
         steps_s: The minimum time to wait after each step; index 0 is the operator's start.
         polls_s: The poll period of each resource that the operator reads but does not watch.
         lease_s: The duration of the operator's leader election Lease.
@@ -203,7 +206,8 @@ class Facts(NamedTuple):
     """The structured details of a violation that a caller adds with ``Record.violate``.
 
     Attributes:
-        detail: The end of the text, if that varies between runs with one cause.
+        detail: The end of the violation's message, if that varies between runs that fail from one
+            cause.
         stuck: The object whose deletion does not finish.
         check: The index of the user's check that failed.
         logged: The secret that is in the output, and then other secrets in the same lines.
@@ -260,7 +264,8 @@ class Record:
         remaining: The operator's objects that are left once the user's are deleted.
         logged_names: The values of Secrets in the output that are public, such as a host.
         supplied: The objects that the setup and the steps applied.
-        has_coarse_jumps: Whether waits may have ended seconds late, so that the run proves nothing.
+        has_coarse_jumps: Whether long clock jumps may have made the operator's timers fire seconds
+            late, so that the run proves nothing.
         images: The IDs of the real images that its pods ran, by name; None if pods are simulated.
         image_doubts: Why Docker or Podman may have a newer build of an image, by name.
         pod_refusals: The times at which the operator failed to connect to a real pod or Service.

@@ -10,15 +10,21 @@ from typing import TypeVar
 
 _T = TypeVar("_T")
 _WORD = re.compile(r"[A-Za-z0-9]+")
-"""No kind of quoting changes these characters."""
+"""Matches letters and digits, which no kind of quoting changes."""
 _PIECE = re.compile(r"([A-Za-z0-9]+)|(\\+)|(.)", re.DOTALL)
 _CONTROLS = dict(zip("\a\b\f\n\r\t\v", "abfnrtv", strict=True))
 _BACKSLASHES_MAX = 8
-"""Each level of quoting doubles them, as when a line of JSON holds the repr of other JSON."""
+"""The most backslashes that one backslash may have become in a log.
+
+Each level of quoting doubles them, as when a line of JSON holds the repr of other JSON.
+"""
 _ESCAPE = rf"\\{{1,{_BACKSLASHES_MAX}}}"
 _URL_SAFE = str.maketrans("+/", "-_")
 _LONG, _SHORT_MIN, _WRAPPED_MIN = 8, 6, 16
-"""A value that is not long may be in a text by chance, and one that is wrapped even more so."""
+"""Length thresholds for finding a secret value in a text.
+
+A short value may occur by chance, even more so if the match may span wrapped lines.
+"""
 _MIXED = re.compile(r"(?=.*[A-Za-z])(?=.*[^A-Za-z_./:-])\S+")
 _SETTING = re.compile(
     r"(v|tlsv?|http/)?[\d.]+([a-z]{1,2})?|(\d+[hms])+|(sha|aes|rsa|base|utf|latin)-?\d+(mb\d)?"
@@ -27,7 +33,7 @@ _SETTING = re.compile(
 )
 """Versions, quantities, and the names of algorithms and encodings."""
 _WORD_START = r"(?:(?<![\w-])|(?<=\\[nt])|(?<=\dm))"
-"""An escaped line break or a color may come before a word."""
+"""Matches the start of a word, also right after an escaped line break or an ANSI color code."""
 _LAYOUT = re.compile(r"""(?:\\[nrt]|[\s\\'"])+""")
 """The characters that wrapping and indenting add, with YAML's quotes and escapes."""
 _LINE_BREAK = re.compile(r"\n|\\n")

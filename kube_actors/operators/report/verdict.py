@@ -75,16 +75,19 @@ class Verdict:
         lines: The lines of the operator's file that never ran, if coverage.py counts them.
         warnings: What may be a bug or may be intended, and does not fail the test.
         results: The outcome of each run with faults.
-        slow: The seconds to the recovery in each run that needed the longer wait.
+        slow: For each run that recovered only when repeated with a longer wait, the seconds to its
+            recovery.
         notes: Remarks on how the runs were made.
-        fault_free_runs: The number of schedules that were tried without faults.
+        fault_free_runs: The number of request orderings that were tried without faults.
         test: The test that was run.
         accepted: The findings that the user has accepted, which are not among ``findings``.
         exempted: The observations that are not findings, with the reasons. See ``exemptions``.
         gap: Why the search does not pass even without findings.
         matched_patterns: The patterns of ``ignore`` that matched something in one of the runs.
-        comparisons: How many scenarios made each comparison that the search has scenarios for.
-        unmeasured: The scenarios that could not be compared with direct creation.
+        comparisons: By the name of a check, such as drift repair, how many generated scenarios made
+            that check.
+        unmeasured: The update scenarios that could not be compared with a run that creates the
+            final objects directly.
         is_exhaustive: Whether the search has no scenario or injection point left to try.
     """
 

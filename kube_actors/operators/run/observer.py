@@ -41,7 +41,7 @@ from kube_actors.store.messages import KeyValue, Watch
 _WRITES_MAX, _READS_MAX = 100, 1000
 """The repetitions of one request within a window that count as a hot loop, and end the run."""
 _SECRET_MIN = 4
-"""The base64 of a shorter value may be in a log by chance."""
+"""The shortest Secret value that is looked for in logs; shorter base64 may occur by chance."""
 _RECONNECT_S = 0.1
 _NO_REVISION = -1
 

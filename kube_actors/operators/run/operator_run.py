@@ -59,11 +59,17 @@ from kube_actors.operators.stand_ins import Script, StandIns
 from kube_actors.simulation import determinism
 
 _SINGLE_MASTER = Timings(store_tick_s=0.5)
-"""A single member needs no heartbeats, and its ticks would be most of the cost of waiting."""
+"""The timings for a cluster with one master, whose store ticks rarely.
+
+A single store member needs no heartbeats, and its ticks would be most of the cost of waiting.
+"""
 _SINGLE_MASTER_VIRTUAL = evolve(
     _SINGLE_MASTER, lease_duration_s=30.0, renew_deadline_s=20.0, retry_period_s=10.0
 )
-"""Nothing competes for its Leases either, so it reacquires them at once after a restart."""
+"""The timings for one master on virtual time, with long leader election Leases.
+
+No other master competes for the Leases, so it reacquires them at once after a restart.
+"""
 _SAME_DATE_S = 3600.0
 _DELAYS: tuple[ApiFault, ...] = ("delay", "hold-event")
 _LATENCIES = ((0.05, 0.15), (0.15, 0.0), (0.03, 0.0), (0.0, 0.15))

@@ -66,7 +66,7 @@ class RealPods:
         self._is_reordered = is_reordered
         self._images = record.images = dict[str, str]()
         self._deadlines_s: dict[tuple[str, str], float] = {}
-        """The end of the wait for each open question, on a clock that stands during pulls."""
+        """The deadline of each pending pod change, on a clock that stops during image pulls."""
         self._is_pulling = False
 
     async def admit(self, tasks: TaskGroup, namespace: str) -> RealNetwork:

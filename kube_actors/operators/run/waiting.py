@@ -29,7 +29,7 @@ from kube_actors.operators.run.user import User
 _FIRST_POLL_S = 65.0
 """Before a poll period is known, the next poll is awaited at least this long."""
 _LEADER_LEASE_MAX_S = 300.0
-"""A longer lease locks something else, such as a node under maintenance."""
+"""The longest Lease that counts as leader election. Longer ones lock, say, a node under repair."""
 _POLLS_MAX = 10
 
 START_S = 120.0
@@ -37,16 +37,19 @@ START_S = 120.0
 _PODS_MAX_S = 600.0
 """The longest wait for real pods in one go, since an operator may replace them for ever."""
 _RECHECK_S = 10.0
-"""On skipped time, where each look costs a jump, the longest pause while no object changes."""
+"""The longest pause between checks of a wait's condition while no object changes.
+
+It applies when idle time is skipped, where each check costs a clock jump.
+"""
 
 
 class PendingWork:
     """Infers from a run's requests whether a silent operator awaits a lease, a retry or a poll.
 
     Args:
-        timing: The run's timing.
+        timing: How long the run waits for the operator.
         pace: Cluster seconds per second of the operator. All times here are cluster time.
-        matters: Says which changes a poller has to see.
+        matters: Returns whether an operator that polls must see a given change of an object.
         lease_duration: Returns the seconds for which a Lease is valid.
     """
 
@@ -187,7 +190,7 @@ class Waiter:
         self._moments_seen = 0
         self.awaits_polls = True
         self.stride_s = 0.0
-        """The shortest jump while a silent operator awaits a lease, a retry or the deadline."""
+        """The shortest clock jump while a silent operator awaits a lease, retry or deadline."""
 
     async def sleep(self, seconds: float) -> None:
         """Sleep for ``seconds`` on the operator's clock, which may be slower than the cluster's."""

@@ -34,7 +34,7 @@ class Cache:
     """The saved runs and progress of one test; without a ``directory`` it keeps nothing.
 
     Attributes:
-        reused: The number of fault-free runs that were read.
+        reused: The number of fault-free runs that were read from the cache.
     """
 
     def __init__(self, directory: Path | None = None, problem: str = "") -> None:

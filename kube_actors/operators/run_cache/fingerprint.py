@@ -28,7 +28,10 @@ from kube_actors.operators.runners import as_given, has_sandbox
 
 _FILES_MAX = 200_000
 _READ_FILES_MAX, _READ_BYTES_MAX, _PROGRAM_BYTES_MAX = 200, 1 << 20, 1 << 29
-"""Beyond these, a file is known by its size, inode and times instead of its content."""
+"""Limits on reading files for the cache key.
+
+Beyond them, a file is identified by its size, inode and times instead of its content.
+"""
 _SHELL_VARIABLES = ("_", "OLDPWD", "SHLVL")
 _OUTPUTS = re.compile(r"\.git|__pycache__|\.\w+_cache|\.hypothesis|\.coverage|.*\.(log|swp)")
 _REPORT = re.compile(

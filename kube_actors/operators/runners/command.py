@@ -45,7 +45,7 @@ _STACK_FRAME = re.compile(
 )
 
 _IDLE_SHARE = 0.25
-"""An operator is not busy if this much of the time since the last look at it was skipped."""
+"""The operator is idle if clock jumps exceed this share of the time since the last check."""
 
 
 @checked

@@ -108,7 +108,7 @@ class Stage:
     ports: Ports = field(factory=Ports, kw_only=True)
     private_network: bool = field(default=False, kw_only=True)
     uses_port_443: bool = field(default=False, kw_only=True)
-    """True if the operator may listen there, which leaves no room for kubernetes.default."""
+    """True if the operator may listen on port 443, which kubernetes.default then cannot use."""
     refused: Callable[[str], None] = field(default=lambda target: None, kw_only=True)
     """Gets the target of each connection that the operator fails to make."""
     remark: Callable[[Remark], None] = field(default=lambda remark: None, kw_only=True)

@@ -26,7 +26,7 @@ from kube_actors.serialization import write_private
 TLS_HANDSHAKE = b"\x16"
 _HEAD_MAX = 1 << 16
 _ONLY_STAND_INS = "Kube-Actors-Only: stand-ins"
-"""The header of a client that connects by itself to whatever has no rule."""
+"""The header that asks the proxy for mocked servers only; the client dials other hosts itself."""
 _NO_SERVER = b"HTTP/1.1 502 Bad Gateway\r\nconnection: close\r\n\r\n"
 _MALFORMED = (ValueError, anyio.IncompleteRead, anyio.DelimiterNotFound, anyio.EndOfStream)
 

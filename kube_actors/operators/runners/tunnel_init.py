@@ -24,7 +24,10 @@ _load_verify_locations = ssl.SSLContext.load_verify_locations
 _addresses: dict[str, str] = {}
 """A made-up address for each name that only the proxy may know."""
 _HEADER = os.environ.get("KUBE_ACTORS_PROXY_HEADER", "")
-"""Set beside real pods, which are reached without the proxy. It asks for stand-ins alone."""
+"""The header that asks the proxy for mocked servers only.
+
+It is set when the cluster has real pods, which are reached without the proxy.
+"""
 _real_names: dict[str, str] = {}
 """The name that last resolved to each real address."""
 

@@ -14,7 +14,10 @@ _RELEASE = ("meta.helm.sh/release-name", "meta.helm.sh/release-namespace")
 _WORD = re.compile(r"\w[\w.:/-]{0,39}", re.ASCII)
 _KEY = re.compile(r"[A-Za-z][\w./-]*", re.ASCII)
 _STATE = re.compile(r"(phase|state|status|ready|succeeded|replicas)$", re.IGNORECASE)
-"""Other fields of a status, such as counters and messages, may differ after a fault."""
+"""Matches the status fields that a recorded scenario may wait for.
+
+Other fields, such as counters and messages, may differ after a fault.
+"""
 
 
 def manifest_of(sent: Object, stored: Object) -> Object:

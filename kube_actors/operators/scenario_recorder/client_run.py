@@ -35,7 +35,7 @@ from kube_actors.store.messages import Watch
 
 _LOOPBACK = "127.0.0.1"
 _LINGER_S = 2.0
-"""This run learns no timing, so a person need not wait for late writes."""
+"""The wait for late writes. It is short, since a person is waiting and no timing is measured."""
 
 
 class ClientRun(OperatorRun):

@@ -27,7 +27,10 @@ from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 
 _TOGETHER_S = 1.0
 _PAUSE_MIN_S = 10.0
-"""A shorter pause may be the start of a program on a busy machine."""
+"""The shortest pause of the client that is recorded as a ``wait`` step.
+
+A shorter pause may be just the start of a program on a busy machine.
+"""
 _HELM_RELEASE = "helm.sh/release.v1"
 _STREAMS = ("exec", "attach", "portforward", "proxy")
 _CLEAN_UP = "this is the client's clean-up; every run cleans up after comparing the state"

@@ -101,7 +101,7 @@ def search_scenarios(
         inject: Make one run with exactly these faults, in the one scenario that is named.
         with_faults: Whether to inject faults at all.
         time_s: The time after which no further run is started.
-        budget: The most runs with faults.
+        budget: The maximum number of runs with faults.
         findings_max: Stop after this many findings.
         jobs: The number of forked processes, as for ``search``.
         strict: Turn warnings into findings.

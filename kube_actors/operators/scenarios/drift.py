@@ -16,7 +16,10 @@ from kube_actors.operators.scenarios.generation import Scenario
 
 _RESOURCES_MAX = 6
 _SPARED = ("customresourcedefinitions", "jobs", "namespaces", *OUTSIDE_API)
-"""A Job runs once, and the others would take the user's objects with them."""
+"""The resources whose objects the drift scenarios do not damage.
+
+A Job runs only once, and deleting a CRD or a namespace would delete the user's objects too.
+"""
 _EDITED_MAPS = {("", "configmaps"): ("data",), ("", "services"): ("spec", "selector")}
 _SCALED = (("apps", "deployments"), ("apps", "statefulsets"))
 _EDITED = "edited"

@@ -18,7 +18,10 @@ from kube_actors.operators.stand_ins import matches
 OWN = "steps"
 """The name of the scenario that the user has written."""
 MID_RECONCILE = "delete-mid-reconcile"
-"""Each write of the first reconciliation in turn is held until the user has deleted the object."""
+"""The name of the scenario that deletes the object during its first reconciliation.
+
+Each write of that reconciliation in turn is held until the user has deleted the object.
+"""
 _NAMED_VALUE_MAX = 24
 
 

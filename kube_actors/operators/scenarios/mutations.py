@@ -28,7 +28,10 @@ _PROPOSALS_MAX = 12
 _VALUES_MAX = 3
 """The most values of an enumeration that are tried; a number goes up and down."""
 _ABSENT_DEPTH_MAX = 3
-"""Levels below the example's own fields. An embedded pod template alone has a thousand fields."""
+"""How many levels of fields that the example lacks are mutated.
+
+A limit is needed because an embedded pod template alone has a thousand fields.
+"""
 _FIELDS_MAX = 400
 _ABSENT: Any = object()
 

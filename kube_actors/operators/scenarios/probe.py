@@ -33,7 +33,7 @@ from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
 from kube_actors.operators.search import Checkpoints, confirmation, run_once
 
 _RECENT_MAX = 16
-"""The number of runs that are kept, as several scenarios may need the same."""
+"""How many recent runs are cached, since several scenarios may need the same run."""
 _CONTROLS_MAX = 6
 """The number of other fields that are updated to see whether an operator reacts to any."""
 _RESYNC_S, _STRIDE_S = 3900.0, 2.5
@@ -46,15 +46,18 @@ class Probe:
 
     Attributes:
         scenario: The scenario that was run, which may be the fallback of the requested scenario.
-        record: The scenario's run; None if the scenario is to get no faults.
+        record: The scenario's run; None if no faults are to be injected into the scenario.
         rejection: The API's error, if it rejects the scenario.
         finding: A confirmed violation.
-        warning: A difference from direct creation that may be intended.
-        mask: The mask extended by this scenario's varying fields.
+        warning: A difference, possibly intended, from a run that creates the final objects
+            directly.
+        mask: The fields to ignore when runs are compared, including those that vary in this
+            scenario.
         exempted: The observations that are not findings, with the reasons.
         matched_patterns: The patterns of ``ignore`` that matched something in the runs so far.
-        measured: The invariant for which a comparison was made.
-        obstacle: Why the comparison with direct creation could not be made.
+        measured: The name of the invariant that the scenario was able to check, or "".
+        obstacle: Why the scenario could not be compared with a run that creates the final objects
+            directly.
     """
 
     scenario: Scenario

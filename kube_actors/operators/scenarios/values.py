@@ -14,7 +14,7 @@ from kube_actors.operators.record import name_ends_with
 Schema = Mapping[str, Any]
 _DEPTH_MAX = 6
 _ENCODED_MIN = 4
-"""A shorter word may be valid base64 by chance."""
+"""The least decoded length at which a value counts as base64; shorter ones may be so by chance."""
 _QUANTITY = re.compile(r"(\d+)(m|[kMGT]|[KMGT]i|ms|s|h)?")
 _COUNT = "^size|replicas|count|instances|members|nodes|workers"
 _BY_FORMAT = {

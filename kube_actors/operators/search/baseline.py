@@ -66,13 +66,13 @@ class Baseline:
 
     Args:
         test: The operator and its scenario.
-        jobs: The most runs at once.
+        jobs: The maximum number of concurrent runs.
         cache: Keeps the runs that pass.
         on_findings: Gets the verdict so far whenever a round of runs has ended with findings.
-        defers: Leave the schedules to ``finish``. Until then, a run that ends like the fault-free
-            run has passed, but no failure can be judged.
+        defers: Postpone the runs with other request orderings until ``finish`` is called. Until
+            then, a run that ends like the fault-free run has passed, but no failure can be judged.
         varying: A mask with the fields that another scenario has shown to vary.
-        doubles: Let ``excuses`` double the number of schedules.
+        doubles: Let the method ``excuses`` double the number of request orderings that are tried.
 
     Attributes:
         test: The test for further runs, which tolerates what fails without faults.

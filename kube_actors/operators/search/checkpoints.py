@@ -30,13 +30,17 @@ from kube_actors.operators.search.single_run import run_once
 SEED = 0
 """The seed of explored runs. A seed also decides the boot, so other seeds share nothing."""
 _RUNS_MIN = 2
-"""A checkpoint costs about as much as it saves one run."""
+"""How many runs must start at a step to justify a checkpoint, which costs what one run saves."""
 _CHECKPOINTS_MAX = 8
 _GC_THRESHOLD = 200_000
 _REACTION_S, _SETTLE_S = 0.3, 10.0
 """After the set-up: when forks begin, and from when a change of an object ends them."""
 _STRIDE_MIN_S, _STRIDE_MAX_S = 1.0, 4.0
-"""An idle Go controller has several timers a second. Runs from boot, which confirm, hit each."""
+"""The range of the shortest clock jump in a forked run with faults.
+
+An idle Go controller has several timers a second. The runs that confirm a failure start from boot,
+and stop at every timer.
+"""
 
 
 class Checkpoints(runner.Forks[Record]):

@@ -34,7 +34,10 @@ from kube_actors.serialization import checked_as
 
 _RUNS_PER_CORE, _OVERLAPPING_MAX = 4, 16
 _FORKS_PER_CORE = 2
-"""A forked command leaves its core idle before each jump, until the tracer has looked again."""
+"""How many forked runs of a command share one core.
+
+Each leaves its core idle before a clock jump, until the tracer has checked its threads again.
+"""
 _ROUND_MIN = 8
 _Task = tuple[Plan, Mask, list[Cause]]
 Progress = Callable[[Verdict, int], None]
@@ -62,20 +65,23 @@ def search(
 
     Args:
         test: The operator and its scenario.
-        seeds: Each makes one run with up to four random faults.
-        explore: Make one run for each injection point, or for the points with these numbers.
-            The likeliest to reveal a bug come first.
-        inject: Make one run with exactly these faults, with the seed in ``seeds`` if given. If the
-            operator no longer reaches a fault's point, the fault is tried at all of its points.
-        budget: The most runs with faults, not counting runs that confirm and shrink a failure.
+        seeds: Random seeds; each gives one run with up to four random faults.
+        explore: True makes one run for each injection point; a collection of numbers selects the
+            points. The points likeliest to reveal a bug are tried first.
+        inject: Make one run with exactly these faults, using the first of ``seeds`` if given. If
+            the operator no longer reaches a fault's injection point, that fault is tried at each of
+            its other injection points.
+        budget: The maximum number of runs with faults, not counting runs that confirm and shrink a
+            failure.
         findings_max: Stop after this many findings.
-        jobs: The number of forked processes. None means one for each core; two for a command with a
-            network of its own; and four in real time, where a run mostly waits.
+        jobs: The number of forked processes. None means one per core; two per core for a command
+            with its own network; and four per core in real time, where a run mostly waits.
         strict: Turn warnings into findings.
-        progress: Called with the verdict so far and the number of planned runs, after each run with
-            faults. A finding that needs no fault comes earlier, with 0 planned runs.
+        progress: Called after each run with faults, with the verdict so far and the number of
+            planned runs. For a finding that needs no fault, it is called earlier, with 0 planned
+            runs.
         option: The prefix of the options in replay commands.
-        expired: Asked after each run with faults; True ends the search.
+        expired: Called after each run with faults; if it returns True, the search ends.
         accepted: A file with the identifiers of findings that do not fail the test.
         cache: A directory that keeps the fault-free runs and the progress for the next search.
 

@@ -18,7 +18,7 @@ _CONSEQUENCES = {
     "progress": ("expect", "finalizers", "no-leak"),
     "quiescence": (),
 }
-"""The invariants that can be turned off, and those that would fail from the same cause."""
+"""Maps each invariant that can be turned off to the others that would fail from the same cause."""
 
 
 def make_first_run(

@@ -39,8 +39,8 @@ def run_once(
         faults: The faults to inject.
         fault_free: The run whose final state this one must reach.
         mask: The fields that are not compared.
-        timing: The waits; by default the waits of ``fault_free``. With neither argument, the run
-            waits long after each step, and restarts the operator at the end.
+        timing: How long to wait for the operator; by default as in ``fault_free``. If both are
+            None, the run waits long after each step, and restarts the operator at the end.
         schedule: If not 0, the seed of short delays of requests and watch events.
 
     Raises:

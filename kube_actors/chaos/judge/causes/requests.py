@@ -46,7 +46,10 @@ from kube_actors.chaos.record import (
 from kube_actors.faults import parse_selectors
 
 _OUTAGE_MIN_S: Final = 1.05
-"""Endpoint propagation explains shorter outages, so they are diagnosed as single errors."""
+"""The shortest outage that is diagnosed as an outage.
+
+Endpoint propagation explains shorter outages, so they are diagnosed as single errors.
+"""
 _ROUTING_S: Final = HEALTH_CHECK_S + REQUEST_S
 """The longest time for which a proxy or load balancer still sends to a removed endpoint."""
 _SAMPLES: Final = 20

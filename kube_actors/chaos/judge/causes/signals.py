@@ -20,7 +20,7 @@ from kube_actors.chaos.record import PodTimeline, Record
 
 SCHEDULING: Final = "FailedScheduling"
 _SHOWN_BY_STATE: Final = (SCHEDULING, "NodeNotReady", "BackOff", "Failed")
-"""These Warnings are skipped: the pod's status shows the same, with exact times."""
+"""The reasons of Warning Events to skip, since the pod's status shows them with exact times."""
 _REMOVALS: Final = ("Preempted", "Preempting", "Evicted")
 _PREAMBLE: Final = re.compile(
     r"^\(combined from similar events\): |Error creating: |Internal error occurred: "

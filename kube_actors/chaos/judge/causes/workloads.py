@@ -17,7 +17,10 @@ from kube_actors.chaos.record import Exit, Hit, Record
 _SHORT_MIN_S: Final = 2.0
 _SLOW_STOP_S: Final = 100.0
 _EVICTION_S: Final = 360.0
-"""By default, a dead node is noticed after 50 s, and its pods are evicted 300 s later."""
+"""How long a node must be down before its pods should have been evicted.
+
+By default, a dead node is noticed after 50 s, and its pods are evicted 300 s later.
+"""
 
 
 def diagnose(record: Record, crashes: Sequence[Exit]) -> list[Diagnosis]:
