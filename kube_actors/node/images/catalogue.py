@@ -197,7 +197,7 @@ class Catalogue:
     def other_version(self, name: str) -> str:
         """Return a clause such as " (version 3.12.1, not 3.9)" if the wrong version runs.
 
-        This applies to the stock entry ``python`` and to entries with a ``base``.
+        This applies to the built-in ``python`` and to entries with a ``base``.
         """
         from kube_actors.node.images.stock import other_version, version_clause
 

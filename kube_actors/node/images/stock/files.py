@@ -51,7 +51,7 @@ def lay_out(
     """Write a container's files into the new ``directory``. Raises OSError.
 
     Args:
-        server: The stock entry.
+        server: The built-in substitute for the image.
         directory: A path that does not exist yet.
         program: The server's executable as the container sees it, or "" if there is none.
         user: The UID and GID that the container starts with.

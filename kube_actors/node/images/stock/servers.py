@@ -25,7 +25,7 @@ class Server:
     """An official image whose program this machine may have.
 
     Attributes:
-        name: The key of the stock entry.
+        name: The name of the official image.
         arguments: The default command. Its first word is the program.
         package: The Debian package with the program.
         conda_package: The conda-forge package with the program.
@@ -86,7 +86,7 @@ SERVERS: Final[Mapping[str, Server]] = {
 
 
 def server_for(name: str, tag: str) -> Server:
-    """Return the stock entry ``name``, adjusted to the image version in ``tag``."""
+    """Return the built-in substitute ``name``, adjusted to the image version in ``tag``."""
     found = re.match(r"([0-9]{1,3})(\.[0-9]+){0,2}(?![0-9])", tag)
     server = evolve(SERVERS[name], version=found[1], release=found[0]) if found else SERVERS[name]
     if name != "postgres":

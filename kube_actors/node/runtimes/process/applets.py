@@ -1,4 +1,4 @@
-"""Gives the stock entries for busybox and alpine the applets of this machine's busybox."""
+"""Gives the substitutes for busybox and alpine the applets of this machine's busybox."""
 
 import shutil
 import subprocess

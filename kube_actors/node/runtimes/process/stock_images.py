@@ -113,7 +113,7 @@ def _require_runnable(
     if program is None:
         raise RuntimeRefused("CreateContainerError", missing_program(server))
     if server.name == "postgres" and not (pod.has_namespaces or command):
-        text = "the stock entry for postgres needs namespaces: add an entry to the image catalogue"
+        text = "the built-in substitute for postgres needs namespaces: add a catalogue entry"
         raise RuntimeRefused("CreateContainerError", text)
 
 
