@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from kube_actors.store import SavedSnapshot
 
 _BEHIND = (
-    "may be behind: no majority of the store has confirmed that it has every acknowledged write"
+    "may be behind: no majority of members confirmed that it contains every acknowledged write"
 )
 
 

@@ -112,7 +112,7 @@ def final_reads_left_s(settle_s: float, history: OperationHistory) -> float:
 
 
 def _may_settle(model: str, calls: Sequence[Call]) -> bool:
-    """Check whether an anomaly may be temporary: only the reads after the faults show it."""
+    """Check whether only the final reads show an anomaly, which a later read may then resolve."""
     if not _find_anomaly(model, calls):
         return False
     return not _find_anomaly(model, [evolve(call, final=False) for call in calls])

@@ -182,7 +182,7 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
 def _visits(results: Sequence[Result]) -> dict[str, Visit]:
     """Return the pages that the load generator fetched from each Service.
 
-    A data store that only the ``--client`` file tests is left out.
+    A Service is left out if it is a data store that gets requests only from the ``--client`` file.
     """
     visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
     measured = {name for run in results for name in run.traffic}

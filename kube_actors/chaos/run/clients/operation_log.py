@@ -95,9 +95,9 @@ class OperationLog:
         return []
 
     def retire_registers(self) -> None:
-        """Move the clients to new register keys, so that no later write can hide a lost write.
+        """Stop writing to the current registers, so that no later write can hide a lost write.
 
-        One register keeps its key.
+        The clients move to new keys, except for the last register, which stays in use.
         """
         if self._class.generate is _REGISTERS:
             self._move_keys(KEYS - 1)
