@@ -91,9 +91,7 @@ def write_report(
     error that ended the test, if any. Returns the path of the HTML file. Raises OSError.
     """
     rows = worst_rows(results) if rows is None else rows
-    commands = {
-        f"seed {key}" if isinstance(key, int) else key: text for key, text in replays.items()
-    }
+    commands = {_run_name(key): text for key, text in replays.items()}
     anchors = {result.name: f"run-{number}" for number, result in enumerate(results)}
     histories = _write_run_files(results, directory)
     cells: list[Sequence[str | Text]] = [
@@ -149,6 +147,10 @@ def _outcome(result: Result) -> str:
     if result.violation:
         return "failed"
     return "not measured" if result.group and result.not_measured else "passed"
+
+
+def _run_name(seed_or_name: int | str) -> str:
+    return f"seed {seed_or_name}" if isinstance(seed_or_name, int) else seed_or_name
 
 
 def _write_run_files(results: Sequence[Result], directory: Path) -> dict[str, str]:

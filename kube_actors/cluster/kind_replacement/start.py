@@ -92,7 +92,7 @@ def describe_switches(config: ClusterConfig) -> str:
 def describe_pods(cluster: Cluster) -> str:
     """Say which pod network a running cluster has, or that its pods are simulated, and why."""
     if not cluster.wiring.plan.real:
-        return "pods are simulated" + ("" if runs_processes() else ", because real ones need Linux")
+        return "pods are simulated" + ("" if runs_processes() else ", because real pods need Linux")
     if cluster.wiring.fabric is not None:
         return "pod network: namespaces (each pod has its own ports)"
     loopback = "pod network: loopback (pods share this machine's ports)"

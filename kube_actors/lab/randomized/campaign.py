@@ -140,8 +140,7 @@ def run_seeds(
             randomized either.
         faults: The names or groups of the faults to generate, or ``none``.
         jobs: The number of processes. It does not change the result.
-        on_seed: Called after each seed, and after a variant (see ``seek_new``) that ends the
-            campaign.
+        on_seed: Called after each seed, and after a failing variant (see ``seek_new``).
         expired: Asked after each run; True ends the campaign.
         vary: Which of ``nodes``, ``clients``, ``keys`` and ``duration_s`` are randomized for each
             seed too. The default is all of them, or none if ``setup`` is given.

@@ -71,15 +71,13 @@ def search(
         inject: Make one run with exactly these faults, using the first of ``seeds`` if given. If
             the operator no longer reaches a fault's injection point, that fault is tried at each of
             its other injection points.
-        budget: The maximum number of runs with faults, not counting runs that confirm and shrink a
-            failure.
+        budget: The maximum number of runs with faults, not counting the reruns of a failure.
         findings_max: Stop after this many findings.
         jobs: The number of forked processes. None means one per core; two per core for a command
             with its own network; and four per core in real time, where a run mostly waits.
         strict: Turn warnings into findings.
         progress: Called after each run with faults, with the verdict so far and the number of
-            planned runs. For a finding that needs no fault, it is called earlier, with 0 planned
-            runs.
+            planned runs. For a finding that needs no fault, it is called with 0 planned runs.
         option: The prefix of the options in replay commands.
         expired: Called after each run with faults; if it returns True, the search ends.
         accepted: A file with the identifiers of findings that do not fail the test.

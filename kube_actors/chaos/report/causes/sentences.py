@@ -42,9 +42,7 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
         case kinds.RolloutPace() if isinstance(diagnosis.harm, kinds.LostMargin):
             return _pace(workload), remedies.roll(workload, unavailable=1)
         case kinds.RolloutPace():
-            text = (
-                f"its update strategy stops every pod before a new pod is ready ({_pace(workload)})"
-            )
+            text = f"its strategy stops every pod before a new pod is ready ({_pace(workload)})"
             return text, remedies.roll(workload, unavailable=0)
         case kinds.Colocated():
             return _colocated(cause, workload, result)
@@ -58,11 +56,7 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
         case kinds.Dependency():
             restarts = (each for each in diagnosis.obstacles if each.has(Blocker.PROBE_RESTART))
             is_restarted = any(each.had_started for each in restarts)
-            advice = (
-                "let the liveness probe check only the container's own process"
-                if is_restarted
-                else ""
-            )
+            advice = "let the liveness probe check only its own process" if is_restarted else ""
             return _dependency(cause, diagnosis.subject, evidence), Remedy(advice)
         case kinds.EarlyStop():
             text = evidence + _assumption(workload, result.scripted)
@@ -86,9 +80,8 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
             grace = fields(workload.template["spec"], "terminationGracePeriodSeconds")
             return f"for a pod to stop ({grace})", Remedy()
         case kinds.NoRoom():
-            return f"no old pod is stopped to make room ({_pace(workload)})", remedies.roll(
-                workload, unavailable=1
-            )
+            text = f"no old pod is stopped to make room ({_pace(workload)})"
+            return text, remedies.roll(workload, unavailable=1)
         case kinds.CrashBesideOldPod(crash, claims):
             text = f"the new pod exits with code {crash.code} while an old pod runs"
             text += f", and both mount the claim {', '.join(claims)}" if claims else ""
