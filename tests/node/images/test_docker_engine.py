@@ -197,17 +197,14 @@ def test_doctor_copies_an_image_from_each_engine(engine, podman, store, tmp_path
     build(engine, "checked:1", "1")
     version = engine.docker("version", "--format", "{{.Server.Version}}")
     output = doctor()
-    assert (
-        f"yes  docker answers: version {version}\nyes  images from docker: a trial export "
-        in output
-    )
+    assert f"yes  docker answers: version {version}\nyes  images from docker: copied " in output
     assert "?    images from podman: no copy was tried" in output
     (tmp_path / "root.tar").write_bytes(tar(("a", b"1")))
     podman("import", "--quiet", "root.tar", "checked:1")
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none")
     output = doctor()
     assert "no   docker answers: docker failed: Cannot connect to the Docker daemon" in output
-    assert "yes  images from podman: a trial export " in output
+    assert "yes  images from podman: copied " in output
     assert not store.directory.exists()
 
 
