@@ -139,8 +139,11 @@ def can_shift_now(pid: int) -> bool:
     """Check that no thread of a process is running or stopped inside the vDSO. Raises OSError."""
     mapping = _mapping(pid)
     for thread in os.listdir(f"/proc/{pid}/task"):
-        with open(f"/proc/{pid}/task/{thread}/syscall", "rb") as file:
-            counter = file.read().split()[-1]
+        try:
+            with open(f"/proc/{pid}/task/{thread}/syscall", "rb") as file:
+                counter = file.read().split()[-1]
+        except (FileNotFoundError, ProcessLookupError):
+            return False  # The thread has just ended, so the process had not stopped yet.
         if counter == b"running" or int(counter, 16) in mapping:
             return False
     return True

@@ -52,44 +52,52 @@ class PodClocks:
         for pod in list(self._pods()):
             name = f"{pod.config.namespace}/{pod.config.name}"
             clock = self._clock_of(name) if self._clock_of else _TRUE
-            # A fork inherits the offset, so healing has to look for new processes too.
             if clock != _TRUE or name in before:
                 groups = [c.group for c in pod.containers if c.group and c.group.pidfd >= 0]
                 pids = [pid for group in groups for pid in family(group.pid)[group.stands_in :]]
-                reached = [await self._shift(pod, pid, *clock) for pid in pids]
-                if clock != _TRUE or not all(reached):
+                settled = [await self._shift(pod, pid, *clock) for pid in pids]
+                # A fork inherits the offset, so healing ends only with a scan that changes nothing.
+                if clock != _TRUE or not all(settled):
                     self._skewed.add(name)
                     present.update(pids)
         self._release(present)
 
     async def _shift(self, pod: ProcessPod, pid: int, offset_s: float, rate: float) -> bool:
-        """Return False if the process has to be tried again."""
+        """Set the clocks of a process. Returns True if no further scan is needed for its sake."""
         if host.is_skipping():
             host.adjust_clock(pid, offset_s, rate)
             return True
         if (clocks := self._shifted.get(pid)) and not clocks.is_current():
             self._release(self._shifted.keys() - {pid})
-        elif pid in self._shifted:
-            if clocks:
-                clocks.adjust(clocks.adjustment.changed(0, offset_s, 1.0))
-            return True
+        if pid not in self._shifted:
+            try:
+                await self._attach(pod, pid)
+            except (FileNotFoundError, ProcessLookupError):
+                return True  # The process has exited, or an exec is resetting its clocks.
+            except OSError as error:
+                self._shifted[pid] = None
+                self._warn(f"cannot shift the clock of a process of {pod.config.name}: {error}")
+        if not (clocks := self._shifted.get(pid)):
+            return pid in self._shifted
+        adjustment = clocks.adjustment.changed(0, offset_s, 1.0)
+        is_unchanged = adjustment.wall_offset == clocks.adjustment.wall_offset
+        with suppress(OSError):  # The process may exit at any moment.
+            clocks.adjust(adjustment)
+        return is_unchanged
+
+    async def _attach(self, pod: ProcessPod, pid: int) -> None:
+        """Stop a process briefly, and patch its vDSO if it stops in time. Raises OSError."""
         try:
             os.kill(pid, signal.SIGSTOP)
             for _ in range(_STOP_POLLS):
                 await anyio.sleep(_STOP_POLL_S)
                 if host.can_shift_now(pid):
-                    clocks = self._shifted[pid] = host.ShiftedClocks(pid)
-                    clocks.adjust(clocks.adjustment.changed(0, offset_s, 1.0))
-                    break
-        except OSError as error:
-            self._shifted[pid] = None
-            if not isinstance(error, FileNotFoundError | ProcessLookupError):
-                self._warn(f"it cannot shift the clock of a process of {pod.config.name}: {error}")
+                    self._shifted[pid] = host.ShiftedClocks(pid)
+                    return
         finally:
             if not self._is_paused(pod):
                 with suppress(OSError):
                     os.kill(pid, signal.SIGCONT)
-        return pid in self._shifted
 
     def _release(self, kept: set[int]) -> None:
         for pid in self._shifted.keys() - kept:
