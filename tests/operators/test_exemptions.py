@@ -21,8 +21,9 @@ from kube_actors.faults import Traced
 from kube_actors.operators import InjectionPoint, Mask, OperatorTest, Scenario
 from kube_actors.operators.deployment.volumes import hash_volumes, read_volumes, summarize
 from kube_actors.operators.judge import Drift, Expectations, exemptions
-from kube_actors.operators.judge.goal import lack_of_progress, optional_failures, unfinished_work
+from kube_actors.operators.judge.goal import optional_failures, unfinished_work
 from kube_actors.operators.judge.losses import loss
+from kube_actors.operators.judge.permissions import lack_of_progress
 from kube_actors.operators.judge.review import exempted_against, exempted_in
 from kube_actors.operators.plan.definition import given_values
 from kube_actors.operators.plan.ordering import Plan

@@ -1,6 +1,7 @@
-"""Finds risks in the manifests that could hurt on a real cluster, but not in this run. Pure.
+"""Finds hazards: settings in the manifests that can cause an outage on a real cluster. Pure.
 
-Each such hazard becomes a warning in the report's table of weaknesses. It does not fail the run.
+A test run may not trigger a hazard. Each hazard becomes a warning in the report's table of
+weaknesses, and does not fail the run.
 """
 
 from collections.abc import Callable, Iterator, Sequence

@@ -10,8 +10,6 @@ from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.judge.drift import DRIFT, Drift, is_repaired, judge_repair
 from kube_actors.operators.judge.failures import Failure, Trigger, add_finding, index_of_cause
 from kube_actors.operators.judge.goal import (
-    Sign,
-    Unmet,
     optional_failures,
     outside_calls,
     unfinished_work,
@@ -28,6 +26,7 @@ from kube_actors.operators.judge.paths import (
 from kube_actors.operators.judge.patterns import matched_patterns, unmatched_patterns
 from kube_actors.operators.judge.review import Gap
 from kube_actors.operators.judge.runs import Expectations
+from kube_actors.operators.judge.signs import Sign, Unmet
 from kube_actors.operators.judge.symptoms import (
     Doubt,
     Flaw,

@@ -166,7 +166,10 @@ def _may_be_copy(key: Key, path: str) -> bool:
 
 
 def _read(key: Key, path: str, text: str) -> _Value:
-    """Return a field's value; for a text with a single UUID, such as a file, return the UUID."""
+    """Return a field's value, or only the UUID if the value contains exactly one.
+
+    ``_words`` does not find such a UUID in a status, or inside a word such as ``id-<UUID>``.
+    """
     if key[:2] == ("", "secrets") and path.startswith(".data."):
         return _Value(text, None)
     uuids = [found for found in find_volatile(text) if not has_time(found, ())]

@@ -9,8 +9,9 @@ from attrs import evolve, field, frozen
 
 from kube_actors._base.compat_hooks import current_word
 from kube_actors.operators.judge.causes import Cause, cause_of, first_fault_s
-from kube_actors.operators.judge.goal import Unmet, is_probe, unready_pods
+from kube_actors.operators.judge.goal import is_probe, unready_pods
 from kube_actors.operators.judge.paths import ORACLE
+from kube_actors.operators.judge.signs import Unmet
 from kube_actors.operators.judge.symptoms import Symptom, symptom_of
 from kube_actors.operators.plan import InjectionPoint
 from kube_actors.operators.record import (

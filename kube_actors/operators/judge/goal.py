@@ -8,9 +8,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
-from enum import Enum, auto
-from itertools import groupby, pairwise
-from typing import Any, NamedTuple
+from typing import Any
 
 import orjson
 
@@ -18,12 +16,13 @@ from kube_actors.api import Object
 from kube_actors.campaign import Exempted
 from kube_actors.faults import Traced
 from kube_actors.operators.judge.exemptions import OPTIONAL
+from kube_actors.operators.judge.permissions import forbidden_at_start
+from kube_actors.operators.judge.retries import endless_retries, is_still_retried
 from kube_actors.operators.judge.rollouts import rollouts
+from kube_actors.operators.judge.signs import Sign, Unmet
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     NOISE,
-    Change,
-    CleanUpStarted,
     Key,
     LogLine,
     Record,
@@ -35,7 +34,6 @@ from kube_actors.operators.record import (
     key_of,
     last_error,
     readable,
-    template_of,
 )
 
 _BAD_PHASES = ("failed", "failure", "error", "pending", "degraded", "creating", "provisioning")
@@ -46,64 +44,6 @@ _PROBE = re.compile(r"GET \S+/customresourcedefinitions\S* -> APIForbiddenError"
 _INTO_PODS = ("pods/exec", "pods/attach", "pods/portforward", "pods/proxy", "services/proxy")
 _PORT = re.compile(r":\d+$")
 _OWNERS_MAX = 4
-
-_UNREACHABLE = re.compile(
-    r"connection refused|connect call failed|no such host|network is unreachable|no route to host"
-    r"|name or service not known|failure in name resolution|i/o timeout|ECONNREFUSED|ENOTFOUND",
-    re.IGNORECASE,
-)
-"""The ways in which the C library, Go, asyncio and Node.js word a failed connection.
-
-They count only towards a warning, and only in a run that cannot count connections itself.
-"""
-_LINE_MAX = 160
-_BURST_S = 0.5
-"""Logged failures that are less than this far apart count as one attempt of the operator."""
-
-
-class Sign(Enum):
-    """A kind of evidence, such as a failing handler, that an operator has not finished its work."""
-
-    FAILING_HANDLER = auto()
-    UNSCHEDULABLE = auto()
-    BAD_CONDITION = auto()
-    NOT_STARTING = auto()
-    BAD_PHASE = auto()
-    FAILING_REQUEST = auto()
-    FAILING_CONNECTION = auto()
-    FORBIDDEN = auto()
-    NO_WRITE = auto()
-    NO_READ = auto()
-    ONLY_BOOKKEEPING = auto()
-    LOGGED_GIVING_UP = auto()
-    LOGGED_LAST = auto()
-    LOGGED_REPEATEDLY = auto()
-    ENDLESS_ROLLOUT = auto()
-    INVALID_OWNER = auto()
-
-
-class Unmet(NamedTuple):
-    """One piece of evidence that the operator has not finished its work.
-
-    Attributes:
-        key: The object that shows the unfinished work, if any.
-        subject: The handler, condition, phase, request or server.
-        message: What the operator or the cluster says about the subject, or a request's status
-            code.
-    """
-
-    sign: Sign
-    key: Key | None = None
-    subject: str = ""
-    message: str = ""
-
-    @property
-    def is_from_log(self) -> bool:
-        """True if only the operator's log shows this sign of unfinished work.
-
-        Such a sign may raise a doubt, but does not by itself excuse a difference between two runs.
-        """
-        return self.sign in (Sign.LOGGED_GIVING_UP, Sign.LOGGED_LAST, Sign.LOGGED_REPEATEDLY)
 
 
 def unmet_goals(record: Record, steps: int) -> list[Unmet]:
@@ -182,7 +122,7 @@ def _endless_rollouts(record: Record, steps: int) -> Iterator[Unmet]:
     for rollout in rollouts([moment for moment in record.moments if moment.step == steps]):
         times_s[rollout.difference[:2]].append(rollout.at_s)
     for (key, path), times in times_s.items():
-        if len(times) >= 3 and _is_still_retried(times, end_s):
+        if len(times) >= 3 and is_still_retried(times, end_s):
             yield Unmet(Sign.ENDLESS_ROLLOUT, key, path)
 
 
@@ -264,52 +204,6 @@ def _idleness(record: Record) -> Unmet:
     ]
     absent = (line.about for line in reads if line.code == 404)
     return Unmet(Sign.ONLY_BOOKKEEPING, subject=next(absent, ""))
-
-
-def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
-    """Find why the operator cannot do its work. An idle operator would survive every fault.
-
-    An operator that only reads the ``changed`` resources may work outside the API, and gets a
-    warning.
-    """
-    optional, blocking = forbidden_at_start(record), _blocking_denials(record)
-    for line in record.lines:
-        is_needed = is_write(line) or not record.wrote or line.about in blocking
-        if line.code == 403 and line.about not in optional and is_needed:
-            return Unmet(Sign.FORBIDDEN, subject=line.about)
-    if record.wrote or any(line.resource in changed for line in record.lines):
-        return None
-    return Unmet(Sign.NO_READ)
-
-
-def _blocking_denials(record: Record) -> set[str]:
-    """Name the operator's requests whose 403 may have blocked its work.
-
-    Such a request was denied only in test steps in which the operator achieved nothing.
-    """
-    blocking: set[str] = set()
-    harmless: set[str] = set()
-    for step, group in groupby(record.moments, lambda moment: moment.step):
-        moments = list(group)
-        denied = {
-            each.about for *_, each in moments if isinstance(each, Traced) and each.code == 403
-        }
-        has_input = step > 0 and any(isinstance(event, Change) for *_, event in moments)
-        (blocking if has_input and not any(real_work(moments)) else harmless).update(denied)
-    return blocking - harmless
-
-
-def forbidden_at_start(record: Record) -> list[str]:
-    """Name the writes that got a 403 while the operator started, and that it did not need later.
-
-    An operator for one namespace may try to register a webhook, and continue if that is denied.
-    """
-    denied: dict[int, set[str]] = {0: set(), 1: set()}
-    for _, step, event in record.moments:
-        if step in denied and isinstance(event, Traced) and is_write(event) and event.code == 403:
-            denied[step].add(event.about)
-    worked = any(step == 1 and is_successful_write(event) for _, step, event in record.moments)
-    return sorted(denied[0] - denied[1]) if worked else []
 
 
 def _is_ready(status: Any) -> bool:
@@ -424,90 +318,3 @@ def _failing_requests(record: Record, steps: int) -> Iterator[Unmet]:
     for line in last_writes.values():
         if line.code >= 400 and line.code not in (404, 409):
             yield Unmet(Sign.FAILING_REQUEST, None, line.about, str(line.code))
-
-
-def endless_retries(record: Record, steps: int) -> list[Unmet]:
-    """List the operator's failures that still recur at the end of the test's last step.
-
-    Only a long wait distinguishes an endless retry from a late success. Retries may be rarer than
-    that wait, so a failure also counts if it comes again after a restart.
-    """
-    end_s = next((moment.at_s for moment in record.moments if moment.step > steps), record.lasted_s)
-    step_s = next((moment.at_s for moment in record.moments if moment.step == steps), 0.0)
-    clean_ups = (at_s for at_s, _, event in record.moments if isinstance(event, CleanUpStarted))
-    cleared_s = next(clean_ups, record.lasted_s)
-    after_restart = set()
-    times: dict[str, list[float]] = defaultdict(list)
-    latest: dict[str, Unmet] = {}
-    failures = [
-        *_failed_connections(record),
-        *_failed_requests(record, steps),
-        *_logged_errors(record),
-    ]
-    for at_s, unmet in failures:
-        template = template_of(" ".join((unmet.subject, unmet.message)).strip())
-        if at_s <= end_s and (not times[template] or at_s > times[template][-1] + _BURST_S):
-            times[template].append(at_s)
-            latest[template] = unmet
-        elif end_s < at_s < cleared_s and times[template] and times[template][-1] >= step_s:
-            after_restart.add(template)
-    return [
-        unmet
-        for template, unmet in latest.items()
-        if template in after_restart or _is_still_retried(times[template], end_s)
-    ]
-
-
-def _is_still_retried(times_s: list[float], end_s: float) -> bool:
-    """Check whether a failure seen at ``times_s`` is still being retried at ``end_s``.
-
-    It is if the next attempt is not yet overdue, allowing for exponential back-off.
-    """
-    gaps_s = [later - earlier for earlier, later in pairwise(times_s[-3:])]
-    if not gaps_s:
-        return False
-    # Back-off may double the gap. A single gap is weaker evidence, so it gets no such allowance.
-    factor = 2.1 if len(gaps_s) > 1 else 0.9
-    return end_s - times_s[-1] < factor * max(gaps_s)
-
-
-def _failed_connections(record: Record) -> Iterator[tuple[float, Unmet]]:
-    for at_s, target in record.refusals:
-        yield at_s, Unmet(Sign.FAILING_CONNECTION, subject=target)
-    for at_s in record.pod_refusals:
-        yield at_s, Unmet(Sign.FAILING_CONNECTION, subject="a pod or Service")
-
-
-def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, Unmet]]:
-    """Yield the operator's requests that never succeeded in the end, each with its time.
-
-    A read that got a 404 counts only if a custom resource's spec names the missing object.
-    """
-    named_in_specs = {
-        value
-        for key, obj in record.end.items()
-        for _, value in fields_of(obj.get("spec") if is_custom(key) else None)
-        if value != key.name
-    }
-    requests = [
-        (at_s, event)
-        for at_s, step, event in record.moments
-        if step <= steps
-        and isinstance(event, Traced)
-        and event.code
-        and event.resource not in NOISE
-    ]
-    last_codes = {line.about: line.code for _, line in requests}
-    for at_s, line in requests:
-        if line.code < 400 or last_codes[line.about] < 400 or not line.resource:
-            continue
-        harmless = (line.verb, line.code) in (("create", 409), ("delete", 404), ("watch", 410))
-        if not harmless and (line.code != 404 or is_write(line) or line.name in named_in_specs):
-            yield at_s, Unmet(Sign.FAILING_REQUEST, None, line.about, str(line.code))
-
-
-def _logged_errors(record: Record) -> Iterator[tuple[float, Unmet]]:
-    for line in record.output:
-        may_be_refused = not record.counts_refusals and _UNREACHABLE.search(line.text)
-        if may_be_refused or is_error(line.text):
-            yield line.at_s, Unmet(Sign.LOGGED_REPEATEDLY, message=readable(line.text)[:_LINE_MAX])

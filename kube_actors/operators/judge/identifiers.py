@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from kube_actors.operators.judge.goal import Sign, Unmet
+from kube_actors.operators.judge.signs import Sign, Unmet
 from kube_actors.operators.judge.symptoms import Doubt, Flaw, Symptom
 from kube_actors.operators.record import COUNT, Difference, IncidentType, Repeated, truncated
 

@@ -6,10 +6,10 @@ from typing import Final
 from attrs import evolve, frozen
 
 from kube_actors.operators.judge.comparison import Mask
-from kube_actors.operators.judge.goal import lack_of_progress
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.judge.patterns import is_ignored
+from kube_actors.operators.judge.permissions import lack_of_progress
 from kube_actors.operators.judge.rollouts import rollouts
 from kube_actors.operators.judge.symptoms import Flaw, Symptom
 from kube_actors.operators.plan import OperatorTest

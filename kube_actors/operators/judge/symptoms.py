@@ -7,8 +7,8 @@ from attrs import field, frozen
 
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.invariants import Violation
-from kube_actors.operators.judge.goal import Unmet
 from kube_actors.operators.judge.losses import Loss
+from kube_actors.operators.judge.signs import Unmet
 from kube_actors.operators.record import (
     WARNINGS,
     Difference,

@@ -19,17 +19,11 @@ from kube_actors.operators.judge.exemptions import (
     OTHER_INPUT,
     SLOW,
 )
-from kube_actors.operators.judge.goal import (
-    Sign,
-    Unmet,
-    obstacles,
-    outside_calls,
-    unmet_goals,
-    wrote_recently,
-)
+from kube_actors.operators.judge.goal import obstacles, outside_calls, unmet_goals, wrote_recently
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.judge.paths import ORACLE, compare_paths, exempted_paths, has_consumed
 from kube_actors.operators.judge.patterns import is_ignored
+from kube_actors.operators.judge.signs import Sign, Unmet
 from kube_actors.operators.judge.symptoms import Doubt, Flaw, Ruling, Symptom, symptom_of
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import Step

@@ -26,7 +26,8 @@ from kube_actors.operators.discovery.observation import (
     served_kinds,
 )
 from kube_actors.operators.discovery.repairs import repair_input
-from kube_actors.operators.judge.goal import Sign, Unmet, unfinished_work
+from kube_actors.operators.judge.goal import unfinished_work
+from kube_actors.operators.judge.signs import Sign, Unmet
 from kube_actors.operators.record import Change, Key, Moment, Record
 from tests.operators.scripts import ORDER, PRELUDE, manifests
 from tests.operators.widgets import CRD, widget

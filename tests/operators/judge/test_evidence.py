@@ -8,9 +8,10 @@ import pytest
 
 from kube_actors.faults import Traced
 from kube_actors.operators import Change, Key, Mask, Moment, Record, Remark, redact_secret
-from kube_actors.operators.judge.goal import forbidden_at_start, unfinished_work
+from kube_actors.operators.judge.goal import unfinished_work
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.paths import compare_paths
+from kube_actors.operators.judge.permissions import forbidden_at_start
 from kube_actors.operators.plan.definition import given_values
 from kube_actors.operators.plan.timing import learn_timing
 from kube_actors.operators.record import LogLine, RestartRequested, StepTaken, collapse, split_log

@@ -6,7 +6,8 @@ from attrs import evolve
 from kube_actors.faults import Traced
 from kube_actors.operators import Change, Key, Mask, Moment
 from kube_actors.operators.judge import Expectations, Sign, optional_failures, updates
-from kube_actors.operators.judge.goal import lack_of_progress, unfinished_work
+from kube_actors.operators.judge.goal import unfinished_work
+from kube_actors.operators.judge.permissions import lack_of_progress
 from kube_actors.operators.plan import Step
 from kube_actors.operators.record import (
     Incident,

@@ -76,7 +76,7 @@ class PodClocks:
                 return True  # The process has exited, or an exec is resetting its clocks.
             except OSError as error:
                 self._shifted[pid] = None
-                self._warn(f"cannot shift the clock of a process of {pod.config.name}: {error}")
+                self._warn(f"it cannot shift the clock of a process of {pod.config.name}: {error}")
         if not (clocks := self._shifted.get(pid)):
             return pid in self._shifted
         adjustment = clocks.adjustment.changed(0, offset_s, 1.0)
