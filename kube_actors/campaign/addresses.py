@@ -1,4 +1,8 @@
-"""Finds the IP addresses in a test's input, so that the pod network can be chosen to avoid them."""
+"""Finds the IP addresses in a test's input, from which the test's pod network is chosen.
+
+The pod network avoids those addresses. But if the input mentions the reserved block 240.0.0.0/8,
+the pods stay in that block.
+"""
 
 import base64
 import os
@@ -40,7 +44,10 @@ _DIRECTORY_BYTES_MAX: Final = 16 << 20
 def prefer_private(
     network: PodNetworkName, objects: Iterable[Object], *inputs: object
 ) -> PodNetworkName | PreferPrivate:
-    """Return a test cluster's ``pod_network``, avoiding the IP addresses in the test's input.
+    """Return a test cluster's ``pod_network``, which prefers private addresses where possible.
+
+    The result lists the addresses in the test's input, for the cluster to avoid, and any mention of
+    240.0.0.0/8. The choices ``loopback`` and ``reserved`` are returned unchanged.
 
     Args:
         network: The user's choice.

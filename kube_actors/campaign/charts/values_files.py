@@ -1,4 +1,8 @@
-"""Passes values files to Helm. A pipe is first copied to a file, since Helm runs repeatedly."""
+"""Passes values files to Helm.
+
+A pipe is first copied to a file, because Helm runs several times and cannot read this process's
+pipes.
+"""
 
 import atexit
 import os

@@ -48,7 +48,7 @@ def render(
 def _payload(recording: Recording, *, title: str, command: str) -> dict[str, Any]:
     """Return the JSON data from which a run's HTML page draws its timeline.
 
-    Events refer to lanes, kinds and texts by their index in a list.
+    Lanes, and the kinds and texts of messages, are listed once and referred to by index.
     """
     end_s = recording.end_s
     lanes = {lane: index for index, lane in enumerate(lanes_in_order(recording))}

@@ -23,7 +23,8 @@ def choose_opening(recording: Recording) -> Opening | None:
     """Choose the time range that a run's timeline shows first; None if nothing was violated.
 
     The range runs from the fault that led to the first violation up to that violation. If it has
-    too many messages to read, only its beginning is returned.
+    too many messages to read, only its beginning is returned. Without an earlier fault, the range
+    covers the last messages before the violation.
     """
     if not recording.violations:
         return None

@@ -112,9 +112,10 @@ class Descriptors:
                     known.connection.links_changed(opened, now_ns)
 
     def hold(self, processes: Iterable[Process], now_ns: int) -> str:
-        """Return why the traced sockets prevent a clock jump, or "" if they do not.
+        """Return why the traced processes' descriptors prevent a clock jump, or "" if they do not.
 
-        Also sets ``self.due_ns`` to the time of the next TCP timer.
+        Call this while all threads sleep. It checks sockets, io_urings, and the timerfds of the
+        tracer's parent. It also sets ``self.due_ns`` to the time of the next TCP timer.
         """
         for process in processes:
             if process.has_run:

@@ -38,7 +38,7 @@ class LockRequest(NamedTuple):
     last: int = _END_OF_FILE
 
     def is_blocked_by(self, holder: Process, descriptor: int) -> bool:
-        """Check whether the process ``holder`` has a file lock that conflicts with this request."""
+        """Check whether the process ``holder`` has a conflicting lock on its ``descriptor``."""
         try:
             info = read_file(f"/proc/{holder.pid}/fdinfo/{descriptor}")
         except OSError:

@@ -56,7 +56,10 @@ class FileTimes:
             time.sleep(0.0002)
 
     def shared(self, stamp_ns: int) -> int:
-        """Return a file's timestamp plus the idle time skipped before the kernel wrote it."""
+        """Return a file's timestamp plus the idle time skipped before the kernel wrote it.
+
+        A timestamp that a program set explicitly, or that is in the future, is returned unchanged.
+        """
         if stamp_ns in self._named or stamp_ns > time.time_ns():
             return stamp_ns
         return stamp_ns + self._skipped_ns[bisect_right(self._jumped_ns, stamp_ns)]

@@ -31,7 +31,10 @@ _MMSGHDR_SIZE, _TIMEX_STATUS, _TIMEX_TIME, _STA_NANO = 64, 40, 72, 0x2000
 
 
 def may_get_stamps(process: Process, registers: ptrace.Registers) -> bool:
-    """Check whether a ``recvmsg`` or ``recvmmsg`` call has buffer space to receive a timestamp."""
+    """At the start of a ``recvmsg`` or ``recvmmsg`` call, check whether it may get a timestamp.
+
+    A ``recvmsg`` needs a buffer for control messages. A ``recvmmsg`` is assumed to have one.
+    """
     if registers.words[ptrace.ORIG_RAX] == Syscall.RECVMMSG:
         return True
     return all(_CONTROL.unpack(process.clocks.read(registers.arguments[1], _CONTROL.size)))

@@ -217,7 +217,8 @@ def real_time_only(reason: str = "") -> Iterator[None]:
 def coarse_jumps(stride_s: float) -> Iterator[None]:
     """Within the block, make the clock jump by at least ``stride_s`` whenever it skips idle time.
 
-    A process's timeouts may therefore fire up to ``stride_s`` late.
+    A process's timeouts may therefore fire up to ``stride_s`` late. A jump is shorter if an alarm,
+    a timerfd, a POSIX timer or a TCP timer is due earlier.
     """
     _tell("stride", stride_s)
     try:

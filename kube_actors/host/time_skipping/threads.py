@@ -291,9 +291,10 @@ class Thread:
         self._last, self._poll = last, arguments
 
     def stopped(self, number: int, *, is_delivery: bool) -> None:
-        """Handle a thread's ptrace stop for a signal.
+        """Handle a thread's ptrace stop for the signal ``number``.
 
-        The interrupted system call times out if its deadline has passed, and otherwise continues.
+        The interrupted system call times out if ``expire`` requested the stop. Otherwise the call
+        keeps its deadline, unless a signal handler or job control aborts it.
         """
         before, self._state, self.wait = self._state, _State.UNKNOWN, WORKING
         if number in _STOP_SIGNALS and self._job_control is _JobControl.NONE:

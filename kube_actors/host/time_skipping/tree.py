@@ -183,7 +183,11 @@ class Tree:
         return ptrace.CONT
 
     def _correct(self, thread: Thread, registers: ptrace.Registers) -> None:
-        """Add the skipped idle time to any timestamps in the result of a finished system call."""
+        """Handle the exit of a traced system call, mainly by adding skipped time to its timestamps.
+
+        This also reports a sync to the FUSE servers, and fills in the overrun count of a timer
+        signal that ``sigtimedwait`` returns.
+        """
         call, process = registers.words[ptrace.ORIG_RAX], thread.process
         # This syscall stop takes the place of the stop for PTRACE_INTERRUPT.
         if registers.words[ptrace.RAX] in INTERRUPTIONS:

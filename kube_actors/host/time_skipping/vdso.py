@@ -136,7 +136,10 @@ def shifting_obstacle() -> str:
 
 
 def can_shift_now(pid: int) -> bool:
-    """Check that no thread of a process is running or stopped inside the vDSO. Raises OSError."""
+    """Check that a process's vDSO can be patched now. Raises OSError.
+
+    No thread may be running at all, and none may have stopped inside the vDSO.
+    """
     mapping = _mapping(pid)
     for thread in os.listdir(f"/proc/{pid}/task"):
         with open(f"/proc/{pid}/task/{thread}/syscall", "rb") as file:

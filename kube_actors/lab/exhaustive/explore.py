@@ -307,7 +307,8 @@ def _caveats(start: Stepper) -> tuple[str, ...]:
 def _disk_caveat(searcher: Searcher, deepen: bool) -> tuple[str, ...]:
     """Return a note for the user if the search never tested the loss of a disk write in a crash.
 
-    There is no note for a protocol that does not write to disk.
+    There is no note for a protocol that does not write to disk, or for a search whose fixed bounds
+    allow no crash.
     """
     start = searcher.start
     searched: Iterable[Bounds | None] = searcher.completed or [searcher.bounds]

@@ -29,7 +29,7 @@ _STEPS_SHOWN: Final = 20
 
 @frozen
 class Stall:
-    """A liveness violation: the steps to a state where an ``eventually`` property stays false."""
+    """A liveness violation, with the steps from the checked state to where the run is stuck."""
 
     violation: Violation
     steps: tuple[Any, ...]

@@ -68,7 +68,9 @@ class Message(NamedTuple):
 
 
 class Walk:
-    """One random run of a protocol from its initial state. Iterate over it to take the steps.
+    """One random run of a protocol from its initial state, within ``bounds``.
+
+    Iterate over the walk to take its steps.
 
     Attributes:
         steps: The steps so far.

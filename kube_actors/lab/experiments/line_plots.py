@@ -60,7 +60,7 @@ def _number(axis: str, label: str) -> float:
 def numeric_axis(axes: Sequence[str], labels: Sequence[Sequence[str]]) -> int | None:
     """Choose the x axis: return the index of the varied numeric setting with the most values.
 
-    The setting must have at least two values.
+    Returns None if no numeric setting has at least two values.
     """
     sizes = {}
     for index, axis in enumerate(axes):
@@ -79,7 +79,8 @@ def draw_lines(
 ) -> dict[str, Any]:
     """Plot a metric against the numeric setting that an experiment varies; return the legend.
 
-    Each combination of the other settings gets its own line.
+    Each combination of the other settings gets its own line. If ``name`` has the form ``Y vs X``,
+    the x axis shows the metric X instead of the setting.
     """
     y_name, _, x_name = name.partition(VERSUS)
     along = numeric_axis(axes, labels)

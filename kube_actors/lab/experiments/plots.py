@@ -36,7 +36,10 @@ def draw(
     panels: Sequence[str],
     data: Mapping[str, Sequence[Any]],
 ) -> None:
-    """Write a figure of results: lines if a varied setting is numeric, and otherwise bars.
+    """Write a figure of an experiment's results.
+
+    Estimates are drawn as lines if a varied setting is numeric or a panel plots one metric against
+    another, and otherwise as bars. Samples are drawn as cumulative distributions.
 
     For each of ``labels``, ``data`` has an ``Estimate`` or sorted samples, and a note on missing
     data.

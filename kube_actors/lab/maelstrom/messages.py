@@ -52,7 +52,7 @@ def error_body(code: int, text: str) -> dict[str, Any]:
 
 
 def request_body(request: Request, workload: str = "") -> dict[str, Any]:
-    """Return the Maelstrom message body for a client's request in the workload ``name``."""
+    """Return the Maelstrom message body for a client's request in the named ``workload``."""
     function = request.function
     key = request.key
     value = request.value

@@ -86,8 +86,8 @@ def run_maelstrom(
         logs: An existing directory, which gets each node's stderr as ``nN.log``, or as
             ``nN.kube-actors.log`` if another program's file has that name.
         first_node: The number in the name of ``node/1``. By default it is 0, as in Maelstrom; but
-            if a node sends to a number above the last node's, the run warns and starts again with
-            1.
+            if a node sends to the number just after the last node's, the run warns and starts again
+            with 1.
 
     Returns:
         The outcome, whose violation can only come from the workload's checker.

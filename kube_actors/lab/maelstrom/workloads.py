@@ -45,7 +45,10 @@ _NAMED: Final = {
 
 
 def maelstrom_workload(source: str | type | None) -> type[Workload]:
-    """Find a workload by its name in Maelstrom or in the lab. Raises LabError."""
+    """Find a workload by its name in Maelstrom or in the lab. Raises LabError.
+
+    ``source`` may also be a class or ``file.py:Class``. The default is ``lin-kv``.
+    """
     source = source or "lin-kv"
     if not isinstance(source, str) or ":" in source or source in WORKLOADS:
         return find_workload(source)

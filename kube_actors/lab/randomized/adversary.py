@@ -2,8 +2,8 @@
 
 As in PCT (Burckhardt et al. 2010), faults are injected only at a few steps of a run, called change
 points. A random policy assigns the change points to kinds of step, so a rare step is as likely to
-get a change point as a heartbeat is. The adversary repeats its reaction whenever that kind of step
-recurs.
+get a change point as a heartbeat is. The adversary usually repeats its reaction when that kind of
+step recurs.
 """
 
 import math
@@ -84,8 +84,8 @@ class Adversary:
     def on_step(self, node: int, step: Step, out: Effects) -> None:
         """Inject faults after a node's step, if the policy selects that kind of step.
 
-        If this run repeats an earlier run up to some step, faults are always injected after that
-        step.
+        If this run branches off an earlier run, faults usually follow the first step from the
+        branch point on, whatever its kind.
         """
         random = self._random
         if self._acts_at_once:

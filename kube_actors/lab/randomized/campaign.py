@@ -65,8 +65,9 @@ class Counterexample:
 
     ``schedule`` holds the faults that cause the violation under ``seed``, shrunk from ``original``.
     ``replay`` is the recording of that run, and ``trace`` its steps for the ``Stepper``.
-    ``is_variant`` means that the failing run branched off another run with new faults. The seed
-    alone then does not reproduce the violation, and a schedule is needed.
+    ``is_variant`` means that the failing run did not use the seed's own faults: for example, it
+    branched off another run, or was a calibration run. A replay then needs the schedule as well as
+    the seed.
     """
 
     seed: int

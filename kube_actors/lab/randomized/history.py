@@ -45,7 +45,9 @@ def snapshot(value: Any) -> Any:
 
 
 def check_history(workload: Workload, order: Sequence[Operation]) -> Violation | None:
-    """Return the violation in a history, from the shortest prefix that shows it.
+    """Return the violation in the clients' history, or None.
+
+    If the workload sets ``checks_prefixes``, the violation is that of the shortest failing prefix.
 
     Args:
         workload: Provides the checker.

@@ -1,6 +1,7 @@
 """Generates a random ``Policy`` for fault injection, without side effects.
 
-The policy is for a run that repeats an earlier run up to some time, and then gets new faults.
+The policy is for a run that repeats an earlier run up to some time, and then gets new faults, or
+for a short extra run that gets faults from its start.
 """
 
 from random import Random

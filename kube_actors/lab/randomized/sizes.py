@@ -27,7 +27,7 @@ _SALTS: Final = 4
 
 @frozen
 class _Run:
-    """The result of a short run that tries some number of nodes; ``problem`` says what failed."""
+    """The result of a short run with some number of nodes or keys; ``problem`` says what failed."""
 
     schedule: Schedule
     served: tuple[Request, ...] = ()

@@ -195,7 +195,8 @@ class Swarm:
     def draw_slow_kind(self, random: Random) -> str:
         """Pick a kind of message to delay throughout a run, among those that announce commits.
 
-        Half of the time, no kind is picked and the result is "".
+        The result is "" half of the time. It is always "" if the protocol has no such kind, or the
+        fault ``straggler`` is disabled.
         """
         kinds = self.profile.announcements if "straggler" in self.names else ()
         return random.choice(kinds) if kinds and random.randrange(2) else ""
@@ -212,7 +213,8 @@ class Swarm:
         """Decide whether a run ends with a permanent cut of some links.
 
         Such a cut requires a protocol that replaces its leaders, and a run in which no node is lost
-        permanently.
+        permanently. But if ``residual-cut`` is the only enabled fault, every run ends with such a
+        cut.
         """
         if "residual-cut" not in self.names or {*PERMANENT} & {*self.names}:
             return False

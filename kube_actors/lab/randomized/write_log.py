@@ -106,7 +106,7 @@ def _shorten(text: str, length: int) -> str:
 
 
 def _summarize(writes: list[_Write], noun: str, remark: str = "") -> str:
-    """Describe a list of disk records by how many there are and by the newest record."""
+    """Describe a list of disk records by how many there are and by the newest few."""
     names = ["…"] if len(writes) > _RECORDS_NAMED else []
     newest = writes[-_RECORDS_NAMED:]
     names += [_shorten(write.text, _TEXT_MAX // len(newest)) for write in newest]

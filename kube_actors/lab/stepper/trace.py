@@ -65,7 +65,7 @@ class Trace:
     def error(self, index: int, problem: str) -> LabError:
         """Create an error about a step, with the trace's file and line if known.
 
-        Steps are counted from 0.
+        ``index`` counts from 0, but the message numbers the steps from 1.
         """
         problem = f"step {index + 1} ({self.steps[index][:60]}): {problem}"
         return LabError(

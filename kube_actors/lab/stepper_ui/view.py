@@ -16,7 +16,8 @@ TEXT_CHARACTERS_MAX: Final = 2_000
 def describe_state(stepper: Stepper) -> dict[str, Any]:
     """Describe the current state: a protocol's nodes, messages and requests, or a model's state.
 
-    The keys are ``nodes``, ``messages`` and ``requests``, or else ``model``.
+    For a protocol, the keys include ``nodes``, ``messages``, ``requests`` and ``diagram``. For a
+    model, the only key is ``model``.
     """
     moment = stepper.moment
     enabled = stepper.enabled()
