@@ -47,8 +47,8 @@ def _with_root_fields(schema: Mapping[str, Any]) -> Mapping[str, Any]:
 def suggestion(name: str, known: Iterable[str], builtin_field: str = "") -> str:
     """Return "; did you mean …?" for a misspelled name, or "" if no ``known`` name is close.
 
-    If ``name`` refers to a built-in kind, one of that kind's own names is suggested.
-    ``builtin_field`` says which attribute of the kind holds it.
+    If ``builtin_field`` is given, such as ``plural``, and ``name`` refers to a built-in kind, that
+    attribute of the kind is suggested.
     """
     by_lower = {word.lower(): word for word in known}
     close = [by_lower[match] for match in get_close_matches(name.lower(), by_lower, 1)]

@@ -56,7 +56,7 @@ def _pod_of(workload: Object) -> Object:
 
 
 async def _rejection(client: "Client", pod: Object) -> str | None:
-    """Return the message with which the API server rejects a pod."""
+    """Create a pod in a dry run; return the API server's message if it rejects the pod, or None."""
     namespace = pod["metadata"]["namespace"]
     # A new quota has no effect until its controller has written the status.
     for quota in (await client.list("resourcequotas", namespace))["items"]:

@@ -121,7 +121,7 @@ class Forks(Generic[R]):
 def can_fork() -> bool:
     """Check that forking is safe in this process.
 
-    It is also ruled out if a debugger or coverage.py would miss what the forked process does.
+    The result is also False if a debugger or coverage.py would miss what the forked process does.
     """
     is_under_coverage = "coverage" in sys.modules and sys.modules["coverage"].Coverage.current()
     return sys.platform == "linux" and not (is_under_coverage or sys.gettrace() or _has_threads())

@@ -36,7 +36,7 @@ class Stall:
 
 
 class UndecidedError(Exception):
-    """The search of a model hit its state limit before a liveness property could be decided."""
+    """A model has too many states to decide whether an ``eventually`` property can become true."""
 
 
 class Liveness:

@@ -67,8 +67,8 @@ class Transitions:
 
     Args:
         driver: Runs the handlers.
-        keeps_disks: False if no node ever restarts, so that disk contents can be left out of its
-            state.
+        keeps_disks: False if no node ever restarts, so that disk contents can be left out of the
+            nodes' states.
 
     Attributes:
         processes: The distinct states of single nodes, each with a number.

@@ -237,7 +237,7 @@ class Walk:
         return self._requests[-1]
 
     def _draw_cut(self) -> set[tuple[int, int]]:
-        """Choose random links whose new messages will be delayed; usually those of a minority."""
+        """Choose random links whose new messages will be delayed, usually to isolate a minority."""
         random, ids = self._random, self._driver.ids
         order = random.sample(ids, len(ids))
         size = max((len(ids) - 1) // 2, 1) if random.randrange(8) else 0

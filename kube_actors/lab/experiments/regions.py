@@ -31,7 +31,7 @@ def check_matrix(
 ) -> Iterator[str]:
     """Yield a warning for each region of a latency matrix that is probably misspelt.
 
-    A region is suspect if it is not in ``used``, and the matrix also has no latency between it and
+    A region is suspect if it is not in ``used``, and the matrix also lacks its latency to at least
     one of the nodes' regions (``nodes``).
     """
     pairs = matrix_pairs(latency)

@@ -272,7 +272,8 @@ class _Bridge(Watcher):
     def _fail(self, error: LabError) -> None:
         """Raise an error that ends the run, and store the error so that ``run`` raises it too.
 
-        Otherwise an exception inside a handler would be reported as a violation by the protocol.
+        The simulation treats an exception inside a handler as a bug in the protocol, so raising
+        alone would report a violation.
         """
         self.failure = error
         raise error

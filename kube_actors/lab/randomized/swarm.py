@@ -308,9 +308,10 @@ def _longest_link_s(profile: Profile) -> float:
 
 
 def _draw_replay(random: Random, profile: Profile) -> Rule:
-    """Generate random faults that deliver old messages again.
+    """Generate a random rule for delivering old messages again.
 
-    They either replay old responses after a node's broadcast, or replay old requests.
+    The rule either replays old responses after a node's broadcast, or replays old messages of any
+    one kind at random times.
     """
     unit_s = profile.timeout_s
     trigger, kinds = "broadcast", profile.acknowledgements
