@@ -29,14 +29,14 @@ _STEPS_SHOWN: Final = 20
 
 @frozen
 class Stall:
-    """A liveness violation: the steps to a state where an ``eventually`` property stays false."""
+    """A liveness violation, with the steps from the checked state to where the run is stuck."""
 
     violation: Violation
     steps: tuple[Any, ...]
 
 
 class UndecidedError(Exception):
-    """The search of a model hit its state limit before a liveness property could be decided."""
+    """A model has too many states to decide whether an ``eventually`` property can become true."""
 
 
 class Liveness:

@@ -86,8 +86,8 @@ def run_maelstrom(
         logs: An existing directory, which gets each node's stderr as ``nN.log``, or as
             ``nN.kube-actors.log`` if another program's file has that name.
         first_node: The number in the name of ``node/1``. By default it is 0, as in Maelstrom; but
-            if a node sends to a number above the last node's, the run warns and starts again with
-            1.
+            if a node sends to the number just after the last node's, the run warns and starts again
+            with 1.
 
     Returns:
         The outcome, whose violation can only come from the workload's checker.
@@ -272,7 +272,8 @@ class _Bridge(Watcher):
     def _fail(self, error: LabError) -> None:
         """Raise an error that ends the run, and store the error so that ``run`` raises it too.
 
-        Otherwise an exception inside a handler would be reported as a violation by the protocol.
+        The simulation treats an exception inside a handler as a bug in the protocol, so raising
+        alone would report a violation.
         """
         self.failure = error
         raise error

@@ -195,7 +195,8 @@ class Swarm:
     def draw_slow_kind(self, random: Random) -> str:
         """Pick a kind of message to delay throughout a run, among those that announce commits.
 
-        Half of the time, no kind is picked and the result is "".
+        The result is "" half of the time. It is always "" if the protocol has no such kind, or the
+        fault ``straggler`` is disabled.
         """
         kinds = self.profile.announcements if "straggler" in self.names else ()
         return random.choice(kinds) if kinds and random.randrange(2) else ""
@@ -212,7 +213,8 @@ class Swarm:
         """Decide whether a run ends with a permanent cut of some links.
 
         Such a cut requires a protocol that replaces its leaders, and a run in which no node is lost
-        permanently.
+        permanently. But if ``residual-cut`` is the only enabled fault, every run ends with such a
+        cut.
         """
         if "residual-cut" not in self.names or {*PERMANENT} & {*self.names}:
             return False
@@ -306,9 +308,10 @@ def _longest_link_s(profile: Profile) -> float:
 
 
 def _draw_replay(random: Random, profile: Profile) -> Rule:
-    """Generate random faults that deliver old messages again.
+    """Generate a random rule for delivering old messages again.
 
-    They either replay old responses after a node's broadcast, or replay old requests.
+    The rule either replays old responses after a node's broadcast, or replays old messages of any
+    one kind at random times.
     """
     unit_s = profile.timeout_s
     trigger, kinds = "broadcast", profile.acknowledgements
