@@ -143,7 +143,10 @@ Detail = (
 
 @frozen
 class RunFinding:
-    """One failed check of a run: the Kubernetes object ``object`` violated ``invariant``."""
+    """One failed check of a run: ``object`` violated ``invariant``.
+
+    ``object`` names a Kubernetes object, or something else that was checked, such as a history.
+    """
 
     invariant: str
     object: str

@@ -175,7 +175,7 @@ def _describe_excused(history: OperationHistory, count: int) -> str:
 
 
 def _doubt(history: OperationHistory, overlapping: int) -> str:
-    """Return why a history of operations proves nothing, such as too few successes, or ""."""
+    """Return why a history without an anomaly proves nothing, such as too few successes, or ""."""
     operations = history.operations
     successes = Counter(each.function for each in operations if each.outcome == "ok")
     if missing := [name for name in history.functions if not successes[name]]:

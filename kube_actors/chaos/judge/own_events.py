@@ -17,7 +17,10 @@ _PROBE_FAULTS: Final = ("unready", "pod-failure", "slow-start")
 
 
 def without_own_events(record: Record) -> Objects:
-    """Return a run's API objects, without the Events caused by kube_actors or by a fault."""
+    """Return a run's API objects, without the Events that say nothing about the application.
+
+    Those are the notices of kube_actors itself, and the probe failures that a fault caused.
+    """
     nodes = {p.name: p.node for each in record.pods.values() for _, pods in each for p in pods}
 
     def is_ours(event: Object) -> bool:

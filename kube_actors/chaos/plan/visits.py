@@ -188,9 +188,10 @@ def redirected_path(page: Page, location: str, service: str, port: int) -> str |
 
 
 def declared_scheme(pod: Object, port: int) -> str | None:
-    """Return the protocol of a pod's port, judging by the pod's probes.
+    """Return the protocol of a pod's port, judging by the pod's probes and by the port number.
 
-    The result is "HTTP", "HTTPS", "" for another protocol, or None if it is unknown.
+    The result is "HTTP", "HTTPS", "" for a well-known port of another protocol, or None if the
+    protocol is unknown.
     """
     for _, action in _http_probes(pod, port):
         return str(action.get("scheme", "HTTP"))

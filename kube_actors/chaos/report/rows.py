@@ -134,8 +134,8 @@ def _distinct(rows: list[Row]) -> Iterator[Row]:
     def severity(row: Row) -> tuple[object, ...]:
         """Return a key to sort the rows of the table of weaknesses by the length of their outage.
 
-        On a tie, a run with a single fault ranks higher, and after that a run whose fault is
-        routine (a rollout).
+        On a tie, responses that stayed changed until the end rank higher, then a run with a single
+        fault, and then a run whose fault is routine (a rollout).
         """
         weakness, is_single = row.weakness, len(row.result.hits) <= 1
         is_routine = weakness.kind != "errors" and weakness.under == "rollout-restart"

@@ -182,7 +182,7 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
 def _visits(results: Sequence[Result]) -> dict[str, Visit]:
     """Return the pages that the load generator fetched from each Service.
 
-    A Service is left out if it is a data store that gets requests only from the ``--client`` file.
+    A Service that the ``--client`` file writes to is left out, unless it also served working pages.
     """
     visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
     measured = {name for run in results for name in run.traffic}

@@ -373,7 +373,7 @@ class Load:
     ) -> None:
         """Skip sending requests whose ``outcomes`` are predictable, and only count them.
 
-        This sleeps until a fault, pod or endpoint changes.
+        This sleeps until a fault, pod or endpoint changes, or for at most ``_RECHECK_S``.
         """
         try:
             with anyio.CancelScope() as self._idle:

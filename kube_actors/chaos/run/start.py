@@ -360,9 +360,10 @@ class ApplicationRun(ClusterRun[Record]):
             await anyio.sleep_forever()
 
     def _lost_pods(self, objects: Objects) -> list[str]:
-        """Return the pods without a controller that faults deleted.
+        """Return the pods without a controller that are gone, if this is a run of the sweep.
 
-        Nothing recreates these pods, so the run does not wait for them to recover.
+        Nothing recreates these pods, so the run does not wait for them to recover. The sweep tries
+        each single fault in turn; for any other run the list is empty.
         """
         counts = replica_counts(objects) if self._record.group else self._timelines.ready
         return [n for n in self._timelines.ready if n not in counts and n.startswith("pod/")]

@@ -79,8 +79,8 @@ def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
 def patience_s(plan: Plan, probe: Probe | None, silence: Silence) -> float:
     """Return how long to wait for a Service's first answer.
 
-    The full ``--recover`` timeout applies only if a check needs the answer, because waiting for a
-    running program is slow.
+    A Service with scripted pods gets the full ``--recover`` timeout. Waiting for a running program
+    is slow, so such a Service gets it only if a probe or a limit needs the answer.
     """
     if probe or silence.is_scripted:
         return plan.recover_s

@@ -77,10 +77,8 @@ def kills_after_moves(
     """Return experiments that move pods again, then kill the node or zone where they bunched up.
 
     The pods are moved by repeating a drain or a rollout. A run is deterministic, so the pods move
-    as before.
-
-    ``groups`` names the kinds of experiment to repeat when a suggested fix is tested. Those are
-    returned even if no node or zone has too many pods.
+    as before. ``groups`` names the kinds of experiment to repeat when a suggested fix is tested. If
+    it has ``MOVED``, one experiment is returned even if no node or zone has too many pods.
     """
     if not is_wanted("kill", plan.faults):
         return []

@@ -156,7 +156,10 @@ class Pod:
     async def follow_files(
         self, report: Callable[[dict[str, str]], None], period_s: float, ignored: Sequence[str]
     ) -> None:
-        """Periodically pass the operator's volume files to ``report``, except ``ignored`` paths."""
+        """Periodically pass the files that the operator has written to its volumes to ``report``.
+
+        Files that match a glob pattern in ``ignored`` are left out.
+        """
 
         def is_compared(path: str) -> bool:
             return path not in self._files and not any(fnmatchcase(path, glob) for glob in ignored)
@@ -271,7 +274,7 @@ class Pod:
 
 
 def target_port(pod: Object, service: Object, port: int) -> int | None:
-    """Return the pod's port to which a Service's port leads; None for another pod's Service."""
+    """Return the pod's port to which a Service's port leads; None if it does not reach the pod."""
     if not selects(service, pod):
         return None
     spec = service["spec"]

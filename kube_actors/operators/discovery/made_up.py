@@ -62,7 +62,8 @@ def minimal(api_version: str, kind: str, metadata: Object, keys: Iterable[str] =
 def related(kinds: Mapping[str, str], metadata: Object) -> list[Object]:
     """Generate an object of each of the ``kinds``, but at most one workload.
 
-    The workload comes first, and its pods read the generated ConfigMap and Secret.
+    ``kinds`` maps each kind to its API version. The workload comes first, and its pods read the
+    generated ConfigMap and Secret.
     """
     chosen = [kind for kind in WORKLOADS if kind in kinds][:1]
     chosen += [kind for kind in KINDS if kind in kinds and kind not in WORKLOADS]

@@ -138,9 +138,9 @@ def _is_cleared(difference: Difference) -> bool:
 def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> bool:
     """Check for a field of a condition that one run has set and cleared, and the other never set.
 
-    A condition such as Progressing ends as False if it was ever true. Ready and similar conditions
-    never qualify, since False is a failure. Neither do the conditions of the cluster's own
-    controllers.
+    A condition such as Progressing ends as False if it was ever true. The operator's Ready and
+    similar conditions never qualify, since False is a failure. A condition that only the cluster's
+    own controllers write qualifies whenever it is False in one run and absent in the other.
     """
     if not (condition := _CONDITION.match(path)):
         return False

@@ -73,8 +73,9 @@ def unmet_goals(record: Record, steps: int) -> list[Unmet]:
 def obstacles(record: Record, steps: int) -> list[Unmet]:
     """List the signs of unfinished work that can explain why two runs end in different states.
 
-    A log line that merely speaks of giving up does not count. A logged error counts only if it came
-    in the last step, and the operator's work ended there.
+    A log line that merely speaks of giving up does not count. A logged error counts only if there
+    is no other sign, and either no successful write followed the error, or it came in the last step
+    and no real work followed.
     """
     goals = [each for each in unmet_goals(record, steps) if each.sign is not Sign.LOGGED_GIVING_UP]
     last_step = [index for index, moment in enumerate(record.moments) if moment.step == steps]

@@ -134,9 +134,9 @@ def has_reacted(record: Record, steps: Sequence[Step], creation_step: int, mask:
 def ignores_updates(reacted: Iterable[bool], count: int) -> bool:
     """Check whether the operator ignores updates, given whether it ``reacted`` to each one.
 
-    The ``count`` updates change different fields, and reacting to at most one counts as ignoring
-    them. Such an operator only creates objects, or waits for another signal, such as a new value of
-    a label.
+    The ``count`` updates change different fields. The operator ignores updates if it reacts to
+    fewer than two of them, and to fewer than half. Such an operator only creates objects, or waits
+    for another signal, such as a new value of a label.
     """
     return not any(total >= min(2, count / 2) for total in accumulate(reacted))
 

@@ -215,8 +215,8 @@ def name_of(plan: Plan) -> str:
 class PlanQueue:
     """The pending runs: single faults, the likeliest to find a bug first, then random faults.
 
-    ``turn`` returns how often earlier searches made a run. Runs with a lower count go before all
-    others.
+    ``turn`` returns how often earlier searches made a run, or -1 if the run revealed a finding.
+    Runs with a lower value go before all others.
     """
 
     def __init__(

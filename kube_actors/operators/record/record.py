@@ -362,7 +362,7 @@ class Record:
 
     @property
     def digest(self) -> str:
-        """A hash of the whole record; on virtual time, the same seed gives the same hash."""
+        """A hash of the run's ``moments``; on virtual time, the same seed gives the same hash."""
         return hashlib.sha256(orjson.dumps(list(map(repr, self.moments)))).hexdigest()
 
 

@@ -296,8 +296,9 @@ class OperatorRun(ClusterRun[Record]):
     def _servers(self, namespace: str) -> Servers | None:
         """Create the servers that the operator can reach besides the API; None if there are none.
 
-        These are stand-ins (scripted mock servers), and operands: pods that run the test's
-        ``images``. The stand-ins also answer ``exec``. Real pods need no such server.
+        These are stand-ins (scripted mock servers), and operands: simulated pods that run the
+        test's ``images``. The stand-ins also answer ``exec``. Real pods are reachable without this,
+        so with real pods the result is None unless the test has stand-ins.
         """
         test, cluster = self._test, self.cluster
         if not (test.stand_ins or (test.images and not test.runtime)):
@@ -480,7 +481,8 @@ class OperatorRun(ClusterRun[Record]):
     def _wait_of(self, kind: IncidentType) -> Incident:
         """Build the incident that marks the end of a wait for the operator.
 
-        The incident names any object that is stuck in deletion, and its finalizers.
+        If an object that the user deleted is still terminating, the incident names that object and
+        its finalizers.
         """
         stuck = self._stuck_deletion()
         finalizers = self._observer.state[stuck]["metadata"].get("finalizers", ()) if stuck else ()

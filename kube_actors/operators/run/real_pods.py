@@ -176,7 +176,7 @@ class RealPods:
         return any(status.state is ImageState.PULLING for _, status in statuses)
 
     def _statuses(self, is_wanted: Callable[[Object], bool]) -> Iterator[tuple[str, ImageStatus]]:
-        """Yield the name of each image that the pods need, with the image's status on each node."""
+        """Yield each image of the pods that ``is_wanted`` accepts, with its status on each node."""
         runtimes = [each.runtime for each in self._cluster.faults.machines.values() if each.runtime]
         for pod in filter(is_wanted, self._pods()):
             containers = (*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"])

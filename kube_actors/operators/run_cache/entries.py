@@ -96,7 +96,7 @@ class Cache:
                 write_private(self._directory / slot, data)
 
     def clear(self) -> None:
-        """Clear the cache, because the operator no longer behaves as in the cached runs."""
+        """Delete this test's cache entries, because the operator no longer behaves as in them."""
         if self._directory:
             remove_tree(self._directory)
             if self._directory.exists():  # Stale entries remain, and must not be read.

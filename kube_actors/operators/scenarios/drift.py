@@ -26,7 +26,10 @@ _EDITED = "edited"
 
 
 def drift_scenarios(test: OperatorTest, record: Record, names: Names) -> list[Scenario]:
-    """Return scenarios that delete or edit one object of each resource the operator creates."""
+    """Return scenarios that delete or edit one object of each resource the operator creates.
+
+    At most ``_RESOURCES_MAX`` resources are covered. An object with finalizers is not deleted.
+    """
     if DRIFT in test.without:
         return []
     made: dict[tuple[str, str], Key] = {}

@@ -133,8 +133,8 @@ class Injection(NamedTuple):
 class InjectionQueue:
     """The injection points that have yet to be tried, across scenarios, the most promising first.
 
-    ``turn`` returns how often earlier searches made a run. Runs with a lower count go before all
-    others.
+    ``turn`` returns how often earlier searches made a run, or -1 if the run revealed a finding.
+    Runs with a lower value go before all others.
     """
 
     def __init__(self, turn: Callable[[str], int] = lambda run: 0) -> None:
@@ -149,7 +149,10 @@ class InjectionQueue:
 
     @property
     def new(self) -> int:
-        """The number of groups of similar queued injections in which no injection was tried yet."""
+        """The number of groups of similar queued injections in which no injection was tried yet.
+
+        A group that revealed a finding in an earlier search counts too.
+        """
         return sum(turn < 0 or not self._tried[likeness] for turn, likeness in self._waiting)
 
     def add(

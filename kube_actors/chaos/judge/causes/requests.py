@@ -182,9 +182,10 @@ class _Chain:
         return [each for each in others if is_sole and touched <= set(each.names)]
 
     def _why_some_failed(self) -> tuple[Cause | None, list[Hit]]:
-        """Return why some, but not all, requests failed, and the faults that were responsible.
+        """Return the cause of failed requests when faults did not take down every pod.
 
-        The cause is None if the downtime of pods does not account for most failed requests.
+        The responsible faults are returned too. The cause is None if it is unknown, as when the
+        downtime of pods does not account for most failed requests.
         """
         reason, spec = self.harm.reason, self._record.application.spec_of(self.subject)
         near = [(self._seconds_near(loss), loss) for loss in self._losses if loss.by]

@@ -82,7 +82,11 @@ class OperationLog:
         return self.is_disturbed and (client != 1 or self._has_unknown_removal)
 
     def final_reads(self) -> list[Request]:
-        """Return the reads that check the data after the faults; by default one for each key."""
+        """Return the reads that check the data after the faults.
+
+        These are the workload's own final reads, if it defines any. Otherwise each register or list
+        that was written gets one read.
+        """
         if own := list(_guarded(self._workload.final_reads)):
             return own
         if self._class.generate is _REGISTERS:

@@ -420,7 +420,8 @@ class WorkloadClients:
         """Return the clients that read the data back after the faults.
 
         There is one client for each data store member that has answered since the recovery,
-        including standbys.
+        including standbys. A queue is instead drained by all regular clients whose last operation
+        was answered.
         """
         if self._log.drains:
             # Any client may have prefetched elements. Skip failing clients: a failed dequeue
