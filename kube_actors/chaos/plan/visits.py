@@ -118,7 +118,10 @@ def public_paths(service: str, objects: Objects) -> list[str]:
 
 
 def main_port(service: str, spec: Object, objects: Objects) -> Object | None:
-    """Return the TCP port for the load: the Ingress's port, or the first non-metrics port."""
+    """Return the Service's TCP port to which the load generator sends its requests.
+
+    A port that an Ingress routes to is preferred, and then a port that is not for metrics.
+    """
     backends = (path["backend"]["service"].get("port", {}) for _, path in _routes(service, objects))
     routed = {value for port in backends for value in port.values()}
 

@@ -256,7 +256,7 @@ def table(rows: Sequence[Row]) -> list[tuple[str, ...]]:
 
 
 def summarize_writes(audits: Sequence[WriteAudit]) -> str:
-    """Return one line with the totals of some runs' writes."""
+    """Return one line that counts the acknowledged, lost and duplicated writes of several runs."""
     return (
         f"writes: {sum(audit.acknowledged for audit in audits):,} acknowledged, of which "
         f"{sum(len(audit.lost) for audit in audits):,} lost and "

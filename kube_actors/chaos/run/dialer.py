@@ -95,7 +95,7 @@ class Dialer:
         return PROGRAM if self.runs(image) else SCRIPTED
 
     def runs(self, image: str) -> bool:
-        """Check whether a simulated node runs a program for an image."""
+        """Check whether simulated nodes really run a program for containers of this image."""
         return bool(self._programs and self._programs.runs(image))
 
     def is_scripted(self, pod: Object, image: str) -> bool:

@@ -324,7 +324,7 @@ class Load:
         self._counted = math.ceil((anyio.current_time() - self._began_s) * self._rate) + 1
 
     def reset(self) -> None:
-        """Forget the requests so far, before another ``run``."""
+        """Forget the requests sent so far, so that the load generator can serve another run."""
         self._sent, self._is_stopped, self.stalls = 0, False, []
         self._disturbances, self._counted = Disturbances(), math.inf
         for target in self._targets.values():

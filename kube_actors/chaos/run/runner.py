@@ -126,7 +126,7 @@ class ChaosRun(RecoveringRun):
 
         The writes give a store that syncs with a delay some data to lose. Nothing is done during or
         right after another fault: a write could hang, and so separate faults that were meant to
-        overlap.
+        overlap. Returns the seconds that these preparations took.
         """
         writer, began_s = self._writer, self.now_s
         ends_s = (each.end_s or math.inf for each in self.injections.values())

@@ -135,7 +135,7 @@ class _Finder:
             yield [*options, last._replace(value=line), *parts, *self._variables(layout)]
 
     def _without_pod_arguments(self, arguments: list[str]) -> list[str] | None:
-        """Strip the container's ``args`` from the end of ``arguments``; None if they are absent."""
+        """Strip the container's ``args`` from ``arguments``; None unless it ends with them."""
         count = len(arguments) - len(self._pod_arguments)
         return arguments[:count] if arguments[count:] == self._pod_arguments else None
 

@@ -83,7 +83,7 @@ class Cause:
 
     @property
     def situation(self) -> str:
-        """The fault that the operator does not survive, such as "a restart"."""
+        """The kind of fault that the operator does not survive, such as "a restart"."""
         return " and ".join(dict.fromkeys(map(self._situation, self.faults)))
 
     def same_symptom(self, other: "Cause") -> bool:

@@ -26,7 +26,8 @@ class Loss(NamedTuple):
 def loss(record: Record, fault_free: Record, steps: int, *, real_time: bool = False) -> Loss | None:
     """Find an object that the operator deleted and recreated more often than without faults.
 
-    In ``real_time``, forks of one cluster generate the same names, but for different objects.
+    With ``real_time``, objects with a ``generateName`` are skipped: forks of one cluster generate
+    the same names, but for different objects.
     """
     allowed = Counter(
         event.key

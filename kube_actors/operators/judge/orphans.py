@@ -6,8 +6,8 @@ from kube_actors.operators.record import Change, Key, Record, is_custom
 def orphans(record: Record) -> set[Key]:
     """Return the objects at the end of a run whose owners are all gone.
 
-    Without an owner reference, as with a StatefulSet's claims, the owners are the user's objects
-    that had changed last when the object was created.
+    An object may have no owner reference, like a StatefulSet's PVC. It then counts as owned by the
+    objects that the user had changed most recently when it was created.
     """
     latest: dict[Key, str] = {}
     latest_step = 0

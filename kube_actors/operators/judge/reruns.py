@@ -15,7 +15,7 @@ _F = TypeVar("_F", bound=Failure)
 
 
 def may_be_slow(record: Record) -> bool:
-    """Check whether a run has failed in a way that more time could undo."""
+    """Check whether a run violated an invariant that it might satisfy with a longer wait."""
     return bool(failures(record) - set(SAFETY))
 
 

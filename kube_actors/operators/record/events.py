@@ -127,7 +127,10 @@ class UnmatchedCall(Remark):
 
 @frozen
 class NamespacesDenied(Remark):
-    """The machine gives a command no Linux namespaces, so it shares the files and the network."""
+    """The operator's process could not get its own Linux namespaces on this machine.
+
+    It then shares the machine's files and network.
+    """
 
     reason: str
     lacks_network: bool = False

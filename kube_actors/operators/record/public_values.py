@@ -22,10 +22,10 @@ _SERVICE_HOST = re.compile(
 
 
 def public_values(values: list[str], objects: State) -> set[str]:
-    """Return the Secret ``values`` that are no credentials: public keys, or names in ``objects``.
+    """Return the Secret ``values`` that are public keys, or names of things in ``objects``.
 
-    A value is not public merely because some other field of an object repeats it, since the copy
-    may itself be a leak.
+    Such values are not credentials. A value is not public merely because some other field of an
+    object repeats it, since the copy may itself be a leak.
     """
     if not values:
         return set()

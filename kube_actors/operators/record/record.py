@@ -172,7 +172,7 @@ def is_write(line: Traced) -> bool:
 
 
 def is_successful_write(event: object) -> bool:
-    """Return True for a request that ``is_write``, and that the server accepted."""
+    """Return True for a write request that the server accepted, except on Events and Leases."""
     return isinstance(event, Traced) and is_write(event) and event.code < 300
 
 

@@ -58,7 +58,7 @@ def unseen(accepted_ids: Collection[str]) -> str:
 
 
 def scenarios(total: int, run: Mapping[str, int], rejected: Mapping[str, str]) -> Iterator[str]:
-    """Return a note that counts by kind the scenarios that were ``run``, and names invalid ones."""
+    """Yield notes that count the scenarios ``run`` by kind, and name those the API rejected."""
     yield f"scenarios: {sum(run.values())} of {total} ({_counts(run)})"
     if rejected:
         yield f"skipped, as the API rejects them: {abbreviate([*rejected], ', ')}"

@@ -96,7 +96,7 @@ class Cache:
                 write_private(self._directory / slot, data)
 
     def clear(self) -> None:
-        """Delete this test's cache entries, because the operator no longer behaves as in them."""
+        """Delete this test's cache entries, since the operator now behaves differently."""
         if self._directory:
             remove_tree(self._directory)
             if self._directory.exists():  # Stale entries remain, and must not be read.

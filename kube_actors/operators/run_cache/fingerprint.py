@@ -179,7 +179,7 @@ class _Files:
             self.add_named(content, path.parent)
 
     def add_python(self, interpreter: Path) -> None:
-        """Add to the fingerprint all files that an interpreter can import, even editable ones."""
+        """Stamp all files that an interpreter can import, including those of editable installs."""
         command = [*self._prefix, str(interpreter), "-c", _PRINT_PATH]
         done = run_child(command, env=self._env, timeout_s=60)
         done.check_returncode()

@@ -77,7 +77,7 @@ def _named_uniquely(scenarios: Sequence[Scenario]) -> Iterator[Scenario]:
 
 
 class _Example:
-    """The first custom resource of the example, and the steps that lead up to it."""
+    """Builds scenarios around the first custom resource in the user's example manifest."""
 
     def __init__(self, test: OperatorTest, state: State) -> None:
         assert test.example is not None

@@ -130,7 +130,7 @@ def losses_of_all_pods(
 
 
 def is_during(loss: Loss, begin_s: float, end_s: float) -> bool:
-    """Check whether a pod was out of service at any time of a period."""
+    """Check whether a pod's downtime, ``loss``, overlaps the period ``begin_s`` to ``end_s``."""
     return loss.begin_s <= end_s and loss.end_s >= begin_s
 
 

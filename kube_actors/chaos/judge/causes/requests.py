@@ -295,7 +295,10 @@ def _faults_of(losses: Iterable[Loss]) -> list[Hit]:
 
 
 def _one_name_each(chains: Iterable[_Chain]) -> tuple[str, ...]:
-    """Return the names of the failing Services; of those with the same workloads, the shortest."""
+    """Return the names of the failing Services, with one name for each set of workloads.
+
+    If several Services or probes lead to the same workloads, the shortest name is used.
+    """
     names: dict[tuple[str, ...], str] = {}
     for chain in sorted(chains, key=lambda each: len(each.subject)):
         names.setdefault(chain.names, chain.subject.partition(":")[0])
@@ -324,7 +327,7 @@ def _leaves_gap(workload: Workload) -> bool:
 
 
 def _hits_every_replica(hit: Hit) -> bool:
-    """Check whether a fault selects all replicas of a workload, so that more would not help."""
+    """Check whether a fault selects all of a workload's replicas, so adding one would not help."""
     texts = (*getattr(hit.fault, "targets", ()), *getattr(hit.fault, "peers", ()))
     selectors = [selector for text in texts for selector in parse_selectors(text)]
     return all(s.pattern.startswith("pod/") and not (s.count or s.is_name) for s in selectors)

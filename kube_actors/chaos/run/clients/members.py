@@ -32,7 +32,7 @@ class Members:
         return list(pods_by_workload(self._objects()))
 
     def of_workloads(self, workloads: Iterable[str]) -> list[Member]:
-        """Return the running pods of some workloads, ready or not."""
+        """Return the running pods of ``workloads`` that have an IP address, ready or not."""
         grouped = pods_by_workload(self._objects())
         pods = (pod for name in workloads for pod in grouped.get(name, ()))
         running = (pod for pod in pods if pod["status"].get("phase") == "Running")
