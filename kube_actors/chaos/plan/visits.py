@@ -118,7 +118,10 @@ def public_paths(service: str, objects: Objects) -> list[str]:
 
 
 def main_port(service: str, spec: Object, objects: Objects) -> Object | None:
-    """Return the TCP port for the load: the Ingress's port, or the first non-metrics port."""
+    """Return the Service's TCP port to which the load generator sends its requests.
+
+    A port that an Ingress routes to is preferred, and then a port that is not for metrics.
+    """
     backends = (path["backend"]["service"].get("port", {}) for _, path in _routes(service, objects))
     routed = {value for port in backends for value in port.values()}
 
@@ -188,9 +191,10 @@ def redirected_path(page: Page, location: str, service: str, port: int) -> str |
 
 
 def declared_scheme(pod: Object, port: int) -> str | None:
-    """Return the protocol of a pod's port, judging by the pod's probes.
+    """Return the protocol of a pod's port, judging by the pod's probes and by the port number.
 
-    The result is "HTTP", "HTTPS", "" for another protocol, or None if it is unknown.
+    The result is "HTTP", "HTTPS", "" for a well-known port of another protocol, or None if the
+    protocol is unknown.
     """
     for _, action in _http_probes(pod, port):
         return str(action.get("scheme", "HTTP"))

@@ -182,7 +182,7 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
 def _visits(results: Sequence[Result]) -> dict[str, Visit]:
     """Return the pages that the load generator fetched from each Service.
 
-    A Service is left out if it is a data store that gets requests only from the ``--client`` file.
+    A Service that the ``--client`` file writes to is left out, unless it also served working pages.
     """
     visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
     measured = {name for run in results for name in run.traffic}
@@ -256,7 +256,7 @@ def table(rows: Sequence[Row]) -> list[tuple[str, ...]]:
 
 
 def summarize_writes(audits: Sequence[WriteAudit]) -> str:
-    """Return one line with the totals of some runs' writes."""
+    """Return one line that counts the acknowledged, lost and duplicated writes of several runs."""
     return (
         f"writes: {sum(audit.acknowledged for audit in audits):,} acknowledged, of which "
         f"{sum(len(audit.lost) for audit in audits):,} lost and "

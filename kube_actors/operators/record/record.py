@@ -172,7 +172,7 @@ def is_write(line: Traced) -> bool:
 
 
 def is_successful_write(event: object) -> bool:
-    """Return True for a request that ``is_write``, and that the server accepted."""
+    """Return True for a write request that the server accepted, except on Events and Leases."""
     return isinstance(event, Traced) and is_write(event) and event.code < 300
 
 
@@ -362,7 +362,7 @@ class Record:
 
     @property
     def digest(self) -> str:
-        """A hash of the whole record; on virtual time, the same seed gives the same hash."""
+        """A hash of the run's ``moments``; on virtual time, the same seed gives the same hash."""
         return hashlib.sha256(orjson.dumps(list(map(repr, self.moments)))).hexdigest()
 
 
