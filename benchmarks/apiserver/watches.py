@@ -121,7 +121,7 @@ def main(arguments: list[str]) -> None:
                 count,
                 secure,
                 floor,
-                "h2" * ("h2" in options.case),
+                "h2" if "h2" in options.case else "",
                 backend=options.backend,
             )
         )

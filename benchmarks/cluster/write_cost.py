@@ -112,7 +112,7 @@ async def count_during(running: Any, work: Awaitable[None]) -> Counts:
 async def measure(name: str, count: int) -> list[Row]:
     work = WORKLOADS[name][0]
     asyncio.get_running_loop().set_task_factory(create_task)
-    async with cluster(nodes=5 + count // 100 * (work is rollout)) as running:
+    async with cluster(nodes=5 + count // 100 if work is rollout else 5) as running:
         await work(running, 1, "warm")
         await anyio.sleep(10)
         idle = await count_during(running, anyio.lowlevel.checkpoint())

@@ -37,7 +37,7 @@ from benchmarks.lab.generated import change
 Changed = change({protocol!r}, {name!r})
 """
 FINDING = re.compile(
-    r"violates [\w-]+|[\w-]+ is violated|(seeds, but|failed:) no .*|no pass: no request"
+    r"violates [\w-]+|[\w-]+ is violated|(seeds, but|failed:) no .*|no request ever completed"
     r"|did not return within|cause each other without end"
 )
 

@@ -61,7 +61,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     ),
     "--probe": ("Measure availability by sending GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
     "--exclude": (
-        "Send no requests to this Service, and do not check it.",
+        "Leave this Service out of the test: send it no requests, and ignore its outages.",
         _MANY | {"metavar": "[NS/]SERVICE"},
     ),
     "--requests": (
@@ -102,7 +102,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
         _MANY | _FILE,
     ),
     "--duration": (
-        "How long each seed's run injects faults.",
+        "How long each run with random faults keeps injecting them.",
         {"default": 120.0, "type": Duration()},
     ),
     "--recover": (
@@ -243,7 +243,13 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         usages = pod_programs.survey(objects := [*objects, *hooks], images)
     paths = {"manifests": options["filename"], "catalogue": options["images"]}
     if options["no_jumps"] and choice.time == "skipped":
-        choice = evolve(choice, notes=(*choice.notes, "--no-jumps: all waiting is in real time"))
+        choice = evolve(
+            choice,
+            notes=(
+                *choice.notes,
+                "--no-jumps: no idle time is skipped, so every wait takes its real time",
+            ),
+        )
     lines = pod_programs.explain_choice(
         usages, choice, runtimes, **paths, is_fetching=bool(runtime)
     )

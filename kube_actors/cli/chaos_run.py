@@ -63,7 +63,7 @@ class SetUpError(click.ClickException):
 @click.option(
     "--sweep-only",
     is_flag=True,
-    help="Only try each fault on its own; run no combinations of faults.",
+    help="Make only the runs with a single fault each; skip the random combinations of faults.",
 )
 @click.option(
     "--remedies/--no-remedies",
@@ -224,7 +224,10 @@ class _Test:
 
         wanted = (run for run in self.results if plan.repeats or not self._campaign.expired())
         for result in chaos.confirm(plan, wanted):
-            echo(f"{chaos.run_title(result)}: {result.recurrence}, run alone on a fresh deployment")
+            echo(
+                f"{chaos.run_title(result)}: {result.recurrence}, "
+                "when repeated alone on a newly deployed application"
+            )
             if result.series and not result.recurrences:
                 number = next(index for index, each in enumerate(self.results) if each is result)
                 replay = self._commands.replay(result, number, result.series)

@@ -14,7 +14,14 @@ F = TypeVar("F", bound=Callable[..., Any])
 DIRECTORY = UserPath(file_okay=False, path_type=Path)
 FILE = UserPath(dir_okay=False, path_type=Path)
 EXISTING = click.Path(exists=True, path_type=Path)
-quick = click.option("--quick", is_flag=True, help="Detect failures in seconds instead of minutes.")
+quick = click.option(
+    "--quick",
+    is_flag=True,
+    help=(
+        "Shorten the cluster's timeouts, "
+        "so that it detects a failed node or master in seconds instead of minutes."
+    ),
+)
 dashboard = click.option(
     "--dashboard", "--page", is_flag=True, help="Serve the dashboard on loopback and print its URL."
 )

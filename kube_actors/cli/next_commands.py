@@ -153,12 +153,13 @@ class Commands:
         if outage_s and self._options["max_outage"] is None:
             limit_s = next(limit_s for limit_s in _OUTAGE_LIMITS_S if limit_s < outage_s)
             return Step(
-                "make such an outage fail the test", self._again(["--max-outage", f"{limit_s}s"])
+                "set a limit, so that such an outage fails the test",
+                self._again(["--max-outage", f"{limit_s}s"]),
             )
         if self._campaign.report is None and not chaos.headline(results, rows)[1]:
             return Step("see timelines and logs", self._again(["--report", "chaos-report"]))
         if any(map(is_given, _NARROWING)):
-            return Step("try the other faults too", self._again([], _NARROWING))
+            return Step("repeat the test with all kinds of fault", self._again([], _NARROWING))
         first = max(result.seed for result in results) + 1
         more = ["--seed", str(first), "--runs", str(_MORE_RUNS), "--no-sweep"]
         replaced = ("seed", "seeds", "runs", "sweep")

@@ -136,7 +136,10 @@ def status(file: Path) -> None:
 @click.option(
     "--token",
     default="",
-    help="A string that distinguishes clusters restored from the same snapshot file.",
+    help=(
+        "Any string. Give each restore of the same snapshot file its own, "
+        "so that the restored clusters cannot be confused."
+    ),
 )
 @click.option(
     "--bump-revision",
@@ -147,7 +150,10 @@ def status(file: Path) -> None:
 @click.option(
     "--mark-compacted",
     is_flag=True,
-    help="Compact all history, so that clients with old revisions relist.",
+    help=(
+        "Discard all old revisions, "
+        "so that clients that watch from an old revision list everything again."
+    ),
 )
 @click.option(
     "--one",

@@ -196,7 +196,7 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
         check_not_in_rebuild(Path(target))
         number = prepare_rebuild(Path(target), member)
         has_log = IdentityFile(Path(target)).load().has_log
-    fate = "is kept until the peers no longer need it" if has_log else "was put aside"
+    fate = "is kept until the other members no longer need it" if has_log else "was put aside"
     whose = f" of member {number}" if number else ""
     echo(
         f"{target}: the log{whose} {fate}. Start the member: if its peers have a majority, "

@@ -247,7 +247,7 @@ DOUBLING = {f"t{n}": f"Parallel, children: [t{n + 1}, t{n + 1}]" for n in range(
         ("Schedule", f"type: PodChaos, {KILL}, schedule: '0 0 31 2 *'", "matches no date"),
         ("Workflow", workflow(main="Serial, children: [main]"), "contains itself"),
         ("Workflow", workflow(main="Serial, children: [x]"), 'no template "x"'),
-        ("Workflow", workflow(main="Suspend, deadline: 1s"), "no step of this object injects"),
+        ("Workflow", workflow(main="Suspend, deadline: 1s"), "injects no fault"),
         (
             "Workflow",
             workflow(main="Serial, children: [t0]", **DOUBLING, t40="Serial"),

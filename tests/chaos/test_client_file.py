@@ -82,7 +82,9 @@ async def read():
 async def test_a_client_call_that_hangs_or_exits_its_process_does_not_count_as_acknowledged(load):
     file = load(f"import os, time\n{READ}def write(v): os._exit(3) if v else time.sleep(600)")
     async with copy_of(file) as copy:
-        assert (await copy.call("write", ["a"], 60)).reason == "ended the client with code 3"
+        assert (
+            await copy.call("write", ["a"], 60)
+        ).reason == "made the client file's process exit with code 3"
         assert await copy.call("read", [], 60) == {"values": []}
         assert (await copy.call("write", [""], 0.01)).reason == "timed out"
         assert await copy.call("read", [], 60) == {"values": []}

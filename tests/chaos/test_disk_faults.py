@@ -157,7 +157,7 @@ def test_data_loss_is_reported_as_not_measured_if_the_only_pod_refuses_its_damag
     assert f"  {POD} refused to start on its damaged disk" in lines
     assert result.evidence.checked.isdisjoint({"acknowledged writes", "recovery"})
     assert chaos.headline([result], []) == (
-        "the loss of data was not measured in 1 run; there was no Service or pod to measure",
+        "the check for lost data was not possible in 1 run; there was no Service or pod to measure",
         False,
     )
 

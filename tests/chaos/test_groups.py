@@ -29,7 +29,7 @@ from tests.chaos.test_verdict import app as manifests_of
 
 REAL = chaos.Plan([], real_time=True, requests=REQUESTS)
 POSSIBLE = {"partition", "pause"}
-AHEAD = "crash of the primary of db while it is ahead"
+AHEAD = "crash of the primary of db while it has unreplicated writes"
 
 
 def objects_of(kind="StatefulSet", **workloads):

@@ -153,6 +153,6 @@ def test_a_service_whose_target_port_matches_no_container_port_gets_a_warning():
     ]
     hazards = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=right]")), 0).hazards
     assert sorted((subject.split("/")[2], cause) for subject, cause, _ in hazards) == [
-        ("undeclared", "its targetPort is 80, but the scripted pods name only 8000"),
-        ("wrong", "its targetPort is 8000, but the scripted pods name only 80"),
+        ("undeclared", "its targetPort is 80, but its pods' containers declare only 8000"),
+        ("wrong", "its targetPort is 8000, but its pods' containers declare only 80"),
     ]

@@ -103,7 +103,7 @@ def test_a_warning_says_when_a_volume_cannot_simulate_the_loss_of_unsynced_write
     kill = Injection(Hit(1, 2, faults.Kill("node/node-1"), ("node/node-1",)))
     record = Record(0, application=baseline().application, injections=(kill,), notes=tuple(notes))
     warnings = conclude(PLAN, record).warnings
-    expected = "a node's kill loses no unsynced write in the volume data of statefulset/default/db"
+    expected = "killing a node loses no unsynced write in the volume data of statefulset/default/db"
     expected += ": disk volumes need root"
     assert warnings == ([] if provisioner.endswith("disk") else [expected])
 

@@ -41,7 +41,7 @@ def test_the_report_draws_the_operations_of_a_consistency_anomaly_in_time_order(
     ]
     assert "read on key 2 → &#39;&lt;b&gt;&#39; (client 1 at b)" in drawing
     assert "<pre>first\n&lt;second&gt;</pre>" in page
-    assert "The operations of the anomaly (red)" in page
+    assert "The operations that show the anomaly (red)" in page
     assert page.index("seed 1: ") < page.index("seed 0: ")
 
 

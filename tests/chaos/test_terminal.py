@@ -118,7 +118,7 @@ def test_the_html_report_starts_with_the_findings_and_no_report_shows_label_sele
     assert f"FAILED recovery of deployment/web under {TITLE}" in first
     assert '<pre class="quote">opening &lt;data&gt;\nfatal: the lock is held</pre>' in first
     assert "not recovered" in body
-    assert "<summary>Notes on the load" in body[: body.index("the machine was slow")]
+    assert "<summary>Notes on" in body[: body.index("the machine was slow")]
     for name in ("report.html", "junit.xml", "run-0.log"):
         text = (tmp_path / name).read_text("utf-8")
         assert (TITLE in text, "app.kubernetes.io" in text) == (True, False)

@@ -118,12 +118,15 @@ def test_outages_during_a_node_kill_are_traced_to_each_workloads_placement_or_st
     assert summary(rows) == {
         "together": ("spread over nodes", True),
         "pinned": ("replicas: 2", False),
-        "db": ("replicate its data in /data; a second pod would not share it", None),
+        "db": (
+            "set up replication of the data in /data; a second pod alone would not have that data",
+            None,
+        ),
         "spread": ("make its clients retry", None),
     }
     assert rows["together"].weakness.cause == "2 replicas on one node; tolerates 30 s"
     assert "unschedulable (0/2 nodes" in rows["pinned"].weakness.cause
-    assert "not replaced until its node returns" in rows["db"].weakness.cause
+    assert "the pod is not replaced until its node returns" in rows["db"].weakness.cause
     assert 60 < rows["together"].weakness.outage_s < 90 < 120 <= rows["db"].weakness.outage_s
     assert rows["spread"].weakness.outage_s == 0
 

@@ -192,7 +192,7 @@ def test_a_site_counts_as_down_while_its_database_is_down_over_http_and_https(tm
         "load: secure got HTTPS GET /\n",
         "load: api got HTTP GET / (status 502 before any fault too)",
         "warning: api gave only errors to visitors before any fault",
-        "load: db got only bare connections",
+        "load: db got only TCP connections, without requests",
     ):
         assert expected in output, output
     assert "api is" not in output

@@ -123,7 +123,7 @@ def test_a_charts_sample_resource_is_tested_even_if_the_image_of_its_pod_is_miss
     assert code == 0, output
     assert "apply widget/offered" in output
     assert "the image never-built:1 of the pod offered could not be fetched" in output
-    assert "all pods but the operator's are simulated" in output.partition("\nverdict: ")[2]
+    assert "every pod except the operator's is simulated" in output.partition("\nverdict: ")[2]
     assert "the sidecar proxy is not run, as the image none:1 could not be fetched" in output
     assert "the test ran without the sidecar proxy and the other pods' images" in output
     assert re.search("\nverdict: .*, but an image was missing", output)

@@ -309,7 +309,7 @@ def test_a_note_says_that_an_operator_run_as_a_command_ignores_the_scenarios_sta
     command = Command([sys.executable, folder / "main.py"])
     command.linger_s = 0
     run = run_once(OperatorTest(command, steps=tmp_path / "s.yaml", settle_s=2), 1)
-    assert any("at the machine's date" in remark.text for remark in run.remarks)
+    assert any("this machine's date" in remark.text for remark in run.remarks)
 
 
 RAW_CLIENTS = """

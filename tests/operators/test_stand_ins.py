@@ -76,7 +76,7 @@ def test_a_url_pattern_matches_host_port_path_and_query(
         ("{url: /users}", "expected a URL"),
         ("{url: a.test, status: 20}", "from 200 to 599"),
         ("{url: a.test, code: 200}", 'unknown field "code"'),
-        ("{url: a.test, when: {typo: 1}}", "a variable that some rule sets"),
+        ("{url: a.test, when: {typo: 1}}", "the name of a variable that a rule assigns with `set`"),
         ('{url: a.test, headers: {a: "b\\nc"}}', "one line"),
     ],
 )

@@ -383,7 +383,7 @@ def test_the_report_has_the_log_after_the_fault_and_a_junit_case_for_each_run(
     page = write_report(two_findings, tmp_path).read_text()
     timeline = page[page.index('id="diverged-finding-2"') :].partition('class="fold"')[0]
     assert 0 < timeline.index("→ 500") < timeline.index("&lt;b&gt;giving up")
-    assert "this run lacks a change of configmaps default/settings" in timeline
+    assert "lacks a change of configmaps default/settings" in timeline
     evidence = two_findings.evidence
     assert evidence.injected.total() == two_findings.runs - two_findings.missed
     assert evidence.checked & {"final-state", "always"} == {"final-state"}

@@ -169,7 +169,8 @@ def _describe_excused(history: OperationHistory, count: int) -> str:
     del errors[""]
     reason = max(errors, key=errors.__getitem__, default="did not return")
     return (
-        f"{count:,} of the acknowledged elements never came out, and may have gone with dequeues "
+        f"{count:,} of the acknowledged elements never came out, "
+        "and may have been taken by dequeues "
         f"that {reason}"
     )
 

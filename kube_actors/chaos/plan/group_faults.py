@@ -176,7 +176,7 @@ def _crash_while_ahead(group: Group, random: Random, *, is_swapped: bool = False
         Entry(begin_s, partition, round(_AHEAD_S + down_s, 2)),
         Entry(round(begin_s + _AHEAD_S, 2), faults.PodFailure(primary), down_s),
     ]
-    title = f"crash of {role} of {_name_of(group.workloads)} while it is ahead"
+    title = f"crash of {role} of {_name_of(group.workloads)} while it has unreplicated writes"
     return Experiment(title, Schedule(entries), size <= 2, title)
 
 

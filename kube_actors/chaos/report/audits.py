@@ -14,7 +14,9 @@ _LONG_HOLD_S: Final = 1.0
 def describe_audit(audit: HistoryAudit) -> str:
     """Describe the consistency anomaly in a run's operations, or why they prove nothing."""
     if (anomaly := audit.anomaly) is None:
-        return f"the history is neither valid nor invalid for {audit.model}: {audit.doubt}"
+        return (
+            f"the history of operations could not be checked against {audit.model}: {audit.doubt}"
+        )
     text = f"{anomaly.name}: {anomaly.text}"
     if audit.model.startswith("list-append") and anomaly.name != "lost-append":
         level = audit.model.partition("/")[2] or LEVELS[-1]

@@ -72,7 +72,8 @@ def _refused(refusals: Sequence[Refusal], objects: Objects) -> Iterator[Hazard]:
         if source is not None:
             name = next(iter(pods_by_workload({**objects, "pods": [source]})), name_of(source))
             cause = (
-                f"its connections to port {port} of {image} were refused: that image did not run"
+                f"its connections to port {port} of {image} were refused: "
+                "the test did not run that image"
             )
             yield Hazard(name, cause, f"name a program for {image} in --images")
 
@@ -114,9 +115,15 @@ def _exclusive_volumes(workload: Workload, objects: Objects) -> Iterator[Hazard]
         return
     unavailable = spec["strategy"].get("rollingUpdate", {}).get("maxUnavailable", 1)
     if spec["replicas"] > 1:
-        harm, remedy = "a replica on another node never starts", "use a StatefulSet"
+        harm, remedy = (
+            "a replica that is scheduled to another node can never start",
+            "use a StatefulSet",
+        )
     elif unavailable == 0 or (isinstance(unavailable, str) and unavailable != "100%"):
-        harm, remedy = "a rollout to another node never ends", "strategy: Recreate"
+        harm, remedy = (
+            "a rollout hangs if the new pod is scheduled to another node",
+            "strategy: Recreate",
+        )
     else:
         return
     for volume in mounted_volumes(pod):
@@ -186,8 +193,12 @@ def _undeclared_ports(
         is_apart = known and is_numeric and targets.isdisjoint(known)
         if is_apart and any(is_scripted(pod, c["image"]) for c in containers):
             wanted, others = (", ".join(map(str, sorted(each))) for each in (targets, known))
-            cause = f"its targetPort is {wanted}, but the scripted pods name only {others}"
-            yield Hazard(name_of(service), cause, "correct targetPort, or declare that port")
+            cause = f"its targetPort is {wanted}, but its pods' containers declare only {others}"
+            yield Hazard(
+                name_of(service),
+                cause,
+                "correct the Service's targetPort, or declare that port in the container",
+            )
 
 
 def _stop_s(workload: Workload) -> float:
@@ -211,5 +222,7 @@ def _short_grace(workload: Workload) -> Iterator[Hazard]:
                 f"(terminationGracePeriodSeconds: {grace_s})"
             )
             yield Hazard(
-                workload.name, cause, "a grace period that covers the hook and the shutdown"
+                workload.name,
+                cause,
+                "raise terminationGracePeriodSeconds to cover the preStop hook and the shutdown",
             )

@@ -64,11 +64,11 @@ def _swimlanes(all_calls: Sequence[Call], faults: list[tuple[float, float, str]]
         Bar(steps[begin_s, -1], steps[end_s, -1], text, tone="fault")
         for begin_s, end_s, text in faults
     ]
-    title = "The operations of the anomaly"
+    title = "The operations that show the anomaly"
     if len(calls) < len(all_calls):
         title = f"The last {len(calls)} of the {len(all_calls):,} operations of the anomaly"
     return Swimlanes(
-        f"{title}, by the order of events and not to scale",
+        f"{title}, in the order of events; the time axis is not to scale",
         [f"{time_s:.3f} s" for time_s, _ in steps],
         {"faults": fault_bars} | {f"client {each}": lanes[each] for each in sorted(lanes, key=str)},
     )

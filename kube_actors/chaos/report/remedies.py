@@ -82,10 +82,14 @@ def add_replica(workload: Workload, service_ports: Iterable[int] = ()) -> Remedy
     if workload.kind == "DaemonSet":
         return Remedy("let the pods run on more nodes")
     if path := _data_path(workload):
-        return Remedy(f"replicate its data in {path}; a second pod would not share it")
+        return Remedy(
+            f"set up replication of the data in {path}; a second pod alone would not have that data"
+        )
     if sign := _sign_of_store(workload, service_ports):
         return Remedy(f"set up replication; {sign}")
-    proviso = (path := _data_path(workload, {"emptyDir"})) and f", if {path} need not be shared"
+    proviso = (
+        path := _data_path(workload, {"emptyDir"})
+    ) and f", provided that the pods need not share the files in {path}"
     if scaler := workload.autoscaler:
         bounds = {"minReplicas": 2, "maxReplicas": max(2, scaler["spec"]["maxReplicas"])}
         return Remedy(f"minReplicas: 2{proviso}", _patch(scaler, bounds))

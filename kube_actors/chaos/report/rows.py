@@ -163,10 +163,12 @@ def compared(row: Row, reruns: Sequence[Result]) -> Row:
     if error := next(filter(None, (run.set_up_error for run in reruns)), ""):
         return evolve(row, after=f"not tried: {error}")
     if not reruns or len(traffic) < len(reruns):
-        return evolve(row, helps=False, after="the patched manifests do not start")
+        return evolve(row, helps=False, after="the application does not start with the patch")
     failed_runs = [run for run in reruns if run.violation and run.violation.invariant == "recovery"]
     if any(before.kind != "rollout" or not run.unfinished for run in failed_runs):
-        return evolve(row, after="not known: the run did not recover")
+        return evolve(
+            row, after="unknown, because the application did not recover in the repeated run"
+        )
     if before.kind in _OUTAGES:
         outage_s = max(found.outage_s for found in traffic)
         helps = outage_s <= before.outage_s / 2

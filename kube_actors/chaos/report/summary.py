@@ -167,7 +167,7 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
     if unmeasured := len({name for result in results for name in result.unmeasured}):
         yield f"{unmeasured} Service{' was' if unmeasured == 1 else 's were'} not measured"
     if count := sum(bool(run.not_measured and not run.violation) for run in results):
-        yield f"the loss of data was not measured in {counted(count, 'run')}"
+        yield f"the check for lost data was not possible in {counted(count, 'run')}"
     if broken := services_with_only_errors(results):
         names = ", ".join(short_object(name, results[0]) for name in broken)
         yield f"{names} did not serve its pages even before the faults"
@@ -316,7 +316,7 @@ def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
         )
     if any(row.weakness.remedy.adds_replica for row in rows):
         lines.append(
-            "note: a second replica is wrong for a pod that keeps data, as a database does."
+            "note: do not just add a second replica to a pod that keeps data, such as a database."
         )
     return lines
 
@@ -358,7 +358,8 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         )
     if bare:
         yield (
-            f"load: {', '.join(bare)} got only bare connections. That proves little, since a "
+            f"load: {', '.join(bare)} got only TCP connections, without requests. "
+            "That proves little, since a "
             "broken program still accepts them; use --probe, --requests or --client to test more"
         )
 

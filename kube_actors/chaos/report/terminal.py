@@ -136,7 +136,7 @@ def closing_notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
             if down := sum(bool(outages(run)) for run in passed):
                 text += f", {down} of them with an outage"
             if unmeasured := sum(bool(run.not_measured) for run in passed):
-                text += f"; {unmeasured} did not measure the loss of data"
+                text += f"; {unmeasured} could not check for lost data"
             lines.append(text)
     return list(filter(None, lines))
 
@@ -187,7 +187,7 @@ def verdict_screen(
     elif remedies:
         above += ["single replicas:", *remedies]
     if rest := blocks[shown:]:
-        body.append(f"and {counted(len(rest), 'more finding')}, above the verdict")
+        body.append(f"and {counted(len(rest), 'more finding')}, printed above this verdict")
         above[:0] = ["more findings:", *(line for block in rest for line in block)]
     parts = (above, top, [*body, *bottom, *unhurt], ending)
     return [line for part in parts if part for line in ("", *part)]

@@ -46,7 +46,7 @@ def _steps(traffic: Traffic) -> list[tuple[float, float]]:
 def _anomaly_lane(result: Result) -> Iterator[Lane]:
     if result.history and (anomaly := result.history.anomaly) and anomaly.calls:
         marks = {"failed": [call.began_s for call in anomaly.calls]}
-        yield Lane("The operations of the anomaly (red)", marks=marks)
+        yield Lane("The operations that show the anomaly (red)", marks=marks)
 
 
 def _write_lane(result: Result) -> Iterator[Lane]:

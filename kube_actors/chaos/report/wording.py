@@ -209,13 +209,16 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             return f"{failed_count:,} of {sent:,} requests failed; --max-errors allows {allowed:,}"
         case Silence():
             option = f"--exclude {finding.object.removeprefix('service/')}"
-            advice = f"correct it, or leave it out with {option}"
+            advice = f"make the Service answer, or leave it out with {option}"
             return f"it was not measured: {_silence(detail)}; {advice}"
         case CutShort():
             return "its outage was not measured to the end: it was still down when the run ended"
         case FewRequests(duration_s):
             every = f"every request failed for {seconds(duration_s)}"
-            return f"it was not measured: {every}, too few to reach each pod; raise --rate"
+            return (
+                f"it was not measured: {every}, but too few were sent to reach each pod; "
+                "raise --rate"
+            )
         case StuckRollout(pod):
             text = "its rollout did not finish"
             text += f": {pod.name} is {describe_state(pod)}" if pod else ""
@@ -448,19 +451,22 @@ def _note(note: Note, plan: Plan) -> str:
             if not provisioner:
                 return f"the manifests do not define the StorageClass {name}, so it gets {volumes}"
             text = f"{provisioner} does not run, so the StorageClass {name} gets {volumes}"
-            hint = f"; its annotation {SIMULATED_VOLUMES} chooses the kind"
+            hint = f"; its annotation {SIMULATED_VOLUMES} chooses the kind of volume"
             return text if kind in _REAL_VOLUMES else text + hint
         case UnreadWorkload(name, rejection) if plan.workload:
-            return f"no client is pinned to the pods of {name}: their operations {_why(rejection)}"
+            return (
+                f"the pods of {name} do not count as members of the store, "
+                f"because operations on them {_why(rejection)}"
+            )
         case UnreadWorkload(name, rejection):
             return f"the pods of {name} are not checked one by one: read_member {_why(rejection)}"
         case Misplaced(name):
             return (
-                f"the pod placements of {name} do not follow the seed, so a node "
+                f"the pods of {name} do not follow the seed's choice of nodes, so a node "
                 "fault may miss its pods"
             )
         case SparedVolume(name, volume, cause):
             why = describe_no_disks(cause) if isinstance(cause, NoDisks) else _NO_DISKS[cause]
-            return f"a node's kill loses no unsynced write in the volume {volume} of {name}: {why}"
+            return f"killing a node loses no unsynced write in the volume {volume} of {name}: {why}"
         case _:
             assert_never(note)

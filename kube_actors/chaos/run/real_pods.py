@@ -54,7 +54,7 @@ def lacks_of(cluster: Cluster) -> dict[str, str]:
         unmapped = f"prefix this command with `{mapping_command()}`"
         lacks[SUBORDINATE_IDS.name] = SUBORDINATE_IDS.obstacle() or unmapped
     if nodes and not is_real_root():
-        lacks["root"] = "a privileged container has no more rights than your user"
+        lacks["root"] = "without root, a privileged container has no more rights than your user"
     return lacks
 
 

@@ -35,5 +35,5 @@ def check_disks(plan: Plan) -> str:
         raise ValueError(f"{', '.join(missing)} cannot reach these pods; {why}")
     wanted = [each.fault.name for each in plan.schedule.entries] if plan.schedule else plan.faults
     if obstacle and plan.checks_data and is_wanted("kill", wanted):
-        missing.insert(0, "power cuts (a node's kill is only a restart)")
+        missing.insert(0, "power cuts (killing a node only restarts it, and loses no data)")
     return f"faults left out: {', '.join(missing)}; {why}" if missing else ""

@@ -60,7 +60,9 @@ def _bound(name: str, default: int | None, text: str) -> Callable[[F], F]:
     help="A kind of request to send; by default read and write, and in random walks also cas.",
 )
 @click.option(
-    "--symmetry", is_flag=True, help="Treat states that differ only in node IDs as equal."
+    "--symmetry",
+    is_flag=True,
+    help="Treat states that differ only in node IDs as equal, which shortens the search.",
 )
 @click.option(
     "--exact",
@@ -185,9 +187,12 @@ def _print_coverage(result: "Exploration", deepen: bool) -> None:
     if result.unanswered:
         echo(f"failed: no {' and no '.join(result.unanswered)} ever got a reply")
     elif not result.has_replies:
-        echo("no pass: no request ever completed; allow more --timeouts, or give --requests 0")
+        echo("not passed: no request ever completed; allow more --timeouts, or give --requests 0")
     if result.bounds and result.bounds.requests == 1 and not deepen:
-        echo("note: one request cannot show a stale read; add --requests 2")
+        echo(
+            "note: a stale read needs two requests to show, but only one was allowed; "
+            "add --requests 2"
+        )
 
 
 def _print_properties(result: "Exploration") -> None:
@@ -198,7 +203,10 @@ def _print_properties(result: "Exploration") -> None:
         echo(f"sometimes {name}: {f'in {len(example.steps)} steps' if example else missing}")
     if not result.exact:
         chance = result.states**2 / 2**65
-        echo(f"note: 64-bit fingerprints; the chance of a random collision is {chance:.0e}")
+        echo(
+            "note: states were compared by 64-bit hashes; "
+            f"the chance that a collision hid a state is {chance:.0e}"
+        )
     echo(*(f"note: {caveat}" for caveat in result.caveats))
 
 

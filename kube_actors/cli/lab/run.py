@@ -60,7 +60,10 @@ _NO_REPLY = "no-reply"
     default=10.0,
     show_default=True,
     type=Duration(zero_okay=True),
-    help="Seconds to spend shrinking a failing run's faults, and as many again for its trace.",
+    help=(
+        "Seconds to spend on removing faults that a failing run does not need. "
+        "Its steps are then shrunk for the same time."
+    ),
 )
 @click.option("--faults", default="", help="Like --fault, but takes a comma-separated list.")
 @click.option(
@@ -71,7 +74,9 @@ _NO_REPLY = "no-reply"
 @click.option(
     "--no-variants",
     is_flag=True,
-    help="Run only the seeds; do not branch further runs from those that reach new states.",
+    help=(
+        "Make one run per seed, and no extra runs that branch off a run which reached a rare state."
+    ),
 )
 def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
     """Simulate PROTOCOL, a name or file.py:Class; exit with 1 at the first violation.
@@ -190,7 +195,10 @@ def _print_summary(summary: "Summary", clients: int | None) -> str | None:
 def _warnings(summary: "Summary", clients: int | None) -> Iterator[str]:
     """Yield the warnings that weaken a pass. Every output format must include them."""
     if clients == 0 and summary.evidence.checked <= {"exception"}:
-        yield "without clients, invariants or a log, only exceptions were checked"
+        yield (
+            "the protocol has no clients, invariants or log, "
+            "so the runs checked only that it raises no exception"
+        )
     yield from summary.unchecked
     checked = summary.evidence.checked
     for name in sorted(checked):

@@ -108,7 +108,7 @@ def _shrink(trace: "Trace", limit_s: float) -> "Trace":
         if after < before:
             echo(f"The run's steps were shrunk from {before:,} to {after:,}{more}.")
         else:
-            echo(f"None of its {before:,} steps could be removed{more}.")
+            echo(f"None of the run's {before:,} steps could be removed{more}.")
     return shorter
 
 

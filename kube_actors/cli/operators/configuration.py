@@ -60,11 +60,13 @@ configuration_options = together(
     click.option(
         "--discover",
         is_flag=True,
-        help="Work out the missing options from the repository in the current directory "
+        help="Detect missing options from the repository in the current directory "
         "[default: on if neither an operator nor a file is given].",
     ),
     click.option("--save-config", is_flag=True, help=f"Write the options to {DEFAULT_FILE}."),
-    click.option("--dry-run", is_flag=True, help="Print the complete command, and run nothing."),
+    click.option(
+        "--dry-run", is_flag=True, help="Print the command with all options; run nothing."
+    ),
 )
 """Adds the options that ``ConfiguredCommand`` handles itself."""
 
@@ -262,7 +264,9 @@ def _adapted(ctx: click.Context, choices: "Iterable[Choice]") -> "Iterator[Choic
         elif choice.option not in given or choice.option in _MERGED:
             yield choice
     if has_steps and given.keys().isdisjoint((*_RUNS, "inject", "explore")):
-        yield Choice("explore", True, "scenarios are generated only for custom resources")
+        yield Choice(
+            "explore", True, "the input is not a custom resource, so no scenarios can be generated"
+        )
         if "time" not in given:
             yield Choice("time", "5m", "the same time limit that --example has by default")
 
@@ -271,7 +275,7 @@ def _shown(ctx: click.Context, choices: "Iterable[Choice]") -> list[Setting]:
     settings = list[Setting]()
     for option, value, reason in _adapted(ctx, choices):
         if not settings:
-            echo("found in this repository (--save-config keeps it):", err=True)
+            echo("options found in this repository (--save-config saves them):", err=True)
         if option in _MANIFESTS and _given(ctx).keys().isdisjoint(("dry-run", "save-config")):
             value = _as_file(option, str(value))
         settings.append((option, value))

@@ -121,7 +121,10 @@ _SEEDS = 20
     "place",
     multiple=True,
     type=_COUNT,
-    help="Of the runs that --explore makes, repeat only the one at this injection point.",
+    help=(
+        "Inject only the fault at this injection point, "
+        "which is a number that --explore prints for a failed run."
+    ),
 )
 @click.option(
     "--inject",
@@ -188,7 +191,10 @@ _SEEDS = 20
     help="Consider the operator idle after this many seconds without a write.",
 )
 @click.option(
-    "--settle", "settle_s", type=Number("s"), help="Seconds that the operator gets to converge."
+    "--settle",
+    "settle_s",
+    type=Number("s"),
+    help="Seconds that the operator gets to finish its work after the last step.",
 )
 @click.option(
     "--pace", default=1.0, help="With --operator: speed up the cluster's clock by this factor."

@@ -14,9 +14,7 @@ if TYPE_CHECKING:
     from kube_actors.api import Object
     from kube_actors.operators import OperatorTest, Record
 
-SIMULATED = (
-    "an image is missing, so all pods but the operator's are simulated, as without --runtime"
-)
+SIMULATED = "a pod's image is unavailable, so every pod except the operator's is simulated"
 stand_in_options = together(
     click.option(
         "--runtime",

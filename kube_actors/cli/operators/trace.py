@@ -47,7 +47,7 @@ def trace(
             Trace, request_json(kubeconfig, "trace", REQUESTS.write(AskedTrace(after, stop)))
         )
         if first and not answer.end and not stop:
-            echo("recording; no request has arrived yet", err=True)
+            echo("the API server now records requests; none has arrived yet", err=True)
         if answer.missed:
             echo(f"{answer.missed} older lines were dropped from the trace buffer", err=True)
         for line in answer.lines:
@@ -75,7 +75,13 @@ def _trace_actors(
         request_body = REQUESTS.write(AskedMessages(after, stop, as_json))
         answer = request_json(kubeconfig, "messages", request_body)
         if not (answer["end"] or stop or follow):
-            echo("recording messages; run this command again, or use --follow", err=True)
+            echo(
+                (
+                    "the cluster now records the messages between actors; to see them, "
+                    "run this command again, or use --follow"
+                ),
+                err=True,
+            )
         if answer["missed"]:
             echo(f"{answer['missed']} older messages were dropped from the trace buffer", err=True)
         for line in answer["messages"]:

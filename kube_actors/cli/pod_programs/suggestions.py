@@ -42,7 +42,11 @@ class Suggester:
         name = split_name(usage.image)[0]
         if (file := best_dockerfile(usage, self._usages, self._stages, self._beside)) is None:
             if (server := _last_name(name).replace("postgresql", "postgres")) in SERVERS:
-                return _line(name, {"base": server}, "if it works like the official image")
+                return _line(
+                    name,
+                    {"base": server},
+                    "use this entry if the image works like the official image",
+                )
             if usage.has_commands:
                 return _line(name, [], "runs its containers' commands")
             return _line(name, ["PROGRAM", "ARGUMENT"], "")
@@ -50,9 +54,10 @@ class Suggester:
         entry = derive_entry(stage, self._context(file, stage), self._origin)
         remarks = [f"from {os.path.relpath(file)}"]
         if stage.has_steps:
-            remarks.append("install what the Dockerfile's RUN steps install")
+            remarks.append("first install on this machine what the Dockerfile's RUN steps install")
         remarks += [
-            f"build what the Dockerfile copies to {path}" for path in dict.fromkeys(stage.built)
+            f"first build the files that the Dockerfile copies to {path}"
+            for path in dict.fromkeys(stage.built)
         ]
         if not (stage.entrypoint or stage.command or "base" in entry or usage.has_commands):
             remarks += [f"add the entrypoint of {stage.base}"]

@@ -21,7 +21,10 @@ _REMEDIES: Final = {
     "docker": "start Docker, and check $DOCKER_HOST and your membership of the group docker",
     "podman": "fix the error that `podman info` reports",
 }
-_COST: Final = "images come only from their registries and from `kube-actors images load`"
+_COST: Final = (
+    "locally built images are not found; "
+    "only registries and `kube-actors images load` supply images"
+)
 
 
 class EngineCheck(NamedTuple):

@@ -76,7 +76,10 @@ def _image(name: str, entry: _Entry, base: Path) -> Image:
     if entry.python is not None:
         return _python_image(name, entry, base, signals[entry.stop_signal])
     if entry.interpreter is not None:
-        raise Malformed(f"{name}.interpreter", "needs `python`, the directory of the program")
+        raise Malformed(
+            f"{name}.interpreter",
+            "this field works only together with `python`, which names the program's directory",
+        )
     directories = {inside: (base / ours).absolute() for inside, ours in entry.directories.items()}
     for inside, ours in directories.items():
         if not os.path.exists(ours):

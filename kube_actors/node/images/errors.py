@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from http.client import HTTPException
 
-FETCH_AGAIN = "save or push the image again"
+FETCH_AGAIN = "save the image's archive again, or push the image to its registry again"
 """The advice for damaged data."""
 
 

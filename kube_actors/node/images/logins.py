@@ -89,7 +89,7 @@ def _login(entry: Mapping[str, Any]) -> str:
     else:
         login = f"{entry.get('username') or ''}:{entry.get('password') or ''}"
     if ":" not in login or login == ":":
-        raise ValueError("the registry login has no credentials")
+        raise ValueError("the registry login has no user name and password")
     return login
 
 

@@ -295,7 +295,7 @@ def _installable(objects: Sequence[Object], namespace: str) -> tuple[list[Object
     if not skipped:
         return installable, []
     return installable, [
-        f"objects that are not installed, as no CRD defines their kind: {', '.join(skipped)}"
+        f"these objects are not installed, because no CRD defines their kind: {', '.join(skipped)}"
     ]
 
 
@@ -328,7 +328,10 @@ def _without_other_containers(whole_pod: Object) -> tuple[Object, list[str]]:
     spec = (pod := deepcopy(whole_pod))["spec"]
     own, *sidecars = spec["containers"]
     others = [each.get("name", "") for each in (*(spec.pop("initContainers", ()) or ()), *sidecars)]
-    note = f"the operator is container {own.get('name', '')}; not run: {', '.join(others)}"
+    note = (
+        f"only the operator's container {own.get('name', '')} runs; "
+        f"the pod's other containers do not: {', '.join(others)}"
+    )
     spec["containers"] = [own]
     return pod, [*([note] if others else []), *move_shared_tmp(own, sidecars)]
 

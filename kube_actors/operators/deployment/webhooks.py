@@ -46,4 +46,9 @@ def drop_foreign_webhooks(objects: Sequence[Object], pod: Object, others: Sequen
             if is_foreign(conversion.get("webhook") or {}):
                 dropped.append(f"the conversion of {obj['metadata'].get('name')}")
                 del obj["spec"]["conversion"]
-    return f"webhooks left out, as another pod serves them: {', '.join(dropped)}" if dropped else ""
+    return (
+        "these webhooks are not installed, because a pod other than the operator's serves them: "
+        f"{', '.join(dropped)}"
+        if dropped
+        else ""
+    )

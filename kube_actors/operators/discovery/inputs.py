@@ -115,7 +115,11 @@ def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
     if not has_custom_group(chosen.main):
         yield Choice("step", value, reason)
         if chosen.update:
-            yield Choice("step", inline(chosen.update), "updates the objects of the previous step")
+            yield Choice(
+                "step",
+                inline(chosen.update),
+                "this step updates the objects that the previous step created",
+            )
         if chosen.wait_s:
             yield Choice(
                 "step",
@@ -132,7 +136,9 @@ def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
     # Scenarios are generated from the example's first custom resource.
     index = chosen.objects.index(chosen.main)
     if chosen.supplied and any(map(has_custom_group, chosen.objects[:index])):
-        yield Choice("setup", inline(chosen.objects[:index]), "the example needs these objects")
+        yield Choice(
+            "setup", inline(chosen.objects[:index]), "the example object needs these objects"
+        )
         value = inline(chosen.objects[index:])
     yield Choice("example", value, reason)
 

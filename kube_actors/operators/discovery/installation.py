@@ -141,7 +141,7 @@ def _required_value(repository: Repository, chart: Path, error: str) -> Choice |
     if place := re.search(r"\([^/()]+/(templates/[^:]+):(\d+)", error):
         line = "".join(repository.text(chart / place[1]).splitlines()[int(place[2]) - 1 :][:1])
         if "required" in line and (key := re.search(r"\.Values\.([\w.]*\w)", line)):
-            reason = "the chart requires this setting; the value is made up"
+            reason = "the chart requires this setting; the test made up its value"
             return Choice("set", f"{key[1]}={value_for(key[1])}", reason)
     return None
 

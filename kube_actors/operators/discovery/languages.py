@@ -91,7 +91,9 @@ def _node(repository: Repository, project: Path, command: Sequence[str]) -> Iter
     build = []
     if (folder / "tsconfig.json").is_file() and not _is_current(repository, entry, ".ts"):
         words = ("npm", "run", "build") if "build" in scripts else ("node_modules/.bin/tsc",)
-        build = [Choice("build", _line(folder, *words), "the TypeScript is not compiled")]
+        build = [
+            Choice("build", _line(folder, *words), "the operator's TypeScript is not compiled yet")
+        ]
     if files or (build and (plain or not script)):
         line = _line(folder, "node", os.path.relpath(entry, folder))
         yield [*build, Choice("operator", line, f"the entry point of {project}")]
@@ -162,4 +164,6 @@ def _script(layout: Layout, file: Path) -> Iterator[list[Choice]]:
     if _CLIENT.search(text + repository.source) and (interpreter or os.access(file, os.X_OK)):
         path = os.path.relpath(file, folder)
         words = [interpreter, path] if interpreter else [f"./{path}"]
-        yield [Choice("operator", _line(folder, *words), "the container runs this script")]
+        yield [
+            Choice("operator", _line(folder, *words), "the operator's container runs this script")
+        ]

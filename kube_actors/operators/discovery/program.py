@@ -99,7 +99,11 @@ class _Finder:
         for layout, command, arguments in self._images[: 1 if has_go else None]:
             reason = f"the container runs {shlex.join(command)}"
             own = self._without_pod_arguments(arguments)
-            no_args = Choice("no-args", True, "the entry point changes the container's arguments")
+            no_args = Choice(
+                "no-args",
+                True,
+                "the image's entry point passes other arguments than those in the manifests",
+            )
             if program := python.translate(layout, command):
                 options = python.python_options(
                     layout, program, arguments if own is None else own, reason
@@ -150,7 +154,11 @@ class _Finder:
     def _variables(self, layout: Layout) -> Iterator[Choice]:
         for name, value in layout.image.env.items():
             if name not in self._overridden and not _IMAGE_ONLY_VARIABLE.fullmatch(name):
-                yield Choice("env", f"{name}={value}", "the Dockerfile sets this variable")
+                yield Choice(
+                    "env",
+                    f"{name}={value}",
+                    "the operator's Dockerfile sets this environment variable",
+                )
 
 
 def watched_namespace(program: Sequence[Choice], deployment: Deployment | None) -> str:

@@ -254,10 +254,12 @@ def missing_arguments(output: str) -> Iterator[Choice]:
     flags = re.findall(r'(?:--|(?<= )")(\w[\w-]*)', " ".join(_REQUIRED_FLAGS.findall(output)))
     for flag in dict.fromkeys(flags):
         word = f"--{flag}={made_up.value_for(flag.replace('-', '_'))}"
-        yield Choice("arguments", word, "the operator requires this flag; the value is made up")
+        yield Choice(
+            "arguments", word, "the operator requires this flag; the test made up its value"
+        )
     offered = re.findall(r"(?m)^\s+([\w-]+)", "".join(_COMMAND_LIST.findall(output)))
     if not flags and (word := next((each for each in _SUBCOMMANDS if each in offered), "")):
-        yield Choice("arguments", word, "the operator's usage message offers this command")
+        yield Choice("arguments", word, "the operator's usage message lists this subcommand")
 
 
 def missing_files(output: str, repository: Repository) -> Iterator[Choice]:
@@ -314,7 +316,7 @@ def missing_variables(output: str, namespace: str, repository: Repository) -> It
             yield Choice(
                 "env",
                 f"{name}={value}",
-                "the operator asks for this variable; the value is made up",
+                "the operator needs this environment variable; the test made up its value",
             )
 
 
@@ -377,5 +379,5 @@ def _definition(repository: Repository, api_version: str, kind: str) -> Choice:
                 return Choice("setup", inline([obj]), f"the CRD of {kind} in {sample.path}")
     definition = inline([made_up.open_definition(api_version, kind)])
     return Choice(
-        "setup", definition, f"the operator asks for the kind {kind}; this CRD is made up"
+        "setup", definition, f"the operator asks for the kind {kind}; the test made up a CRD for it"
     )

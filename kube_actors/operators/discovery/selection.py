@@ -44,7 +44,7 @@ _OF_PYTHON = ("python", "interpreter", "workdir")
 _ISOLATION = Choice(
     "from",
     "{apiVersion: v1, kind: Namespace, metadata: {name: default}}",
-    "placeholder manifests, which keep the operator off this machine's network",
+    "dummy manifests, because only an operator with --from is kept off this machine's network",
 )
 
 
@@ -157,7 +157,8 @@ class Selection:
             raise NothingWorks("\n".join([prefix + best.text, *notes]), choices)
         if best.grade is Grade.UNFINISHED:
             self._show(
-                f"no input lets the operator finish; going on {shorten(best.text, _LINE_MAX)}"
+                "the operator finishes its work on none of the tried inputs; "
+                f"going on {shorten(best.text, _LINE_MAX)}"
             )
         return choices
 

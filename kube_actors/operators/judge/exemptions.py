@@ -10,7 +10,10 @@ from kube_actors.campaign import Exemption
 
 ISSUED: Final = Exemption(
     "issued",
-    "The value or name came from the clock or the cluster, or is generated anew in every run.",
+    (
+        "A value or name differs between runs because it came from the clock or the cluster, "
+        "or is generated anew in every run."
+    ),
 )
 VARIES: Final = Exemption(
     "varies",
@@ -40,16 +43,26 @@ IGNORED: Final = Exemption(
     "last state.",
 )
 OPAQUE_FILE: Final = Exemption(
-    "opaque-file", "The file is a log, a scratch file, binary or large, so its bytes say little."
+    "opaque-file",
+    (
+        "A file in the operator's volume is a log, a scratch file, binary or large, "
+        "so its content is not compared."
+    ),
 )
 OUTLIVES: Final = Exemption(
-    "outlives", "Even without faults, such an object remains after the user's objects are deleted."
+    "outlives",
+    (
+        "An object was left over after the user's objects were deleted, "
+        "but the same happens without faults."
+    ),
 )
 RESTARTED: Final = Exemption(
     "restarted",
     "The operator exited and was restarted, but not often enough to count as a crash loop.",
 )
-SLOW: Final = Exemption("slow", "The violation was gone when the run was repeated with more time.")
+SLOW: Final = Exemption(
+    "slow", "The violation was gone when the run was repeated with a longer wait for the operator."
+)
 NOT_REPEATED: Final = Exemption(
     "not-repeated", "The violation did not happen again when the run was repeated."
 )

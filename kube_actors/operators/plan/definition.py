@@ -137,7 +137,10 @@ class OperatorTest:
         self.quiet_s = operator.quiet_s if quiet_s is None else quiet_s
         self.settle_s = operator.settle_s if settle_s is None else settle_s
         if not 0 < self.quiet_s < self.settle_s:
-            raise InvalidTest("the quiet period must be above 0, and shorter than the settle time")
+            raise InvalidTest(
+                "the quiet period (--quiet) must be above 0, "
+                "and shorter than the settle time (--settle)"
+            )
         if account and account.count("/") != 1:
             raise InvalidTest(f"account takes NAMESPACE/NAME, not {account!r}")
         self.faults = _select_names("faults", faults, FAULTS)

@@ -33,7 +33,7 @@ def check_runtime(
         raise ValueError("real pods need at least one node")
     for feature in (NAMESPACES, OCI_RUNTIME, NFTABLES):
         if obstacle := feature.obstacle():
-            raise ValueError(f"real pods beside an operator need {feature.name}: {obstacle}")
+            raise ValueError(f"an operator test with real pods needs {feature.name}: {obstacle}")
     if not oci_program(runtime):
         raise ValueError(
             f"{runtime} is not installed: --runtime oci picks runc or crun automatically"

@@ -140,7 +140,7 @@ class NamespacesDenied(Remark):
 
     @text.default
     def _describe(self) -> str:
-        shares = " and it shares this machine's network" * self.lacks_network
+        shares = " and it shares this machine's network" if self.lacks_network else ""
         return f"the pod's files are not mounted{shares}, for lack of namespaces: {self.reason}"
 
 

@@ -66,7 +66,7 @@ class Difference(NamedTuple):
         if isinstance(self.expected, Subtree):
             return f"{self.key}: all of {self.path} is missing ({self.expected})"
         if isinstance(self.actual, Subtree):
-            return f"{self.key}: all of {self.path} is left over ({self.actual})"
+            return f"{self.key}: all of {self.path} exists, but should not ({self.actual})"
         if isinstance(self.actual, Repeated):
             return f"{self.key}: {self.path} has {self.actual}, not {self.expected}"
         if self.path == COUNT:

@@ -21,7 +21,7 @@ INVARIANTS: Mapping[str, str] = {
     "expect": "the `expect` checks pass once the faults have stopped",
     "always": "the `always` checks pass after every change",
     "final-state": "the final state is the same as without faults",
-    "race": "without faults, every schedule leads to the same final state",
+    "race": "without faults, every timing of requests leads to the same final state",
     "path-independence": "updating to a spec gives the same state as creating that spec directly",
     "drift": "the operator repairs its objects if someone deletes or edits them",
     "no-loss": "the operator deletes no surviving object more often than without faults",

@@ -247,7 +247,7 @@ def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
         missing = verdict.mask.divergence(reference, finding.record, finding.differences)
         marks[faults[0]] = "the run diverges here"
         if missing:
-            marks[faults[0]] += f": this run lacks a change of {missing.key}"
+            marks[faults[0]] += f": unlike the fault-free run, it lacks a change of {missing.key}"
     anchors = [*faults, *diverged] or [_last_relevant(entries, finding)]
     unfolded = {index for anchor in anchors for index in range(anchor - _BEFORE, anchor + _AFTER)}
     error_bounds = {id(output[index]) for index in (error.first, error.last)} if error else set()

@@ -14,9 +14,13 @@ NO_FINAL_STATE = "no fault was injected: there is no final state to compare"
 COLLIDED = (
     "runs were not made in parallel, because two instances of the operator disturb each other"
 )
-POINT_NOT_REACHED = "an injection point was not reached, so its fault was tried at all other points"
+POINT_NOT_REACHED = (
+    "the operator never made the request that the fault names, "
+    "so the fault was tried at every other injection point"
+)
 NOTHING_ACCEPTED = (
-    "no finding counts as accepted, because a failure without faults prevented the runs with faults"
+    "the accepted findings do not apply, because the operator fails even without faults, "
+    "and no run with faults was made"
 )
 _OBSTACLES = {
     updates.Obstacle.OTHER_SPEC: (
@@ -36,7 +40,7 @@ def abbreviate(items: Sequence[str], separator: str) -> str:
 def tolerated(failed: Collection[str], unchecked: Collection[str]) -> str:
     """Return a note on the invariants that fail even without faults, and those left unchecked."""
     note = (
-        "the runs with faults tolerate the checks that already fail without faults "
+        "the runs with faults skip the checks that already fail without faults "
         f"({', '.join(sorted(failed))})"
     )
     return f"{note}, and do not check {', '.join(sorted(unchecked))}" if unchecked else note
@@ -54,7 +58,7 @@ def new_symptom(number: int, cause: Cause) -> str:
 
 def unseen(accepted_ids: Collection[str]) -> str:
     """List the IDs of the findings that the user has accepted, but that no run reproduced."""
-    return f"accepted, but not seen in these runs: {', '.join(sorted(accepted_ids))}"
+    return f"accepted findings that did not occur in these runs: {', '.join(sorted(accepted_ids))}"
 
 
 def scenarios(total: int, run: Mapping[str, int], rejected: Mapping[str, str]) -> Iterator[str]:
@@ -84,7 +88,7 @@ def not_measured(
         if names := [each.scenario for each in unmeasured if each.obstacle is obstacle]:
             yield f"not measured: path-independence in {abbreviate(names, ', ')}: {reason}"
     if unchecked := [invariant for invariant, count in comparisons.items() if not count]:
-        yield f"not measured: {', '.join(unchecked)}: no scenario got as far as its comparison"
+        yield f"not measured: {', '.join(unchecked)}: no scenario ran far enough to be checked"
 
 
 def learned_fields(mask: Mask) -> list[str]:

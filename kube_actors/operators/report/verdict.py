@@ -36,7 +36,7 @@ _GAPS = {
     ),
 }
 _CAVEATS: dict[object, str] = {
-    IncidentType.POD_CANNOT_START: "a cluster would not start its pod",
+    IncidentType.POD_CANNOT_START: "a real cluster would not start its pod",
     IncidentType.IMAGE_MISSING: "an image was missing",
 }
 _NOTHING_HAPPENED = (
@@ -207,7 +207,10 @@ class Verdict:
         lines = [
             *(self._describe_scenario(self.test) if self.test else ()),
             self._describe_points(),
-            f"in {_runs(self.missed)} no fault reached its injection point" if self.missed else "",
+            f"in {_runs(self.missed)} the operator never made the request that the fault was aimed "
+            "at"
+            if self.missed
+            else "",
             f"{slow}, after up to {max(self.slow):.0f} s" if self.slow else "",
             describe_exemptions(self.exemptions),
             notes.learned(self.mask),

@@ -18,7 +18,7 @@ _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
     IncidentType.WEBHOOK_DOWN: "the operator's webhook does not answer: {s.subject}",
     IncidentType.WEBHOOK_SILENT: "the operator's webhook answered no call at port {s.subject}",
     IncidentType.SIDECAR_CRASHING: "the operator's sidecar {s.subject} keeps exiting",
-    IncidentType.POD_CANNOT_START: "a cluster would not start the operator's pod: {s.subject}",
+    IncidentType.POD_CANNOT_START: "a real cluster would not start the operator's pod: {s.subject}",
     IncidentType.IMAGE_MISSING: "an image is missing, so the test ran without {s.subject}",
     IncidentType.STEP_TIMEOUT: "the step `{s.subject}` timed out",
     IncidentType.SECRET_LOGGED: "{s.logged[0]} is in the operator's output",
@@ -47,15 +47,20 @@ _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
 """The template for each kind of symptom. A kind that is not listed prints its ``subject``."""
 _DOUBTS: Mapping[Doubt, str] = {
     Doubt.OFFLINE: "the operator may be waiting for its server",
-    Doubt.NEEDS_SERVER: "the update may need a real server: {listed}",
+    Doubt.NEEDS_SERVER: "the update may need a server that the test does not run: {listed}",
     Doubt.NEEDS_REAL_PODS: (
-        "the update may need a real server: {listed} (--runtime oci runs the pods' images)"
+        "the update may need a server that the test does not run: "
+        "{listed} (--runtime oci runs the pods' images)"
     ),
-    Doubt.NOT_RETRIED: "the handler is not retried, so kopf may only have kept an obsolete error",
-    Doubt.IN_USE: "another of your objects refers to this object, which may protect it",
+    Doubt.NOT_RETRIED: (
+        "kopf does not retry the failed handler, so the stored error may be obsolete"
+    ),
+    Doubt.IN_USE: (
+        "another of your objects refers to this object, so the operator may keep it on purpose"
+    ),
     Doubt.IGNORES_UPDATES: "the operator ignores most updates, which may be intended",
 }
-_ONLY_THIS_SCHEDULE = "another fault-free schedule passed, so this is a race"
+_ONLY_THIS_SCHEDULE = "a fault-free run with another timing passed, so this is a race"
 _GOALS_MAX = 3
 _MESSAGE_MAX = 160
 _SIGNS: Mapping[Sign, str] = {

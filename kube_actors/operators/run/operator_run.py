@@ -242,7 +242,9 @@ class OperatorRun(ClusterRun[Record]):
             cluster.health.poll_s = math.inf  # The load balancer has no choice to make.
         self.tasks.start_soon(observer.follow, cluster.store)
         if test.date_s and abs(cluster.system.clock.now() - test.date_s) > _SAME_DATE_S:
-            observer.note("a command runs at the machine's date, not at the scenario's date")
+            observer.note(
+                "an --operator command sees this machine's date, not the date in the scenario file"
+            )
         self._user = User(cluster.client, test, observer, self._faults)
         if test.runtime:
             if cluster.wiring.address_note:

@@ -121,7 +121,7 @@ class Cache:
         if self.reused:
             notes.append(f"fault-free runs from the cache: {self.reused}, confirmed by one new run")
         if others := len(self._earlier_progress.keys() - self._new_progress.keys()):
-            notes.append(f"other runs with the same inputs, made by earlier commands: {others}")
+            notes.append(f"further runs that earlier commands made with the same inputs: {others}")
         return notes
 
     def _read(self, slot: str) -> Any:

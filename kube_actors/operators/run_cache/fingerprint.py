@@ -113,7 +113,7 @@ def _strings(value: Any) -> Iterator[str]:
     elif isinstance(value, str | bytes | int | float | PurePath | None):
         yield str(value)
     else:
-        raise UnknownInputs(f"changes of a {type(value).__name__} cannot be detected")
+        raise UnknownInputs(f"the cache cannot tell whether a {type(value).__name__} has changed")
 
 
 class _Files:

@@ -127,7 +127,8 @@ class Namespaces:
         if not listeners:
             if self._stage.servers and status and not self._proxy:
                 self._stage.note(
-                    "without its own network, the operator reaches no HTTP stand-in or operand"
+                    "the operator has no network namespace, "
+                    "so it cannot reach the HTTP servers that --stand-ins and --images imitate"
                 )
             self._private = self._private and not status
             return

@@ -104,9 +104,14 @@ class Program:
                 "use Linux, for example in WSL"
             )
         if callable(source) and (args or interpreter or files):
-            raise ValueError("args, interpreter and files need a file or module, not a function")
+            raise ValueError(
+                "args, interpreter and files apply only if the operator is a file or module, "
+                "not a function"
+            )
         if callable(source) and (workdir or copies):
-            raise ValueError("workdir and copies need a file or module, not a function")
+            raise ValueError(
+                "workdir and copies apply only if the operator is a file or module, not a function"
+            )
         files = {**read_copies(copies or {}), **(files or {})}
         if relative := [path for path in files or () if not str(path).startswith("/")]:
             raise ValueError(f"files takes absolute paths, not {relative[0]!r}")
@@ -119,7 +124,9 @@ class Program:
                 self._source = evolve(self._source, search_path=self._source.directory)
         self._shared: str | None = None
         if sandbox and not isinstance(self._source, Invocation):
-            raise ValueError("sandbox needs a file or module, not a function")
+            raise ValueError(
+                "sandbox applies only if the operator is a file or module, not a function"
+            )
         if sandbox and isinstance(self._source, Invocation) and has_sandbox():
             self._shared = shared_directory(self)
             prefix = process.sandbox_prefix([self._shared], makes_namespaces=True)

@@ -33,7 +33,7 @@ A shorter pause may be just the start of a program on a busy machine.
 """
 _HELM_RELEASE = "helm.sh/release.v1"
 _STREAMS = ("exec", "attach", "portforward", "proxy")
-_CLEAN_UP = "this is the client's clean-up; every run cleans up after comparing the state"
+_CLEAN_UP = "the recorded command only cleaned up here, which every test run does by itself"
 
 
 @define
@@ -129,7 +129,9 @@ class _Translation:
         self._known[key] = after
         if after is None:
             self._entries.append(
-                Entry(call.line.about, "the client forced a deletion past finalizers")
+                Entry(
+                    call.line.about, "the recorded command forced a deletion by removing finalizers"
+                )
             )
         elif before is None:
             self._created.add(key)

@@ -203,7 +203,7 @@ class _Campaign:
     def start(self, points: Sequence[str | InjectionPoint]) -> None:
         """Replay the injection ``points``; if there are none, search all scenarios for bugs."""
         if points and (count := len(self._scenarios)) > 1:
-            raise InvalidTest(f"inject needs exactly one scenario, but {count} are selected")
+            raise InvalidTest(f"inject works on exactly one scenario, but {count} are selected")
         if points:
             self.replay(self._scenarios[0], points)
         else:

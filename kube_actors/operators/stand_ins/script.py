@@ -137,7 +137,13 @@ def _parse(value: Any) -> Script:
         for index, conditions in enumerate(rule.when for rule in rules):
             path = f"{section}[{index}]"
             for name in conditions:
-                _check(path, "when", name, name in variables, "a variable that some rule sets")
+                _check(
+                    path,
+                    "when",
+                    name,
+                    name in variables,
+                    "the name of a variable that a rule assigns with `set`",
+                )
     return script
 
 

@@ -100,7 +100,9 @@ def test_each_image_gets_a_valid_entry_from_its_own_dockerfile(tmp_path: Path) -
     ]
     lines = list(map(Suggester([deploy / "app.yaml"], deploy, usages), usages))
     assert (pasted := yaml.safe_load("\n".join(lines))) == expected
-    assert lines[0].endswith("Dockerfile; install what the Dockerfile's RUN steps install")
+    assert lines[0].endswith(
+        "Dockerfile; first install on this machine what the Dockerfile's RUN steps install"
+    )
     assert parse_images(pasted, deploy)["acme/webui"].base == "nginx:1"
 
 

@@ -93,8 +93,11 @@ def test_the_workload_with_a_role_binding_is_identified_as_the_operator() -> Non
     deployment = read_deployment([workload("a"), operator, binding, monitor])
     assert deployment.account == "default/robot"
     assert deployment.notes == [
-        "objects that are not installed, as no CRD defines their kind: Probe m",
-        "the operator is container main; not run: kube-rbac-proxy",
+        "these objects are not installed, because no CRD defines their kind: Probe m",
+        (
+            "only the operator's container main runs; the pod's other containers do not: "
+            "kube-rbac-proxy"
+        ),
     ]
 
 
@@ -116,7 +119,10 @@ def test_webhooks_served_by_a_workload_other_than_the_operator_are_not_installed
     assert [webhook["name"] for webhook in deployment.objects[-1]["webhooks"]] == [
         "operator.example.com"
     ]
-    assert deployment.notes == ["webhooks left out, as another pod serves them: guard.example.com"]
+    assert deployment.notes == [
+        "these webhooks are not installed, because a pod other than the operator's serves them: "
+        "guard.example.com"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -188,7 +194,10 @@ def test_environment_variables_are_expanded_in_a_containers_shell_command() -> N
 )
 def test_a_sidecar_is_not_taken_for_the_operator(sidecar: dict[str, Any]) -> None:
     notes = read_deployment(manifests(sidecar, {})).notes
-    assert notes == [f"the operator is container main; not run: {sidecar['name']}"]
+    assert notes == [
+        "only the operator's container main runs; the pod's other containers do not: "
+        f"{sidecar['name']}"
+    ]
 
 
 @pytest.mark.system("helm")

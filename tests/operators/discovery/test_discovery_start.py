@@ -142,7 +142,7 @@ def test_an_operator_that_only_writes_a_failed_status_is_still_tested():
     """
     crd = json.dumps(open_definition("example.com/v1", "Widget"))
     code, output = tried(text, {"crds/widget.yaml": crd})
-    assert (code, "no input lets the operator finish" in output) == (0, True), output
+    assert (code, "none of the tried inputs" in output) == (0, True), output
 
 
 def test_discovery_uses_an_example_deployment_that_runs_the_projects_own_image():

@@ -134,7 +134,7 @@ def test_kopf_handler_with_a_late_or_obsolete_retry_is_not_a_finding(folder: Pat
     idle, warning = verdict.warnings
     assert "only bookkeeping" in idle.text
     assert (warning.scenario, warning.also) == ("rollback:spec.colour", ())
-    assert "is not retried" in warning.text
+    assert "does not retry" in warning.text
 
 
 NEEDS_DATABASE = """

@@ -15,7 +15,7 @@ _RANDOM: Final = {"loss": faults.Loss, "duplicate": faults.Duplicate, "corrupt":
 _NETEM: Final = ("delay", *_RANDOM, "rate")
 _DIRECTIONS: Final = {"to": "out", "from": "in", "both": "both"}
 _PREFIXES: Final = {"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12}
-_WHOLE_POD: Final = "the fault applies to all containers of the pod"
+_WHOLE_POD: Final = "this field is ignored: the fault applies to all containers of the pod"
 _OTHER_IO_METHODS: Final = (
     *("lookup", "forget", "readlink", "mknod", "flush", "release", "opendir", "releasedir"),
     *("fsyncdir", "statfs", "setxattr", "getxattr", "listxattr", "removexattr", "access"),
@@ -59,7 +59,7 @@ def _network(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
     if spec.strings("externalTargets"):
         problem = "pods of the test cluster cannot reach anything outside it"
         if not peers:
-            remedy = "run that server as a pod, and select it with target"
+            remedy = "run the external server as a pod, and select that pod in the field `target`"
             raise spec.error("externalTargets", f"{problem}; {remedy}")
         spec.warn("externalTargets", f"{problem}, so only the pods in `target` are affected")
     link: dict[str, Any] = {"direction": direction, "peers": peers}
@@ -67,7 +67,8 @@ def _network(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
         bandwidth = spec.child("bandwidth")
         bandwidth.skip("limit", "buffer", "peakrate", "minburst")
         spec.warn(
-            "bandwidth", "only the bandwidth rate applies, without bursts or a limit on the queue"
+            "bandwidth",
+            "only the bandwidth's `rate` applies; bursts and the limit on the queue are ignored",
         )
         yield faults.Bandwidth(pods, _bytes_per_s(bandwidth), **link)
     elif action != "partition":
@@ -103,7 +104,10 @@ def _netem(spec: Fields, action: str, pods: str, link: dict[str, Any]) -> Iterat
 
 def _uncorrelated(details: Fields) -> Fields:
     if details.share("correlation", 0):
-        details.warn("correlation", "correlation is ignored; packets are treated independently")
+        details.warn(
+            "correlation",
+            "the field `correlation` is ignored; each packet is affected independently",
+        )
     return details
 
 
@@ -133,7 +137,7 @@ def _dns(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
 
 def _http(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
     if "tls" in spec:
-        raise spec.error("tls", "only unencrypted HTTP can have faults")
+        raise spec.error("tls", "HTTP faults can be injected only into unencrypted HTTP")
     filters: dict[str, Any] = {
         "direction": "both",
         "phase": spec.choice("target", ("Request", "Response")).lower(),

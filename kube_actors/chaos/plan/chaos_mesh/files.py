@@ -70,10 +70,12 @@ def _add_object(timeline: Timeline, namespace: str, root: Fields) -> None:
         root.warn("metadata", f"this object is skipped, because it has the annotation {_PAUSE}")
         return
     if isinstance(step, Recurrence) and step.next_s(0) >= timeline.horizon_s:
-        problem = f"this schedule is not due within {timeline.horizon_s:g} s"
+        problem = f"the Schedule would not start its experiment within {timeline.horizon_s:g} s"
         root.warn("spec", f"{problem}, so it runs once, at 0 s")
         step = step.step
     before = len(timeline.entries)
     timeline.add(step)
     if len(timeline.entries) == before:
-        raise root.error("spec", "no step of this object injects a fault before its deadline")
+        raise root.error(
+            "spec", "this Chaos Mesh object injects no fault, because its deadline passes first"
+        )

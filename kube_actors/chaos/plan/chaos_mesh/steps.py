@@ -17,8 +17,10 @@ _START_S: Final = datetime(2024, 1, 1, tzinfo=UTC).timestamp()
 _DEPTH_MAX: Final = 50
 _LEFT_OUT: Final = {
     "StressChaos": "faults that cause CPU or memory load are not supported",
-    "StatusCheck": "the step's request is not sent; check Services with --probe",
-    "Task": "the step's container is not run",
+    "StatusCheck": (
+        "a StatusCheck step sends no request here, and only waits; check Services with --probe"
+    ),
+    "Task": "a Task step does not run its container here, and only waits",
 }
 
 
@@ -99,7 +101,9 @@ class _Workflow:
         self._depths: dict[str, int] = {}
         for template in spec.children("templates"):
             if self._templates.setdefault(template.take("name", str), template) is not template:
-                raise template.error("name", "another template has this name")
+                raise template.error(
+                    "name", "another template of the workflow has this name; rename one of them"
+                )
 
     def read(self) -> Step:
         entry = self._step(self._spec.take("entry", str), self._spec, "entry", ())
@@ -112,7 +116,13 @@ class _Workflow:
             names = shown(list(self._templates))
             raise user.error(field, f"there is no template {shown(name)}, only {names}")
         if name in parents:
-            raise user.error(field, f"{shown(name)} contains itself; repeat it with a Schedule")
+            raise user.error(
+                field,
+                (
+                    f"{shown(name)} is a template that contains itself; to repeat steps, "
+                    "use a Schedule"
+                ),
+            )
         if len(parents) + self._depths.get(name, 0) > _DEPTH_MAX:
             raise user.error(field, f"templates are nested more than {_DEPTH_MAX} deep")
         if name not in self._steps:
@@ -129,7 +139,10 @@ class _Workflow:
             remedy = "name one branch as the workflow's `entry`"
             raise template.error("conditionalBranches", f"{problem}; {remedy}")
         if template.take("abortWithStatusCheck", bool, False):
-            template.warn("abortWithStatusCheck", "the workflow always runs to its end")
+            template.warn(
+                "abortWithStatusCheck",
+                "this field is ignored: a status check never aborts the workflow here",
+            )
         if kind in ("Serial", "Parallel"):
             names = template.strings("children")
             steps = tuple(self._step(name, template, "children", path) for name in names)

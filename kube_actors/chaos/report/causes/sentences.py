@@ -16,7 +16,7 @@ from kube_actors.chaos.report.result import Result
 _LINGER_MIN_S: Final = 10.0
 _WAITS: Final = {
     "no replacement": "nothing replaces its pod",
-    "node away": "not replaced until its node returns",
+    "node away": "the pod is not replaced until its node returns",
     "slow stop": "slow to stop",
     "unready": "not ready",
     "start": "waits to become ready",
@@ -47,10 +47,12 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
         case kinds.Colocated():
             return _colocated(cause, workload, result)
         case kinds.SeveralHit(pods, by_nodes):
-            text = f"the nodes of all {pods} replicas" if by_nodes else f"{pods} of its pods"
+            text = f"the nodes that run all {pods} replicas" if by_nodes else f"{pods} of its pods"
             return f"{text} were hit", Remedy()
         case kinds.EvenQuorum():
-            return f"{majority(workload)} replicas", Remedy("run 3 replicas, so that one may fail")
+            return f"{majority(workload)} replicas", Remedy(
+                "run 3 replicas, so that a majority survives the loss of one"
+            )
         case kinds.UnlimitedDrains():
             return "no PodDisruptionBudget limits the drains", Remedy("add a PodDisruptionBudget")
         case kinds.Dependency():
@@ -80,7 +82,7 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
             grace = fields(workload.template["spec"], "terminationGracePeriodSeconds")
             return f"for a pod to stop ({grace})", Remedy()
         case kinds.NoRoom():
-            text = f"no old pod is stopped to make room ({_pace(workload)})"
+            text = f"the rollout stops no old pod to make room for a new pod ({_pace(workload)})"
             return text, remedies.roll(workload, unavailable=1)
         case kinds.CrashBesideOldPod(crash, claims):
             text = f"the new pod exits with code {crash.code} while an old pod runs"
@@ -170,7 +172,7 @@ def _toleration(workload: Workload) -> str:
     if (duration_s := workload.lost_node_s) is None:
         return ""
     return (
-        "tolerates a lost node for ever"
+        "the pod is never evicted from a lost node"
         if duration_s == math.inf
         else f"tolerates {duration_s:g} s"
     )

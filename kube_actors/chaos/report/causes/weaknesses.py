@@ -167,7 +167,10 @@ def _of_workload(result: Result, diagnosis: Diagnosis) -> Weakness:
             end = (
                 "and that pod never became ready"
                 if has_failed
-                else "so the start deadlocks if that pod needs a peer"
+                else (
+                    "so a restart of all pods deadlocks if that pod needs another pod to become "
+                    "ready"
+                )
             )
             text = f"{cause} starts no other pod until {pod.name.split('/')[-1]} is ready, {end}"
             keys = ["OrderedReady"]
@@ -196,9 +199,11 @@ def _lost_margins(result: Result, name: str, harm: kinds.LostMargin) -> Iterator
         workload = result.application.workloads[name]
         count = f"{majority(workload)} of {workload.replicas} pods"
         duration = seconds(harm.without_majority_s)
-        yield f"no majority ({count}) was ready for {duration}, so no quorum"
+        yield f"no majority ({count}) was ready for {duration}, so a quorum was impossible"
     for budget, short_s in harm.budgets:
-        yield f"its budget ({budget_terms(budget)}) was exceeded for {seconds(short_s)}"
+        yield (
+            f"its PodDisruptionBudget ({budget_terms(budget)}) was exceeded for {seconds(short_s)}"
+        )
 
 
 def _subject(result: Result, workload: str) -> str:

@@ -90,7 +90,9 @@ class Copy:
         except (anyio.IncompleteRead, anyio.BrokenResourceError, anyio.ClosedResourceError):
             await self._ended.wait()
             last = " | ".join(self._logs.last_lines(self._name))
-            reply = Rejection(f"ended the client with code {process.returncode}", last)
+            reply = Rejection(
+                f"made the client file's process exit with code {process.returncode}", last
+            )
         await self.end()
         return reply
 

@@ -60,7 +60,9 @@ class FileClient:
         with anyio.move_on_after(REQUEST_S) as waiting:
             await self._free.acquire()
         if waiting.cancelled_caught:
-            return Rejection(TIMED_OUT, "all copies of the client were waiting")
+            return Rejection(
+                TIMED_OUT, "all processes of the client file were busy with earlier writes"
+            )
         try:
             return await self.write_now(value)
         finally:
@@ -92,7 +94,7 @@ class FileClient:
         """Read all values. With ``anew``, reload the client file to get new connections."""
         address = self._addresses().get(replica)
         if replica and not address:
-            return Rejection("found its pod not ready")
+            return Rejection("found the target pod not ready")
         # Use a new process, since a library may keep its connections when the file is reloaded.
         if anew and self._has_written:
             self._has_written = False

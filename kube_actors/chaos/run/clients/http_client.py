@@ -45,7 +45,7 @@ class HttpClient:
         backends = (each for each in self._load.replicas(request.target) if each.pod == replica)
         backend = next(backends, None)
         if replica and not backend:
-            return Rejection("found its pod not ready")
+            return Rejection("found the target pod not ready")
         for value in [""] if self.reads_all else values:
             exchange = Exchange(request, value)
             reason = await self._load.send(request.target, exchange.talk, READ_S, backend)
