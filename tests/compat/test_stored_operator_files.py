@@ -42,7 +42,7 @@ def test_an_accepted_finding_keeps_its_id(stored):
     result = CliRunner().invoke(main, ["test", "--runs", "1"])
     assert result.exit_code == 0, result.output
     assert line.split()[0] in result.output
-    assert "not seen in these runs" not in result.output
+    assert "did not occur in these runs" not in result.output
 
 
 @pytest.mark.system

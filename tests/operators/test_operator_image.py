@@ -96,7 +96,7 @@ def test_the_operator_image_runs_with_its_init_container_sidecar_and_volumes() -
     assert list(record.files) == ["/shared/starts"]
     texts = [remark.text for remark in record.remarks]
     assert "idle time was skipped" in texts
-    assert not any("not run" in text for text in texts)
+    assert not any("other containers do not" in text for text in texts)
 
 
 @pytest.mark.parametrize("is_mended", [False, True])

@@ -242,7 +242,7 @@ def test_cluster_file_names_a_python_image_by_glob(tmp_path):
         ({"python": ".", "interpreter": "./env"}, "neither a Python interpreter nor"),
         ({"python": ".", "workingDir": "app"}, "such as /app"),
         ({"python": ".", "user": 1}, "cannot be combined with `python`"),
-        ({"interpreter": sys.executable}, "needs `python`"),
+        ({"interpreter": sys.executable}, "together with `python`"),
     ],
 )
 def test_invalid_catalogue_entry_is_rejected(tmp_path, entry, text):
