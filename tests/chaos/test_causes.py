@@ -130,8 +130,8 @@ def test_a_warning_event_of_a_pod_counts_as_a_possible_cause_until_the_pod_is_re
 @pytest.mark.parametrize(
     ("nodes", "kind", "harms"),
     [
-        ("aab", "StatefulSet", ["no majority", "budget"]),
-        ("aab", "Deployment", ["budget"]),
+        ("aab", "StatefulSet", ["no majority", "Budget"]),
+        ("aab", "Deployment", ["Budget"]),
         ("abc", "StatefulSet", []),
     ],
 )
@@ -141,7 +141,7 @@ def test_losing_a_majority_of_pods_or_exceeding_a_disruption_budget_is_reported(
     changes = {0: nodes, 51: nodes.replace("a", "A"), 100: nodes}
     result = result_of(application(nodes, [budget], kind=kind), changes, [kill("a", 1, 100)])
     causes = "".join(found.cause for found in weaknesses_of(result))
-    assert [harm for harm in ("no majority", "budget") if harm in causes] == harms
+    assert [harm for harm in ("no majority", "Budget") if harm in causes] == harms
 
 
 @pytest.mark.parametrize(

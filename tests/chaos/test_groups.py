@@ -205,7 +205,9 @@ def test_each_member_of_a_two_member_group_is_crashed_if_the_primary_is_unknown(
     app = evolve(application(db=(2, "db")), leaders=leaders)
     packets = talk([pods("db", 2)], 300) | {("pod/default/db-1", CLIENTS): from_clients}
     experiments = sweep(REAL, app, (), POSSIBLE, 0, find_groups(app, packets, packets))
-    crashes = [each.schedule.entries[1].fault for each in experiments if "ahead" in each.title]
+    crashes = [
+        each.schedule.entries[1].fault for each in experiments if "unreplicated" in each.title
+    ]
     targets = [resolved(crash, app, packets).targets for crash in crashes]
     assert targets == [(f"pod/default/{name}",) for name in crashed]
 

@@ -60,7 +60,7 @@ _DOUBTS: Mapping[Doubt, str] = {
     ),
     Doubt.IGNORES_UPDATES: "the operator ignores most updates, which may be intended",
 }
-_ONLY_THIS_SCHEDULE = "a fault-free run with another timing passed, so this is a race"
+_ONLY_THIS_SCHEDULE = "another fault-free schedule passed, so this is a race"
 _GOALS_MAX = 3
 _MESSAGE_MAX = 160
 _SIGNS: Mapping[Sign, str] = {

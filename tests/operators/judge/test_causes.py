@@ -18,7 +18,7 @@ from kube_actors.operators.record import (
     split_log,
 )
 
-ONLY_THIS_SCHEDULE = "; a fault-free run with another timing passed, so this is a race"
+ONLY_THIS_SCHEDULE = "; another fault-free schedule passed, so this is a race"
 
 
 def traceback(line, exception="KeyError: 'colour'"):
