@@ -88,7 +88,8 @@ class Model:
             return self.typed_answer(function, value)
         if value is not None and self.typed(function, value) != argument:
             raise IllTyped(
-                f"{function} was invoked with {brief(argument)} and completes with {brief(value)}"
+                f"{function} was invoked with {brief(argument)} and completes with {brief(value)}; "
+                "a completion repeats that value, and has the type :fail if it was refused"
             )
         return not failed
 

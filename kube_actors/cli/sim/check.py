@@ -23,6 +23,9 @@ if TYPE_CHECKING:
 UNDECIDED_EXIT = 3
 _POLL_S, _GRACE_S = 0.05, 1.0
 _NOTHING_COMPLETED = "no operation completed with :ok, so there is nothing to check"
+_NO_READ = (
+    "no read completed with :ok, so there is nothing to check: any system passes writes alone"
+)
 MODELS = ("register", "cas-register", "key-value", "set", "append", "lock", "mutex")
 """The models whose histories must be linearizable."""
 _OTHER_MODELS = (
@@ -109,8 +112,8 @@ def check(
     Transactions (:txn) over several keys need --model list-append. A HISTORY of - is standard
     input.
 
-    Exit codes: 0 valid, 1 a violation, 2 invalid history file, 3 unknown (out of time or memory,
-    or a queue that was not drained).
+    Exit codes: 0 valid, 1 a violation, 2 an invalid history or nothing to check, 3 unknown (out of
+    time or memory, or a queue that was not drained).
     """
     expired = _budget(timeout_s, memory_mib)
     specification = _specification(model, initial, strict_cas=strict_cas)
@@ -122,6 +125,8 @@ def check(
     if work.error is not None:
         raise work.error
     exit_code, report = work.result
+    if work.lacks_reads and not exit_code:
+        raise click.UsageError(f"{history}: {_NO_READ}")
     echo_report(report)
     if exit_code:
         sys.exit(exit_code)
@@ -152,6 +157,7 @@ class _Check(threading.Thread):
             "unknown: the --timeout or --memory limit was reached while reading the file",
         )
         self.error: Exception | None = None
+        self.lacks_reads = False
 
     def run(self) -> None:
         from kube_actors.checkers import linearizability
@@ -170,7 +176,7 @@ class _Check(threading.Thread):
 
     def _check(self) -> None:
         from kube_actors.checkers import linearizability
-        from kube_actors.serialization import LOG_BYTES_MAX, InputError, read_bytes
+        from kube_actors.serialization import LOG_BYTES_MAX, read_bytes
 
         model = self._model
         events = linearizability.read_history(
@@ -179,9 +185,20 @@ class _Check(threading.Thread):
             keyed=self._keyed,
             transactions=self._name.startswith("list-append") or ":" in self._name,
         )
-        if not isinstance(model, linearizability.Model):
+        if ":" not in self._name:  # A user's own workload may give its functions another meaning.
+            reads = {event.type for event in events if _is_read(event)}
+            self.lacks_reads = bool(reads) and "ok" not in reads
+        if isinstance(model, linearizability.Model):
+            self._linearize(model, events)
+        else:
             self._find_anomaly(model, events)
-            return
+
+    def _linearize(
+        self, model: "linearizability.Model", events: "list[linearizability.Event]"
+    ) -> None:
+        from kube_actors.checkers import linearizability
+        from kube_actors.serialization import InputError
+
         operations = linearizability.operations(events, model)
         if not any(operation.known for operation in operations):
             raise InputError(self._history, _NOTHING_COMPLETED)
@@ -220,6 +237,14 @@ class _Check(threading.Thread):
 
         codes = {Verdict.LINEARIZABLE: 0, Verdict.NOT: 1, Verdict.UNDECIDED: UNDECIDED_EXIT}
         self.result = codes[judgement.verdict], explain(judgement, model)
+
+
+def _is_read(event: "linearizability.Event") -> bool:
+    """Check whether an event belongs to an operation whose result depends on earlier writes."""
+    if event.function != "txn":
+        return event.function in ("read", "get", "poll", "cas")
+    steps = event.value if isinstance(event.value, tuple) else ()
+    return any(isinstance(step, tuple) and step[:1] in (("r",), ("read",)) for step in steps)
 
 
 def _queue_result(audit: "consistency.QueueAudit", counts: str) -> tuple[int, str]:
