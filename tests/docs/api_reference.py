@@ -40,7 +40,7 @@ CORE_API = {
     ),
     "Write a protocol": (
         *("lab.Node", "lab.Effects", "lab.Request", "lab.Status", "lab.Setup"),
-        *("lab.load_protocol", "lab.run_seeds", "replicated.Replicated"),
+        *("lab.load_protocol", "lab.run_seeds", "lab.Summary", "replicated.Replicated"),
     ),
 }
 """The sections of the page, each with its names below ``kube_actors``."""

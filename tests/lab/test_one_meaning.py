@@ -249,6 +249,7 @@ def test_a_bug_that_appears_only_with_four_or_five_nodes_fails_the_run(node, inv
     finding = summary.finding
     assert (finding.violation.invariant, finding.trace.subject.nodes) == (invariant, nodes)
     assert "`validate`" in summary.unchecked[0]
+    assert summary.unchecked[0] in summary.warnings
     assert simulate(load_protocol(node), finding.seed, finding.schedule, Setup()).violation
 
 

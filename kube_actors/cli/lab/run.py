@@ -199,20 +199,7 @@ def _warnings(summary: "Summary", clients: int | None) -> Iterator[str]:
             "the protocol has no clients, invariants or log, "
             "so the runs checked only that it raises no exception"
         )
-    yield from summary.unchecked
-    checked = summary.evidence.checked
-    for name in sorted(checked):
-        workload, _, missing = name.partition(" without ")
-        if missing and workload not in checked:
-            yield (
-                f"every run of {workload} ended without {missing}, so lost data "
-                "may have gone unnoticed"
-            )
-    if count := summary.evidence.withheld:
-        yield f"scheduled faults were withheld {count:,} times: no node matched their targets"
-    if stalled := summary.stalled:
-        listed = ", ".join(map(str, stalled[:10])) + (", …" if len(stalled) > 10 else "")
-        yield f"no request completed after the faults had ended in these seeds: {listed}"
+    yield from summary.warnings
 
 
 def _print_finding(finding: "Counterexample") -> None:

@@ -314,8 +314,10 @@ def _disk_caveat(searcher: Searcher, deepen: bool) -> tuple[str, ...]:
     searched: Iterable[Bounds | None] = searcher.completed or [searcher.bounds]
     if isinstance(start.machine, ModelMachine) or not start.machine.driver.has_written:
         return ()
-    crashing = [bounds for bounds in searched if bounds and bounds.crashes]
-    if searcher.violation or start.subject.slow_disks or (deepen and searcher.walks > 1):
+    crashing = [
+        bounds for bounds in (*searched, *searcher.walked_bounds) if bounds and bounds.crashes
+    ]
+    if searcher.violation or start.subject.slow_disks:
         return ()
     if any(bounds.slow_disks for bounds in crashing) or not (crashing or deepen):
         return ()

@@ -66,6 +66,7 @@ class Searcher:
         self._memory_before = resident_bytes()
         self._transitions: dict[tuple[bool, bool], Transitions] = {}
         self.search_share = 1.0
+        self.walked_bounds: set[Bounds | None] = set()
         self._walked_s = 0.0
         self._walked: dict[Bounds | None, tuple[Model, Liveness]] = {}
         self.stopped = ""
@@ -176,6 +177,7 @@ class Searcher:
             self._walked[chosen] = (model := self._model(chosen)), Liveness(model)
         model, liveness = self._walked[chosen]
         self.walks += 1
+        self.walked_bounds.add(chosen)
         if isinstance(model, Space):
             self._walk_protocol(model, liveness, random)
         else:

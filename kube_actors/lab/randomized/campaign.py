@@ -113,6 +113,27 @@ class Summary:
     states: int = 0
     unchecked: tuple[str, ...] = ()
 
+    @property
+    def warnings(self) -> list[str]:
+        """Sentences on what the campaign did not check. Read them before you trust a pass."""
+        return list(self._warnings())
+
+    def _warnings(self) -> Iterator[str]:
+        yield from self.unchecked
+        checked = self.evidence.checked
+        for name in sorted(checked):
+            workload, _, missing = name.partition(" without ")
+            if missing and workload not in checked:
+                yield (
+                    f"every run of {workload} ended without {missing}, so lost data "
+                    "may have gone unnoticed"
+                )
+        if count := self.evidence.withheld:
+            yield f"scheduled faults were withheld {count:,} times: no node matched their targets"
+        if stalled := self.stalled:
+            listed = ", ".join(map(str, stalled[:10])) + (", …" if len(stalled) > 10 else "")
+            yield f"no request completed after the faults had ended in these seeds: {listed}"
+
 
 @checked_as(LabError)
 def run_seeds(

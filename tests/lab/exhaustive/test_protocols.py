@@ -62,6 +62,12 @@ def test_search_bounds_determine_which_message_delivery_orders_are_explored(
         assert Stepper.replay(result.examples[word] or "").node(2).received == word
 
 
+@pytest.mark.parametrize(("walks", "has_note"), [(1, True), (2, False)])
+def test_the_note_on_synced_writes_is_given_only_if_no_walk_had_slow_disks(walks, has_note):
+    caveats = explore("abd", walks=walks).caveats
+    assert any("synced at once" in caveat for caveat in caveats) == has_note
+
+
 def test_a_crash_loses_writes_only_if_slow_disks_are_enabled() -> None:
     bounds = Bounds(requests=0, crashes=1, ordered=True)
     assert explore(Watched, 2, bounds=bounds).examples["b"] is None
