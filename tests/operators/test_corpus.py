@@ -10,9 +10,9 @@ from tests.operators.corpus import FOLDER, NAMES, example_test
 
 PAGE = (FOLDER.parents[1] / "docs" / "operator-reference.md").read_text(encoding="utf-8")
 TABLE = {
-    name: (fault, invariant, int(run))
+    name: (fault, invariant, 0 if run == "none" else int(run))
     for name, fault, invariant, run in re.findall(
-        r"\| `(\w+)` \|[^|]+\| (\S+) \| (\S+) \| (\d+) \|", PAGE
+        r"\| `(\w+)` \|[^|]+\| (\S+) \| (\S+) \| ([1-9]\d*|none) \|", PAGE
     )
 }
 

@@ -56,6 +56,17 @@ def test_a_search_passes_only_if_it_injected_a_fault_and_had_something_to_check(
     assert find_gap(test, writing(*UPDATES), mask, wanted_faults=True, injected=injected) is gap
 
 
+@pytest.mark.parametrize(
+    ("options", "injected", "gap"),
+    [({}, 1, Gap.NO_INPUT), ({"expect": "{kind: ConfigMap}"}, 1, None), ({}, 0, None)],
+)
+def test_faults_prove_nothing_about_an_operator_that_has_no_step_and_writes_nothing(
+    options, injected, gap
+):
+    test = OperatorTest(never_run(), **options)
+    assert find_gap(test, Record(0), Mask(), wanted_faults=injected > 0, injected=injected) is gap
+
+
 @pytest.mark.parametrize(("field", "is_hidden"), [("beats", True), ("other", False)])
 def test_an_operator_that_updates_only_an_ignored_field_counts_as_having_done_no_work(
     field: str, is_hidden: bool

@@ -16,6 +16,7 @@ from click.core import ParameterSource
 from kube_actors.cli.flags import together
 from kube_actors.cli.operators.deployment import make_deployment
 from kube_actors.cli.operators.error_report import OUTDATED_REPORT, reporting_errors
+from kube_actors.cli.operators.globs import repeat_file_options
 from kube_actors.cli.operators.once import RESULTS, once
 from kube_actors.cli.operators.runner import DROPPED_RUNTIME, make_runner
 from kube_actors.cli.operators.stand_ins import SIMULATED, fetch_images_of
@@ -83,7 +84,8 @@ class ConfiguredCommand(SectionedCommand):
         with suppress(click.UsageError):
             ctx.meta[OUTDATED_REPORT] = self.make_parser(ctx).parse_args([*args])[0].get("report")
         with reporting_errors(ctx):
-            return super().parse_args(ctx, args)
+            ctx.meta[_key(ctx)] = words = repeat_file_options(args)
+            return super().parse_args(ctx, list(words))
 
     def invoke(self, ctx: click.Context) -> Any:
         """Complete the options, and run the command with them."""
@@ -176,6 +178,8 @@ class ConfiguredCommand(SectionedCommand):
         taken = _given(ctx).keys() - set(_MERGED)
         if taken.intersection(_PROGRAMS):
             taken.update(_PROGRAMS)
+        if _given(ctx).get("runs") == 0:  # The user asks for no faults.
+            taken.add("explore")
         added = [setting for setting in settings if setting[0] not in taken]
         words = _words(ctx, added, ctx.meta[_key(ctx)])
         completed = self.make_context(ctx.info_name, words, ctx.parent)

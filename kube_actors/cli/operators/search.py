@@ -1,5 +1,6 @@
 """``kube-actors test``: run an operator through one scenario repeatedly, with injected faults."""
 
+import re
 import sys
 from functools import partial
 from typing import Any
@@ -24,6 +25,11 @@ from kube_actors.cli.parameters import NODES, InputPath, Manifest, Number
 _INPUT = InputPath(dir_okay=True)
 _COUNT = click.IntRange(1)
 _SEEDS = 20
+_OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} | {
+    name: f"--{name}"
+    for name in ("setup", "example", "expect", "always", "images", "without", "ignore", "account")
+}
+"""The option for each argument of ``OperatorTest`` that its errors begin with."""
 
 
 @click.command(
@@ -220,7 +226,8 @@ def test(
       kube-actors test --from chart/ --runtime oci --example sample.yaml
       kube-actors test --python main.py --setup setup.yaml --explore
 
-    ARGUMENTS, after --, are passed to the operator.
+    ARGUMENTS, after --, are passed to the operator. A repeatable option that takes a file also
+    takes the files of a glob, as in --step steps/*.yaml.
 
     Exit codes: 0 no bug found, 1 bug found, 2 set-up error or nothing tested, 130 interrupted.
     """
@@ -287,13 +294,16 @@ def _check_program(operator: str | None, python: str | None, is_image: bool, pac
     """Raise UsageError unless the options choose exactly one way to run the operator."""
     if is_image and (operator, python) != (None, None):
         raise click.UsageError("--operator-image replaces --operator and --python: give only one")
-    if not is_image and ((operator is None) == (python is None) or (python and pace != 1)):
-        raise click.UsageError(
-            "give either --operator COMMAND or --python FILE; --pace works only with --operator"
-        )
+    if not is_image and (operator is None) == (python is None):
+        raise click.UsageError("give either --operator COMMAND or --python FILE")
+    if python and pace != 1:
+        raise click.UsageError("--pace works only with --operator, not with --python")
 
 
 def _with_advice(error: str) -> str:
+    """Name the option in an error about an argument of ``OperatorTest``, and add a remedy."""
+    if argument := re.match(r"\w+(?=: | takes )", error):
+        error = _OPTIONS.get(argument[0], argument[0]) + error[argument.end() :]
     lacks_crd = "the server doesn't have a resource type" in error
     return (
         f"{error}: if the manifests lack this resource's CRD, pass the CRD with --setup"
@@ -306,6 +316,8 @@ def _search(options: dict[str, Any], campaign: CampaignOptions) -> dict[str, Any
     place, explore = options.pop("place"), options.pop("explore")
     is_directed = place or explore or options["inject"]
     seeds = () if is_directed and not campaign.seeds_given else campaign.seeds
+    if explore and campaign.seeds_given and not seeds:
+        echo("note: --explore injects faults even with --runs 0; leave it out for none", err=True)
     if options["inject"] and (place or explore or len(seeds) > 1):
         raise click.UsageError(
             "--inject makes one run, so it cannot be combined with --explore, --point or "

@@ -147,7 +147,8 @@ class Candidates:
                     return
                 if not has_program:
                     advice = self.image_advice(Candidate(installation, [], [], deployment))
-                    raise NotDiscovered(f"{error}\n{advice}") from None
+                    heading, *commands = map(str.strip, advice.splitlines())
+                    raise NotDiscovered(f"{error}. {heading} {' && '.join(commands)}") from None
 
     def _of_image(
         self, installation: list[Choice], extras: list[Choice], deployment: Deployment | None

@@ -108,6 +108,7 @@ class Gap(Enum):
     NO_SCENARIO = auto()
     NOTHING_COMPARED = auto()
     OUT_OF_TIME = auto()
+    NO_INPUT = auto()
 
 
 def find_gap(
@@ -123,6 +124,8 @@ def find_gap(
     if wanted_faults and not injected:
         return Gap.OUT_OF_TIME if timed_out else Gap.NO_FAULT
     compares = injected and not (test.expect or test.always or "final-state" in test.without)
+    if compares and not (test.steps or written(fault_free)):
+        return Gap.NO_INPUT
     if compares and hides_all_work(mask, fault_free, len(test.steps)):
         return Gap.NOTHING_COMPARED
     return None

@@ -258,7 +258,10 @@ def _read_argument(name: str, read: Callable[[Any], Any], value: Any) -> Any:
     try:
         return read(value)
     except (ValueError, TypeError, OSError, StatusError) as error:
-        raise InvalidTest(f"{name}: {error}") from None
+        problem = str(error)
+        if isinstance(error, OSError) and error.filename:
+            problem = f"{error.filename}: {error.strerror}"
+        raise InvalidTest(f"{name}: {problem}") from None
 
 
 def _read_images(value: Any, *, is_real: bool) -> dict[str, Any]:

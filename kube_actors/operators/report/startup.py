@@ -38,7 +38,7 @@ _REMEDIES: dict[str, tuple[str, ...]] = {
         "free the port",
         "give the operator its own network with --from",
     ),
-    r"(?i)no matches for kind|could not find the requested resource": (
+    r"(?i)no matches for kind|have a resource type|could not find the requested resource": (
         "add the CRDs that the operator needs with --setup",
     ),
     r"(?i)No such file or directory": (

@@ -31,6 +31,7 @@ _GAPS = {
     Gap.NO_FAULT: "no fault was injected (to test without faults, give --runs 0)",
     Gap.OUT_OF_TIME: "no fault was injected before the time was up (give a longer --time)",
     Gap.NO_SCENARIO: "no scenario was run (give a longer --time, or choose other scenarios)",
+    Gap.NO_INPUT: "the operator had nothing to do (give --example or --step)",
     Gap.NOTHING_COMPARED: (
         "everything the operator wrote is exempted from comparison (give --expect to check it)"
     ),
@@ -179,7 +180,9 @@ class Verdict:
         if count := len(self.warnings):
             text += f", with {count} {'warning' if count == 1 else 'warnings'}"
         if self.passed and self._lacks_main_job:
-            return f"{text}, but it never did its main job: it at most updated your own objects"
+            has_objects = self.test and self.test.steps
+            deed = "at most updated your own objects" if has_objects else "was given no input"
+            return f"{text}, but it never did its main job: it {deed}"
         if self.passed and self.not_measured:
             return f"{text}, but some comparisons were not measured"
         return text
@@ -207,8 +210,7 @@ class Verdict:
         lines = [
             *(self._describe_scenario(self.test) if self.test else ()),
             self._describe_points(),
-            f"in {_runs(self.missed)} the operator never made the request that the fault was aimed "
-            "at"
+            f"in {_runs(self.missed)} the operator made no request that the fault could hit"
             if self.missed
             else "",
             f"{slow}, after up to {max(self.slow):.0f} s" if self.slow else "",

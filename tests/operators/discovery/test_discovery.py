@@ -203,6 +203,44 @@ def test_saved_config_replaces_discovery_and_flags_override_it() -> None:
     assert "would replace" in run("--save-config", "--python", "h.py")[1]
 
 
+@pytest.mark.parametrize("option", ["--step", "--setup", "--expect", "--always", "--from"])
+def test_every_file_of_a_glob_goes_to_the_option_before_it(option):
+    for name in "abcd":
+        Path(f"{name}.yaml").write_text("{}")
+    words = ["--dry-run", "--python", "h.py", option, "a.yaml", "b.yaml", "c.yaml"]
+    _, output = run(*words, "--", "d.yaml")
+    assert output.endswith(f"{option} a.yaml {option} b.yaml {option} c.yaml -- d.yaml\n")
+
+
+def test_a_second_file_for_an_option_that_takes_one_is_rejected():
+    for name in "ab":
+        Path(f"{name}.yaml").write_text("{}")
+    code, output = run("--dry-run", "--python", "h.py", "--example", "a.yaml", "b.yaml")
+    assert (code, "--example takes one file" in output) == (2, True)
+
+
+def test_zero_runs_on_the_command_line_override_a_saved_exploration():
+    Path("kube-actors-test.yaml").write_text("python: h.py\nexplore: true")
+    assert "--explore" in run("--dry-run")[1]
+    assert "--explore" not in run("--dry-run", "--runs", "0")[1]
+
+
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        (["--step", "absent.yaml"], "--step: absent.yaml: No such file"),
+        (["--fault", "conflcit"], "--fault takes one or more"),
+        (["--without", "leek"], "--without takes one or more"),
+        (["--operator", "x"], "--python FILE\n"),
+        (["--pace", "2"], "--pace works only with --operator"),
+    ],
+)
+def test_an_error_names_the_option_that_the_user_typed(words, message):
+    Path("h.py").write_text("")
+    code, output = run("--python", "h.py", *words)
+    assert (code, message in output) == (2, True), output
+
+
 @pytest.mark.parametrize(
     ("line", "message"),
     [
