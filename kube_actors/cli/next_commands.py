@@ -24,6 +24,8 @@ _NARROWING: Final = ("schedule", "fault", "sweep_only")
 _PIPED_CHARACTERS_MAX: Final = 200
 """A longer schedule would fill the screen, so a replay command reads it from a file."""
 _OUTAGE_LIMITS_S: Final = (30, 10, 1, 0)
+_ANY_FAULT_OUTAGE_S: Final = 60.0
+"""An outage limit for all kinds of fault: longer than the cluster takes to notice a dead node."""
 _MORE_RUNS: Final = 10
 
 
@@ -159,11 +161,26 @@ class Commands:
         if self._campaign.report is None and not chaos.headline(results, rows)[1]:
             return Step("see timelines and logs", self._again(["--report", "chaos-report"]))
         if any(map(is_given, _NARROWING)):
-            return Step("repeat the test with all kinds of fault", self._again([], _NARROWING))
+            return self._all_faults()
         first = max(result.seed for result in results) + 1
         more = ["--seed", str(first), "--runs", str(_MORE_RUNS), "--no-sweep"]
         replaced = ("seed", "seeds", "runs", "sweep")
         return Step("try more combinations of faults", self._again(more, replaced))
+
+    def _all_faults(self) -> Step:
+        """Return the test with all faults, and without limits that suit only the chosen faults.
+
+        Requests to a dead node fail whatever the manifests say, so only long outages are limited.
+        """
+        purpose, outage_s = "repeat the test with all kinds of fault", self._options["max_outage"]
+        is_lenient = outage_s is None or outage_s >= _ANY_FAULT_OUTAGE_S
+        if is_lenient and self._options["max_errors"] is None:
+            return Step(purpose, self._again([], _NARROWING))
+        limit = ["--max-outage", f"{max(outage_s or 0, _ANY_FAULT_OUTAGE_S):g}s"]
+        return Step(
+            f"{purpose}, and a limit that allows for a dead node",
+            self._again(limit, (*_NARROWING, "max_errors", "max_outage")),
+        )
 
     def damage_disks(self, results: "Sequence[Result]") -> str:
         """If real pods' data passed without disk faults, return the command that tries them."""

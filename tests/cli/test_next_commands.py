@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 from kube_actors.cli import main
-from tests.chaos.test_verdict import app
+from tests.chaos.test_verdict import SLEEP, app
 
 FLAGS = "--masters 1 --nodes 1 --jobs 1 --fault pod-kill --sweep-only --no-remedies"
 
@@ -65,3 +65,21 @@ def test_piped_input_that_no_command_needs_is_not_kept(temporary: Path):
     result = type_in("kube-actors chaos run -f -", "kind: [")
     assert (result.exit_code, "<stdin>" in result.output) == (2, True)
     assert list(temporary.iterdir()) == []
+
+
+@pytest.mark.parametrize(
+    ("given", "advised"),
+    [
+        ("--max-errors 0", "--max-outage 60s"),
+        ("--max-outage 0s", "--max-outage 60s"),
+        ("--max-errors 1% --max-outage 2m", "--max-outage 120s"),
+        ("", ""),
+    ],
+)
+def test_the_advice_to_try_all_faults_drops_limits_that_a_dead_node_must_exceed(
+    given, advised, temporary
+):
+    Path("app.yaml").write_text("\n---\n".join(map(json.dumps, app("web", 2, container=SLEEP))))
+    command = "kube-actors chaos run -f app.yaml --masters 1"
+    passed = type_in(f"{command} --fault rollout-restart --sweep-only {given}")
+    assert passed.output.splitlines()[-1].strip() == f"{command} {advised}".strip()
