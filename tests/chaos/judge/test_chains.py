@@ -9,7 +9,16 @@ from kube_actors import chaos, faults
 from kube_actors.chaos.judge.causes import Signal, diagnose, kinds
 from kube_actors.chaos.judge.causes.obstacles import find_obstacles
 from kube_actors.chaos.plan import READY, PodState
-from kube_actors.chaos.record import NO_ENDPOINT, STOPPED, TIMED_OUT, Failure, Hit, Record, Traffic
+from kube_actors.chaos.record import (
+    NO_ENDPOINT,
+    NODE_DOWN,
+    STOPPED,
+    TIMED_OUT,
+    Failure,
+    Hit,
+    Record,
+    Traffic,
+)
 from kube_actors.chaos.report.causes.settings import quote
 from kube_actors.chaos.search import conclude
 from tests.chaos.judge.records import PLAN
@@ -70,6 +79,22 @@ def test_an_outage_lists_exactly_the_faults_that_contributed_to_it(changes, need
     hits = [pod_kill("web-0", 5), kill("c", 10, 90), kill("b", 20, 90)]
     record = record_of(application(), changes, hits, traffic={SITE: failing(range(20, 40))})
     assert of_site(record).faults == tuple(hits[index] for index in needed)
+
+
+@pytest.mark.parametrize(
+    ("reason", "hits", "blamed"),
+    [
+        (NODE_DOWN, [pod_kill("web-0", 7), kill("a", 10, 15)], 1),
+        (NODE_DOWN, [Hit(7, 20, faults.Pause("node/b"), ("node/b",)), kill("a", 10, 15)], 1),
+        (TIMED_OUT, [pod_kill("web-0", 7), Hit(10, 15, faults.Pause("node/b"), ("node/b",))], 1),
+        (STOPPED, [pod_kill("web-0", 7), pod_kill("web-1", 10)], 1),
+        (STOPPED, [pod_kill("web-0", 10), pod_kill("web-1", 13)], 0),
+    ],
+)
+def test_failed_requests_near_two_faults_are_blamed_on_the_fault_that_fits(reason, hits, blamed):
+    traffic = {SITE: failing([10, 12], reason, endpoints=2)}
+    record = record_of(application("ab"), {0: "ab"}, hits, traffic=traffic)
+    assert of_site(record).faults == (hits[blamed],)
 
 
 @pytest.mark.parametrize(("seconds", "cause"), [([10], kinds.EarlyStop()), ([150], None)])

@@ -53,6 +53,7 @@ Endpoint propagation explains shorter outages, so they are diagnosed as single e
 _ROUTING_S: Final = HEALTH_CHECK_S + REQUEST_S
 """The longest time for which a proxy or load balancer still sends to a removed endpoint."""
 _SAMPLES: Final = 20
+_STOPPING: Final = ("kill", "crash", "shutdown")
 _CLUSTER_TARGETS: Final = ("node/", "master/", "store/")
 
 
@@ -188,10 +189,9 @@ class _Chain:
         downtime of pods does not account for most failed requests.
         """
         reason, spec = self.harm.reason, self._record.application.spec_of(self.subject)
-        near = [(self._seconds_near(loss), loss) for loss in self._losses if loss.by]
         covered, needed = set[int](), []
-        for seconds, loss in sorted(near, key=lambda pair: -len(pair[0])):
-            if not covered.issuperset(seconds):
+        for loss in sorted((each for each in self._losses if each.by), key=self._fit, reverse=True):
+            if not covered.issuperset(seconds := self._seconds_near(loss)):
                 covered.update(seconds)
                 needed.append(loss)
         faults = _faults_of(needed)
@@ -209,6 +209,17 @@ class _Chain:
         if reason in (NODE_DOWN, STOPPED) and not self.harm.is_outage:
             return kinds.StaleEndpoint(), faults
         return None, faults
+
+    def _fit(self, loss: Loss) -> tuple[bool, int, int]:
+        """Return a key that is greater the better a pod's downtime explains the failed requests.
+
+        Only a fault that stops a node explains requests to a dead node. Otherwise the failures near
+        the downtime decide, and then those within it.
+        """
+        seconds, by = self._seconds_near(loss), loss.by
+        stops_node = bool(by and by.fault.name in _STOPPING and loss.pod.node in by.targets)
+        within = sum(is_during(loss, second, second + 1) for second in seconds)
+        return stops_node and self.harm.reason == NODE_DOWN, len(seconds), within
 
     def _seconds_near(self, loss: Loss) -> list[int]:
         """Return the seconds with failed requests that fall in or near one pod's downtime."""
