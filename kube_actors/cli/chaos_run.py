@@ -157,6 +157,7 @@ class _Test:
 
         from kube_actors import chaos
         from kube_actors.campaign import Budget
+        from kube_actors.chaos.report import describe_empty_sweep
 
         # On skipped time, repeats take long, so they follow when every finding has been printed.
         searching = evolve(plan, repeats=0) if plan.skip_idle else plan
@@ -179,19 +180,17 @@ class _Test:
             seed = campaign.seeds[0]
             runs = chaos.run_sweep(searching, seed, jobs=jobs, budget=budget, planned=planned)
             self._collect(runs, bar)
-        if is_cut := budget.reached:
-            echo(
-                "warning: the --time limit was reached before each fault had been tried on its own"
-            )
         is_broken = any(result.violation for result in self.results[:1])
         is_swept = len(self.results) > 1
         if only and not (is_swept or is_broken):
-            raise ValueError(
-                "there is no single fault to try: the manifests create no pod, "
-                "or --fault excludes all "
-                "single faults"
-            )
-        if not (only or is_broken or (is_swept and campaign.expired())):
+            raise ValueError(describe_empty_sweep(plan, self.results[0]))
+        wants_seeds = not (only or is_broken)
+        if is_cut := bool(budget.reached) or (wants_seeds and is_swept and campaign.expired()):
+            missed = "each fault had been tried on its own"
+            if not budget.reached:
+                missed = "any random combination of faults had been tried"
+            echo(f"warning: the --time limit was reached before {missed}")
+        elif wants_seeds:
             shrink = self._options["shrink"]
             seeds = campaign.seeds
             runs = chaos.run_seeds(searching, seeds, jobs=jobs, shrink=shrink, budget=budget)
@@ -210,7 +209,7 @@ class _Test:
             self.results[0].warnings += chaos.unused_faults(plan.faults, self.results)
         self.rows = chaos.worst_rows(self.results)
         self.is_complete = not (is_cut or campaign.interrupted)
-        self._is_out_of_time = bool(is_cut) and not campaign.interrupted
+        self._is_out_of_time = is_cut and not campaign.interrupted
         if not campaign.interrupted:
             self.rows = chaos.with_chart_values(plan, self.rows)
         count = sum(row.weakness.remedy.patch is not None for row in self.rows)

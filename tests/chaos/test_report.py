@@ -139,6 +139,15 @@ def test_an_outage_limit_is_rejected_if_every_service_is_excluded_from_measureme
         chaos.require_checked(chaos.Limits(outage_s=1), [result])
 
 
+@pytest.mark.parametrize(
+    ("excluded", "reason"), [((WEB,), "left out, by --exclude"), ((), "manifests have no Service")]
+)
+def test_an_error_limit_without_a_loaded_service_says_why_there_is_none(excluded, reason):
+    result = conclude(PLAN, record(excluded=excluded))
+    with pytest.raises(ValueError, match=reason):
+        chaos.require_checked(chaos.Limits(errors=0), [result])
+
+
 def test_the_summary_row_for_lost_writes_names_the_run_in_which_they_were_lost():
     quiet, lossy = (reads(*[values] * 5) for values in ("ab", "a"))
     runs = [record(seed=n, writes=w, traffic=down(())) for n, w in enumerate((quiet, lossy))]

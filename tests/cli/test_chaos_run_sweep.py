@@ -1,10 +1,13 @@
-"""Which commands of ``chaos run`` begin with the sweep."""
+"""Which commands of ``chaos run`` begin with the sweep, and how the sweep ends."""
+
+import json
 
 import pytest
 from click.testing import CliRunner
 
 from kube_actors import chaos
 from kube_actors.cli import main
+from tests.chaos.test_verdict import app, chaos_run
 
 
 @pytest.mark.parametrize(
@@ -40,3 +43,44 @@ def test_named_seeds_with_a_duration_replace_the_sweep(
     output = CliRunner().invoke(main, ["chaos", "run", "-f", str(path), *flags.split()]).output
     assert f"began with the {first}" in output
     assert ("add --sweep" in output) == has_note
+
+
+@pytest.fixture
+def web(tmp_path):
+    path = tmp_path / "app.yaml"
+    path.write_text("\n---\n".join(map(json.dumps, app("web", 2))))
+    return f"-f {path} --nodes 2 --jobs 1 --no-remedies"
+
+
+@pytest.mark.parametrize(
+    ("fault", "reason"),
+    [
+        ("rollout-restrat", "restrat is not a fault or group; did you mean rollout-restart?"),
+        ("pause", "--fault pause is not in this application's sweep, which has drain, kill, "),
+    ],
+)
+def test_an_empty_sweep_names_the_fault_that_was_asked_for(fault, reason, web):
+    result = chaos_run(f"{web} --sweep-only --fault {fault}")
+    assert (result.exit_code, reason in result.output) == (2, True), result.output
+
+
+def test_a_misspelt_fault_beside_a_known_one_gets_a_warning_with_a_suggestion(web):
+    result = chaos_run(f"{web} --sweep-only --fault pod-kill --fault drian")
+    assert (result.exit_code, "did you mean drain?" in result.output) == (0, True)
+
+
+@pytest.mark.parametrize(
+    ("flags", "left_out"),
+    [
+        ("--fault pod-kill --sweep-only", ""),
+        ("--fault drain --sweep-only", "each fault had been tried"),
+        ("--fault pod-kill", "any random combination"),
+    ],
+)
+def test_the_time_limit_stops_a_test_early_only_if_a_run_is_left_out(
+    flags, left_out, web, tmp_path
+):
+    output = chaos_run(f"{web} {flags} --time 0.001s --report {tmp_path}/out").output
+    assert (f"limit was reached before {left_out}" in output) == bool(left_out)
+    assert ("stopped early" in output) == bool(left_out)
+    assert ("<skipped" in (tmp_path / "out/junit.xml").read_text()) == bool(left_out)

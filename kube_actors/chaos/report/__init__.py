@@ -24,7 +24,11 @@ from kube_actors.chaos.report.terminal import (
     verdict_screen,
     worst_failed_run,
 )
-from kube_actors.chaos.report.unused_input import require_checked, unused_faults
+from kube_actors.chaos.report.unused_input import (
+    describe_empty_sweep,
+    require_checked,
+    unused_faults,
+)
 from kube_actors.chaos.report.wording import describe_no_disks, result_of
 
 __all__ = [
@@ -36,6 +40,7 @@ __all__ = [
     "as_written",
     "closing_notes",
     "compared",
+    "describe_empty_sweep",
     "describe_no_disks",
     "exemptions_of",
     "finding_of",

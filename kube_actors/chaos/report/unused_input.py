@@ -1,11 +1,14 @@
 """Warnings about input that a chaos test does not understand, or does not use. Pure."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from difflib import get_close_matches
 from typing import Final
+
+from attrs import evolve
 
 from kube_actors.api import SIMULATE_PREFIX, Object, annotation_problem
 from kube_actors.chaos.judge import LEFT_OUT
-from kube_actors.chaos.plan import Limits
+from kube_actors.chaos.plan import Limits, Plan, sweep
 from kube_actors.chaos.report.result import Result
 from kube_actors.faults import CATALOGUE
 
@@ -41,7 +44,37 @@ def unused_faults(wanted: Collection[str], results: Sequence[Result]) -> list[st
     """Return a warning for each fault or fault group in ``--fault`` that no run injected."""
     names = {hit.fault.name for result in results for hit in result.hits}
     used = names | {CATALOGUE[name].group for name in names}
-    return [f"--fault {word}: no run injected this fault" for word in wanted if word not in used]
+    return [
+        _unknown_fault(word) or f"--fault {word}: no run injected this fault"
+        for word in wanted
+        if word not in used
+    ]
+
+
+def _unknown_fault(word: str) -> str:
+    """Return a message if ``word`` names no fault or fault group; otherwise ""."""
+    known = {*CATALOGUE, *(spec.group for spec in CATALOGUE.values())}
+    if word in known:
+        return ""
+    close = get_close_matches(word, known, 1)
+    advice = f"; did you mean {close[0]}?" if close else ""
+    return f"--fault {word} is not a fault or group{advice}"
+
+
+def describe_empty_sweep(plan: Plan, baseline: Result) -> str:
+    """Say why no single-fault run follows ``baseline``, the run without faults."""
+    app, scripted, inside = baseline.application, baseline.scripted, baseline.real_pod_faults
+    possible = sweep(evolve(plan, faults=()), app, scripted, inside, groups=baseline.groups)
+    names = sorted({entry.fault.name for each in possible for entry in each.schedule.entries})
+    reasons = list(filter(None, map(_unknown_fault, plan.faults)))
+    if not names:
+        reasons.append(_NO_POD)
+    elif known := [word for word in plan.faults if not _unknown_fault(word)]:
+        reasons.append(
+            f"--fault {', '.join(known)} is not in this application's sweep, which has "
+            f"{', '.join(names)}"
+        )
+    return f"there is no single fault to try: {'; '.join(reasons)}"
 
 
 def require_checked(limits: Limits, results: Sequence[Result]) -> None:
@@ -56,4 +89,7 @@ def require_checked(limits: Limits, results: Sequence[Result]) -> None:
         why = "all Services and pods are left out (see --exclude)" if is_excluding else _NO_POD
         raise ValueError(f"--max-outage checked nothing: {why}")
     if (limits.errors, limits.error_share) != (None, None) and "service" not in subjects:
-        raise ValueError("--max-errors checked nothing: no Service answered before the faults")
+        why = "the manifests have no Service"
+        if is_excluding:
+            why = "all Services are left out, by --exclude or because they lead to no pod"
+        raise ValueError(f"--max-errors checked nothing: {why}")

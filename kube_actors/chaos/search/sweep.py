@@ -50,7 +50,8 @@ def run_sweep(
     ``groups`` names the kinds of experiment to run. If no pod runs a process, all runs are forked
     from one cluster. With ``plan.skip_idle``, each worker starts the application once and runs
     experiments on it in turn, and results are yielded as they finish. ``planned`` is called with
-    the total number of runs whenever that grows.
+    the total number of runs whenever that grows. Afterwards, ``budget.reached`` is set only if a
+    run was left out.
     """
     has_processes = plan.real_time or not all(
         map(callable, plan.cluster.get("images", {}).values())
@@ -83,20 +84,24 @@ def run_sweep(
             yield announced(kills_after_moves(plan, done, groups))
 
     def announced(experiments: list[Experiment]) -> Round[Experiment]:
-        planned(len(done) + len(experiments))
+        sizes.append(len(experiments))
+        planned(sum(sizes))
         return Round(experiments, jobs)
 
     done: list[Result] = []
+    sizes, remaining = [1], rounds()
     forks = Forks(partial(new_run, plan, seed, _BASELINE), () if has_processes else (0,))
     with (
         forks,
         closing(StatefulPool(partial(serve_series, plan, seed), jobs)) as pool,
-        closing(run_rounds(pool if plan.skip_idle else run, rounds(), budget)) as results,
+        closing(run_rounds(pool if plan.skip_idle else run, remaining, budget)) as results,
     ):
         for experiment, result in results:
             again = partial(boot, experiment)
             done.append(repeated(plan, result, again) if plan.skip_idle else result)
             yield done[-1]
+    if budget and len(done) == sum(sizes) and not any(each.tasks for each in remaining):
+        budget.reached = None
 
 
 def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]:
