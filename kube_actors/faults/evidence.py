@@ -7,6 +7,8 @@ from typing import Any, Final
 from attrs import Factory, define
 
 _LISTED_MAX: Final = 12
+_HIT_AGAIN: Final = ("clocks", "containers", "disks", "pods", "targets", "workloads")
+"""The units that are counted once for each fault that hits them, so one object may count often."""
 
 
 @define
@@ -46,7 +48,10 @@ class Evidence:
         noun = "fault" if total == 1 else "faults"
         faults = f"{total:,} {noun} ({_format_counts(self.injected)})"
         withheld = f"; {self.withheld:,} withheld" if self.withheld else ""
-        affected = [f"{unit}: {count:,}" for unit, count in sorted(self.affected.items()) if count]
+        affected = [
+            f"hits on {unit}: {count:,}" if unit in _HIT_AGAIN else f"{unit}: {count:,}"
+            for unit, count in sorted((+self.affected).items())
+        ]
         hits = "; ".join(filter(None, [_format_counts(self.targets), *affected]))
         return [
             f"injected: {faults if total else 'no fault'}{withheld}",

@@ -7,11 +7,14 @@ from attrs import evolve
 
 from kube_actors import chaos, faults
 from kube_actors.chaos.plan import Application, Page, Visit, Workload
-from kube_actors.chaos.record import Traffic
+from kube_actors.chaos.record import Holdup, Traffic
+from kube_actors.chaos.report import compared
 from kube_actors.chaos.report.causes import Weakness
+from kube_actors.chaos.report.causes.weaknesses import label
 from kube_actors.chaos.report.remedies import Remedy
+from kube_actors.checkers import ReadAudit, Write, WriteAudit
 from kube_actors.invariants import Violation
-from tests.chaos.judge.records import WEB, ended, injected
+from tests.chaos.judge.records import WEB, down, ended, injected
 
 DEPLOYMENT = "deployment/default/web"
 LABELS = {f"app.kubernetes.io/{key}": "web" for key in ("instance", "name", "managed-by")}
@@ -81,9 +84,9 @@ def test_each_run_that_loses_data_prints_its_own_replay_command():
 
 def test_outages_of_single_replica_workloads_are_summarized_in_one_line_after_other_failures():
     exceeded = [Violation("max-outage", "too long", object=f"service/default/{n}") for n in "ab"]
-    down = run(faults.Kill("node/a"), violation=exceeded[0], further_violations=exceeded[1:])
-    results = [down, stuck()]
-    rows = [single_replica(name, down) for name in "ab"]
+    killed = run(faults.Kill("node/a"), violation=exceeded[0], further_violations=exceeded[1:])
+    results = [killed, stuck()]
+    rows = [single_replica(name, killed) for name in "ab"]
     assert screen(results, rows)[1:-3] == [
         "verdict: 2 of 2 runs failed (recovery, max-outage); 1 container crashed; "
         "2 single replicas had an outage of up to 400 s",
@@ -131,3 +134,63 @@ def test_the_headline_is_not_green_if_a_service_returned_only_error_statuses(sta
     rows = chaos.worst_rows([result])
     assert chaos.headline([result], rows)[1] == is_green
     assert ("web: no request failed" in screen([result], rows)) == is_green
+
+
+WRITE = Write("a", 1, True)
+HARMS = {
+    "lost-writes": lambda n: {"writes": WriteAudit(9, 0, (WRITE,) * n, ())},
+    "duplicate-writes": lambda n: {"writes": WriteAudit(9, 0, (), (WRITE,) * n)},
+    "vanished-reads": lambda n: {"reads": ReadAudit({}, ("a",) * n)},
+    "stale-reads": lambda n: {"reads": ReadAudit({"a": n}, ())},
+    "max-outage": lambda n: {"traffic": down(range(n))},
+    "max-errors": lambda n: {"traffic": down(range(0, 2 * n, 2))},
+    "max-drain": lambda n: {"holdups": {WEB: Holdup("drain", n, "")}},
+}
+
+
+@pytest.mark.parametrize("check", HARMS)
+def test_the_worst_failure_of_a_check_is_the_run_with_the_most_harm(check):
+    results = [
+        run(faults.Kill(f"node/{n}"), violation=Violation(check, f"{n} bad", object=WEB), **harm)
+        for n in (2, 7, 3)
+        for harm in [HARMS[check](n)]
+    ]
+    rows = chaos.worst_rows(results)
+    assert chaos.worst_failed_run(results, rows) is rows[0].result is results[1]
+    assert "  7 bad" in screen(results, rows)
+
+
+@pytest.mark.parametrize(
+    ("kind", "failed", "after"),
+    [
+        ("outage", 2, "no outage, but 2 requests fail"),
+        ("stop", 1, "1 request fails"),
+        ("stop", 0, "no request fails"),
+    ],
+)
+def test_the_result_of_a_remedy_says_what_it_counts(kind, failed, after):
+    row = chaos.Row(Weakness(WEB, kind, "kill", "", outage_s=9, failed=9), run())
+    rerun = run(traffic=down(range(failed), outages=()))
+    assert compared(row, [rerun]).after == after
+
+
+@pytest.mark.parametrize(
+    ("group", "title"),
+    [
+        ("restart", "restart of the whole cluster"),
+        ("restart statefulset/default/db", "restart of all pods in statefulset/default/db"),
+    ],
+)
+def test_a_restart_has_the_name_that_the_manual_gives_it(group, title):
+    result = evolve(stuck(), group=group)
+    assert chaos.RunLog().lines(result, "")[0] == f"{title}: FAILED"
+    assert f"FAILED recovery of deployment/web under {title}" in screen([result], [])
+    assert (label(result, (), result.hits), result.name) == (title, str(POD_KILL))
+
+
+def test_repeated_hits_on_one_workload_are_not_counted_as_workloads():
+    result = run()
+    result.evidence.affected.update(workloads=1, messages=2)
+    totals = chaos.total_evidence([result] * 3)
+    assert totals.lines()[1] == "hit: messages: 6; hits on workloads: 3"
+    assert totals.to_data()["affected"] == {"messages": 6, "workloads": 3}

@@ -16,7 +16,7 @@ COMMANDS = {line.split()[4].split("/")[0]: line for line in LINES if line.starts
 OUTPUT = {
     "zone-outage": "in one zone; tolerates 300 s remedy: spread over zones; with it: no outage",
     "drain-budget": "minAvailable: 2 of 2) remedy: maxUnavailable: 1; with it: it finishes",
-    "rollout": "if it exits at SIGTERM remedy: add a preStop sleep; with it: none fail",
+    "rollout": "if it exits at SIGTERM remedy: add a preStop sleep; with it: no request fails",
     "slow-disk": "requests timed out",
     "clock-skew": "by lease/default/worker: Lease worker: .spec.holderIdentity is 'worker-1'",
     "partition": "requests timed out",

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from kube_actors.chaos.judge import INVALID_HISTORY
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.result import Result
-from kube_actors.chaos.report.rows import Row
+from kube_actors.chaos.report.rows import Row, extent
 from kube_actors.invariants import Violation
 
 DATA_CHECKS: Final = (
@@ -44,7 +44,8 @@ def failed_checks(results: Sequence[Result], rows: Sequence[Row]) -> list[Failed
     """Group the violations of all runs by check and object, the most serious first.
 
     The order is: wrong data, other failures, exceeded limits, and limits that were exceeded only
-    because a workload has a single replica.
+    because a workload has a single replica. Each check is shown by its worst run, or by the worst
+    of the runs that a row explains.
     """
     grouped: dict[tuple[str, str], list[tuple[Violation, Result]]] = {}
     for result in results:
@@ -53,8 +54,9 @@ def failed_checks(results: Sequence[Result], rows: Sequence[Row]) -> list[Failed
             grouped.setdefault(key, []).append((violation, result))
     checks = []
     for cases in grouped.values():
+        cases.sort(key=lambda case: -extent(*case))
         explained = [(row, case) for row in rows for case in cases if _explains(row, *case)]
-        explained.sort(key=lambda pair: pair[0].weakness.is_single_replica)
+        explained.sort(key=lambda pair: (pair[0].weakness.is_single_replica, -extent(*pair[1])))
         violation, best = explained[0][1] if explained else cases[0]
         others = {id(run): run for _, run in cases if run is not best}
         explanations = {id(row): row for row, _ in explained}
@@ -62,11 +64,12 @@ def failed_checks(results: Sequence[Result], rows: Sequence[Row]) -> list[Failed
     return sorted(checks, key=_rank)
 
 
-def _rank(check: FailedCheck) -> tuple[int, bool, bool, float]:
+def _rank(check: FailedCheck) -> tuple[int, bool, bool, float, int]:
     name = check.violation.invariant
     of_data = DATA_CHECKS.index(name) if name in DATA_CHECKS else len(DATA_CHECKS)
     outage_s = max((row.weakness.outage_s for row in check.rows), default=0)
-    return of_data, name in LIMIT_CHECKS, check.is_single_replica, -outage_s
+    size = extent(check.violation, check.runs[0])
+    return of_data, name in LIMIT_CHECKS, check.is_single_replica, -outage_s, -size
 
 
 def _explains(row: Row, violation: Violation, result: Result) -> bool:

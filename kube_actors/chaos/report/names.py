@@ -26,7 +26,7 @@ def with_names(text: str, result: Result) -> str:
 
 def run_title(result: Result) -> str:
     """Return a run's title: its seed or, for a single-fault run, its fault."""
-    return with_names(result.name, result)
+    return result.restart_title or with_names(result.name, result)
 
 
 def named_faults(result: Result) -> list[tuple[float, float, str]]:
@@ -52,7 +52,7 @@ def finding_with_names(finding: Finding, result: Result) -> Finding:
     """Replace the label selectors in a finding by workload names, except in its replay command."""
     return evolve(
         finding,
-        scenario=with_names(finding.scenario, result),
+        scenario=result.restart_title or with_names(finding.scenario, result),
         text=with_names(finding.text, result),
         faults=tuple(with_names(text, result) for text in finding.faults),
         details=tuple(with_names(text, result) for text in finding.details),

@@ -157,6 +157,14 @@ class Result:
         counts = Counter(str(entry.fault) for entry in self.schedule.entries)
         return ", ".join(f"{f} ×{n}" if n > 1 else f for f, n in counts.items()) or "no fault"
 
+    @property
+    def restart_title(self) -> str:
+        """What the run is called if it restarts the cluster or all pods of a workload; else ""."""
+        kind, _, workload = self.group.partition(" ")
+        if kind != "restart":
+            return ""
+        return f"restart of all pods in {workload}" if workload else "restart of the whole cluster"
+
     def pods_at(self, workloads: tuple[str, ...], time_s: float) -> list[PodState]:
         """Return the states of the pods that ``workloads`` had just before ``time_s``."""
         return pods_at(self.pods, workloads, time_s)

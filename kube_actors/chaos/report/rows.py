@@ -11,9 +11,10 @@ from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge import RESTART
 from kube_actors.chaos.record import WAITED
 from kube_actors.chaos.report.causes import Kind, Weakness, weaknesses_of
-from kube_actors.chaos.report.phrases import seconds
+from kube_actors.chaos.report.phrases import counted, seconds
 from kube_actors.chaos.report.remedies import Remedy
 from kube_actors.chaos.report.result import Result
+from kube_actors.invariants import Violation
 
 _OUTAGES: Final = ("outage", "strategy")
 _KINDS: Final = get_args(Kind)
@@ -78,19 +79,44 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
         for name, reason in result.unmeasured.items():
             weakness = Weakness(name, "unmeasured", "", f"not measured: {reason}")
             found.setdefault(name, []).append(Row(weakness, result))
-    violations = [each for result in results for each in result.violations]
+    cases = [(each, result) for result in results for each in result.violations]
     for result in results:
         for name in result.traffic.keys() - found.keys() - twins(result).keys():
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
             if any(Exempted(RESTART, name) in run.exempted for run in results):
                 cause += ", except under faults during which no system can stay available"
             service = name.partition(":")[0]  # Strip the suffix that names a probe or the writes.
-            if failed := sorted({each.invariant for each in violations if each.object == service}):
+            own = [case for case in cases if case[0].object == service]
+            if failed := sorted({violation.invariant for violation, _ in own}):
                 cause += f", but see {', '.join(failed)}"
-            runs = (r for r in results if any(each.object == service for each in r.violations))
-            found[name] = [Row(Weakness(name, "errors", "", cause), next(runs, result))]
+            worst = max(own, key=lambda case: extent(*case))[1] if own else result
+            found[name] = [Row(Weakness(name, "errors", "", cause), worst)]
     chosen = (row for _, rows in sorted(found.items()) for row in _distinct(rows))
     return sorted((*chosen, *_warning_rows(results)), key=_harm)
+
+
+def extent(violation: Violation, result: Result) -> int:
+    """Return how badly a run violated a check, in writes, values, requests or whole seconds.
+
+    It is 0 for a check that has no measure, such as ``recovery``.
+    """
+    writes, reads, traffic = result.writes, result.reads, result.traffic.get(violation.object)
+    match violation.invariant:
+        case "lost-writes" if writes:
+            return len(writes.lost)
+        case "duplicate-writes" if writes:
+            return len(writes.duplicated)
+        case "vanished-reads" if reads:
+            return len(reads.vanished)
+        case "stale-reads" if reads:
+            return int(max(reads.stale_s.values(), default=0))
+        case "max-outage" if traffic:
+            return int(traffic.outage_s)
+        case "max-errors" if traffic:
+            return traffic.failed
+        case "max-drain" if violation.object in result.holdups:
+            return int(result.holdups[violation.object].duration_s)
+    return 0
 
 
 def _harm(row: Row) -> tuple[int, int, int]:
@@ -174,7 +200,7 @@ def compared(row: Row, reruns: Sequence[Result]) -> Row:
         helps = outage_s <= before.outage_s / 2
         after = seconds(outage_s) if outage_s else "no outage"
         if not outage_s and (failed := max(found.failed for found in traffic)):
-            after += f", {failed:,} fail"
+            after += f", but {_failing(failed)}"
     elif before.kind in ("drain", "rollout", "margin"):
         weaknesses = (found for run in reruns for found in weaknesses_of(run))
         helps = (before.subject, before.kind) not in {(w.subject, w.kind) for w in weaknesses}
@@ -183,8 +209,13 @@ def compared(row: Row, reruns: Sequence[Result]) -> Row:
             after = "enough pods stay ready" if helps else "too few pods stay ready"
     else:
         failed = max(found.failed for found in traffic)
-        helps, after = failed <= before.failed / 2, f"{failed:,} fail" if failed else "none fail"
+        helps, after = failed <= before.failed / 2, _failing(failed)
     return evolve(row, helps=helps, after=after if helps else f"no help: {after}")
+
+
+def _failing(count: int) -> str:
+    requests = counted(count, "request") if count else "no request"
+    return f"{requests} {'fail' if count > 1 else 'fails'}"
 
 
 def patches_of(rows: Sequence[Row]) -> list[Object]:

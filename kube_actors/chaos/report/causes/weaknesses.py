@@ -241,6 +241,8 @@ def label(result: Result, workloads: tuple[str, ...], hits: Sequence[Hit]) -> st
 
     A fault's target is omitted if it is a pod of ``workloads``.
     """
+    if hits and result.restart_title:
+        return result.restart_title
     zones = result.application.zones
 
     def name_fault(hit: Hit) -> str:
