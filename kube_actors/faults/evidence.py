@@ -49,7 +49,7 @@ class Evidence:
         faults = f"{total:,} {noun} ({_format_counts(self.injected)})"
         withheld = f"; {self.withheld:,} withheld" if self.withheld else ""
         affected = [
-            f"hits on {unit}: {count:,}" if unit in _HIT_AGAIN else f"{unit}: {count:,}"
+            f"{unit[:-1]} hits: {count:,}" if unit in _HIT_AGAIN else f"{unit}: {count:,}"
             for unit, count in sorted((+self.affected).items())
         ]
         hits = "; ".join(filter(None, [_format_counts(self.targets), *affected]))

@@ -192,5 +192,5 @@ def test_repeated_hits_on_one_workload_are_not_counted_as_workloads():
     result = run()
     result.evidence.affected.update(workloads=1, messages=2)
     totals = chaos.total_evidence([result] * 3)
-    assert totals.lines()[1] == "hit: messages: 6; hits on workloads: 3"
+    assert totals.lines()[1] == "hit: messages: 6; workload hits: 3"
     assert totals.to_data()["affected"] == {"messages": 6, "workloads": 3}
