@@ -7,10 +7,10 @@ increase the version before it writes anything that earlier releases would misre
 from pathlib import Path
 from typing import Final
 
-from kube_actors.store.disk import NewerFormat, reject_newer_files
+from kube_actors.store.disk import DIRECTORY_VERSION, NewerFormat, reject_newer_files
+from kube_actors.store.disk import FORMAT_FILE as FORMAT_FILE
 
-FORMAT_FILE: Final = "format"
-FORMAT_VERSION: Final = 2
+FORMAT_VERSION: Final = DIRECTORY_VERSION
 
 
 def format_problem(directory: Path) -> str:

@@ -29,7 +29,7 @@ from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.controllers import ControllersConfig, CustomController, SignToken, run_controllers
 from kube_actors.invariants import Livelock
-from kube_actors.raft import RaftOptions, SafetyViolation
+from kube_actors.raft import MAJORITY, RaftOptions, SafetyViolation
 from kube_actors.scheduler import SchedulerConfig, SchedulerConfiguration, run_scheduler
 from kube_actors.store import (
     CannotRebuild,
@@ -39,6 +39,7 @@ from kube_actors.store import (
     ForeignDisk,
     LostLog,
     MemberConfig,
+    NewerFormat,
     Store,
     StoreClient,
     member_address,
@@ -222,6 +223,8 @@ async def run_store_member(
         raise
     except DiskError as error:
         machine.trouble = f"store/{number}: {error}"
+        if isinstance(error, CorruptLog) and not isinstance(error, NewerFormat):
+            machine.trouble += f"; {_repair_advice(config, has_protocol=group is not None)}"
         if not isinstance(error, CannotRebuild | CorruptLog | ForeignDisk | LostLog):
             raise
         # Opening it again would find the same damage: the member stays down, the others go on.
@@ -234,6 +237,14 @@ async def run_store_member(
         )
         machine.trouble = f"store/{number}: {broken}{'' if group else advice}"
         logger.error("%s; this member stays down", machine.trouble, exc_info=broken)
+
+
+def _repair_advice(config: MemberConfig, *, has_protocol: bool) -> str:
+    """Return the remedy for a member whose files are damaged."""
+    is_alone = config.members == 1 and not config.joining and len(config.addresses) <= 1
+    if is_alone or has_protocol or config.quorum != MAJORITY:
+        return "restore a snapshot with `kube-actors store snapshot restore`"
+    return "copy its data from the other members with `kube-actors store rebuild`"
 
 
 def _token_signer(api: ApiServerConfig) -> SignToken | None:

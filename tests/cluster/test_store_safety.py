@@ -250,3 +250,22 @@ async def test_a_directory_is_not_rebuilt_under_another_members_number(tmp_path)
     with pytest.raises(NotAMember, match="belongs to member 2, not to member 1"):
         prepare_rebuild(tmp_path / "store/2", 1)
     assert prepare_rebuild(tmp_path / "store/2", 2) == 2
+
+
+@pytest.mark.parametrize(
+    ("masters", "raft", "command"),
+    [
+        (3, None, "store rebuild"),
+        (3, {"quorum": "flexible:3/2"}, "store snapshot restore"),
+        (1, None, "store snapshot restore"),
+    ],
+)
+async def test_a_damaged_member_names_a_command_that_repairs_it(masters, raft, command, tmp_path):
+    async with bare(masters, raft=raft, data_dir=tmp_path) as cluster:
+        cluster.faults.kill("master/1")
+        await anyio.sleep(1)
+        next(tmp_path.glob("store/1/*.seg")).write_bytes(b"damaged")
+        cluster.faults.revive("master/1")
+        await anyio.sleep(1)
+        (trouble,) = cluster.disk_errors
+        assert trouble.endswith(f"`kube-actors {command}`")

@@ -92,6 +92,41 @@ async def test_a_data_directory_states_its_version_and_a_higher_one_is_rejected(
     assert contents(data) == before
 
 
+@pytest.mark.parametrize(
+    "command",
+    [
+        "rebuild data/store/1",
+        "rebuild data/store/1 --member 1",
+        "rebuild link",
+        "snapshot save saved --data-dir data",
+        "snapshot save saved --data-dir data/store",
+        "snapshot save saved --data-dir data/store/1",
+        "snapshot save saved --data-dir link",
+    ],
+)
+def test_offline_commands_reject_a_newer_data_directory(data, command, monkeypatch):
+    monkeypatch.chdir(data.parent)
+    (data.parent / "link").symlink_to(data / "store" / "1")
+    (data / "format").write_text("3\n")
+    before = contents(data.parent)
+    result = CliRunner().invoke(main, ["store", *command.split()])
+    assert result.exit_code == 1
+    assert "format version 3; this release reads up to 2): upgrade" in result.output
+    assert contents(data.parent) == before
+
+
+@pytest.mark.parametrize("command", ["rebuild {}", "snapshot save {}.saved --data-dir {}"])
+async def test_a_damaged_log_does_not_hide_a_newer_snapshot(data, command):
+    member = data / "store" / "2"
+    await rewrite_as_newer(member, NEWER["state format version 4"])
+    for segment in member.glob("log-*"):
+        segment.write_bytes(b"damaged")
+    before = contents(data)
+    result = CliRunner().invoke(main, ["store", *command.format(member, member).split()])
+    assert "upgrade kube_actors" in result.output
+    assert contents(data) == before
+
+
 async def test_a_newer_snapshot_is_not_called_damaged(tmp_path):
     async with cluster() as running:
         with pytest.MonkeyPatch.context() as patch:

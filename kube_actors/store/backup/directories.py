@@ -21,6 +21,8 @@ from kube_actors.store.disk import (
     NewerFormat,
     lock_directory,
     read_directory,
+    reject_newer_directory,
+    reject_newer_files,
     unlock_directory,
 )
 from kube_actors.store.state import change_of
@@ -49,6 +51,9 @@ def prepare_rebuild(directory: Path, number: int = 0) -> int:
         CorruptLog: The identity file is corrupt and ``number`` was not given.
         NewerFormat: A newer release wrote the files.
     """
+    reject_newer_directory(directory)
+    # A damaged file would otherwise hide a newer one, and both would be set aside.
+    reject_newer_files(directory)
     if (directory / "masters").exists():
         # A whole data directory has a lock too.
         raise NotAMember(

@@ -21,6 +21,8 @@ from kube_actors.store.disk import (
     lock_directory,
     read_directory,
     read_newest_snapshot,
+    reject_newer_directory,
+    reject_newer_files,
     unlock_directory,
 )
 from kube_actors.store.messages import Command, MemberStarted, decode_batch
@@ -35,13 +37,16 @@ def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
             directories. Of several members, the one whose log would win an election is taken.
 
     Raises:
-        DiskError: A member is running, or none has a readable log.
+        DiskError: A member is running, none has a readable log, or the format is newer.
     """
+    reject_newer_directory(directory)
     members = _members_in(directory, "", "store/", "[0-9]/", "store/[0-9]/")
     members = members or _members_in(directory, "*/store/")
     logs: dict[Path, Recovered] = {}
     notes: list[str] = []
     for member in members:
+        reject_newer_directory(member)
+        reject_newer_files(member)
         if setting_of(member, "protocol"):
             raise NotAMember(f"{member} belongs to a store on a protocol: save it while it runs")
         try:
@@ -69,7 +74,12 @@ def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
                 f"{member} and {best} may hold different clusters: give the directory of the "
                 "member to save"
             )
-        notes.append(f"left out {member}, which ends at {_position(log)}")
+        if log.boots:
+            notes.append(f"left out {member}, which ends at {_position(log)}")
+        elif log.snapshot:
+            notes.append(f"left out {member}, whose last snapshot ends at {_position(log)}")
+        else:
+            notes.append(f"left out {member}, which has no readable log or snapshot")
     snapshot = _replayed(logs[best])
     source = "the log" if logs[best].boots else "only the last snapshot"
     notes.append(f"read {source} in {best}, which ends at {_position(logs[best])}")

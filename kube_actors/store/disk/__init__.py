@@ -41,7 +41,12 @@ if TYPE_CHECKING:
     from kube_actors.store.disk.file_disk import FileDisk, read_directory
     from kube_actors.store.disk.formats import unreadable
     from kube_actors.store.disk.frames import BadFrame, TornTail, pack_frame, read_frames
-    from kube_actors.store.disk.preflight import reject_newer_files
+    from kube_actors.store.disk.preflight import (
+        DIRECTORY_VERSION,
+        FORMAT_FILE,
+        reject_newer_directory,
+        reject_newer_files,
+    )
     from kube_actors.store.disk.snapshot_files import read_newest_snapshot
     from kube_actors.store.disk.wal import lock_directory, unlock_directory
 else:
@@ -51,7 +56,12 @@ else:
             "kube_actors.store.disk.file_disk": ["FileDisk", "read_directory"],
             "kube_actors.store.disk.formats": ["unreadable"],
             "kube_actors.store.disk.frames": ["BadFrame", "TornTail", "pack_frame", "read_frames"],
-            "kube_actors.store.disk.preflight": ["reject_newer_files"],
+            "kube_actors.store.disk.preflight": [
+                "DIRECTORY_VERSION",
+                "FORMAT_FILE",
+                "reject_newer_directory",
+                "reject_newer_files",
+            ],
             "kube_actors.store.disk.snapshot_files": ["read_newest_snapshot"],
             "kube_actors.store.disk.wal": ["lock_directory", "unlock_directory"],
         },
@@ -87,6 +97,9 @@ __all__ = [
     "lock_directory",
     "pack_frame",
     "read_frames",
+    "DIRECTORY_VERSION",
+    "FORMAT_FILE",
+    "reject_newer_directory",
     "reject_newer_files",
     "unlock_directory",
     "unreadable",
