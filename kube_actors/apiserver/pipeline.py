@@ -373,7 +373,8 @@ def _store_error(error: ActorError) -> errors.StatusError:
     if isinstance(error, NoSpace):
         return errors.service_unavailable(
             "the store is over its quota: deletions and reads are served, nothing was written; "
-            "free space, then run `kube-actors store disarm` (etcd: `etcdctl alarm disarm`)"
+            "free space, then run `kube-actors store disarm` (etcd: `etcdctl compact`, "
+            "`etcdctl defrag`, then `etcdctl alarm disarm`)"
         )
     if isinstance(error, Corrupt):
         return errors.service_unavailable(

@@ -42,7 +42,16 @@ def members(kubeconfig: Kubeconfig) -> None:
 @click.argument("name")
 def add(kubeconfig: Kubeconfig, name: str) -> None:
     """Add the master NAME (as on its certificate) as a learner. Start its process afterwards."""
-    (one,) = _ask(kubeconfig, "add", name=name)["members"]
+    answer = _ask(kubeconfig, "add", name=name)
+    (one,) = answer["members"]
+    if not answer.get("can_join", True):
+        echo(
+            f"{name} is member {one['id']}, a learner, but no master can join this cluster, "
+            "because all its masters run in one process"
+        )
+        echo(f"remove the learner with `kube-actors store remove {one['id']}`")
+        echo("to change the number of masters, save a snapshot and restore it with --masters")
+        return
     echo(f"{name} is member {one['id']}, a learner: start it with")
     echo(
         f"  kube-actors master --name {name} --join {name}@{one['id']}=HOST:PORT --join … (as the "
@@ -124,20 +133,23 @@ def update(
 @kubeconfig_option
 def alarms(kubeconfig: Kubeconfig) -> None:
     """List the alarms that are raised."""
-    _show_alarms(_ask(kubeconfig, "alarms"))
+    for alarm in _ask(kubeconfig, "alarms")["alarms"]:
+        echo(f"store/{alarm['member']} {alarm['kind'].upper()} {alarm['text']}".rstrip())
 
 
 @store.command()
 @kubeconfig_option
 @click.argument("kind", type=click.Choice(["nospace", "corrupt"]), default="nospace")
 def disarm(kubeconfig: Kubeconfig, kind: str) -> None:
-    """Clear an alarm on all members, after freeing space or replacing the corrupt member."""
-    _show_alarms(_ask(kubeconfig, "disarm", kind=kind))
+    """Clear an alarm on all members, after freeing space or replacing the corrupt member.
 
-
-def _show_alarms(answer: dict[str, Any]) -> None:
-    for alarm in answer["alarms"]:
-        echo(f"store/{alarm['member']} {alarm['kind'].upper()} {alarm['text']}".rstrip())
+    Before it clears a nospace alarm, it discards all old revisions, which count towards the quota.
+    """
+    cleared = _ask(kubeconfig, "disarm", kind=kind)["alarms"]
+    for alarm in cleared:
+        echo(f"store/{alarm['member']} {kind.upper()} alarm was cleared")
+    if not cleared:
+        echo(f"no {kind.upper()} alarm is raised", err=True)
 
 
 @store.command()
@@ -184,7 +196,7 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
     `up`, give its name instead, such as `store/3`.
     """
     from kube_actors.cluster import check_not_in_rebuild
-    from kube_actors.store import DiskError, prepare_rebuild
+    from kube_actors.store import CorruptLog, DiskError, NewerFormat, prepare_rebuild
     from kube_actors.store.disk import IdentityFile
 
     if target.startswith("store/") and target.removeprefix("store/").isdecimal():
@@ -194,7 +206,14 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
         return
     with as_failure(DiskError, OSError):
         check_not_in_rebuild(Path(target))
-        number = prepare_rebuild(Path(target), member)
+        try:
+            number = prepare_rebuild(Path(target), member)
+        except NewerFormat:
+            raise
+        except CorruptLog as error:
+            raise click.ClickException(
+                f"{error}; give the member's number, as in `store members`, with --member"
+            ) from None
         has_log = IdentityFile(Path(target)).load().has_log
     fate = "is kept until the other members no longer need it" if has_log else "was put aside"
     whose = f" of member {number}" if number else ""

@@ -29,6 +29,7 @@ from kube_actors.admin_api import (
     UpdatedMember,
 )
 from kube_actors.cluster.store_status import (
+    Added,
     Alarms,
     Defragmented,
     DefragmentedStore,
@@ -48,7 +49,14 @@ from kube_actors.store import (
     StoreClient,
     member_address,
 )
-from kube_actors.store.messages import MemberNotFound, MembershipRefused, NotLeader
+from kube_actors.store.messages import (
+    Compacted,
+    Corrupt,
+    MemberNotFound,
+    MembershipRefused,
+    MemberStatus,
+    NotLeader,
+)
 
 CHANGES = ("add", "remove", "promote", "update")
 VERBS = ("members", *CHANGES, "alarms", "disarm", "defrag", "move-leader", "snapshot", "rebuild")
@@ -136,9 +144,13 @@ class StoreAdministration:
     async def _answer(self, verb: str, body: object) -> dict[str, Any] | AsyncIterator[bytes]:
         client = self._client()
         if verb in CHANGES:
-            return to_json_data(Members(await self._change(client, verb, body)))
+            members = await self._change(client, verb, body)
+            can_join = self._rebuild is None
+            return to_json_data(Added(members, can_join) if verb == "add" else Members(members))
         if verb == "disarm":
             kind = AlarmKind(REQUESTS.read(DisarmedAlarm, body).kind)
+            if kind is AlarmKind.NOSPACE:
+                await self._free_history(client)
             return to_json_data(Alarms(await client.disarm_alarm(0, kind)))
         if verb == "move-leader":
             number = REQUESTS.read(AskedMember, body).member
@@ -239,6 +251,24 @@ class StoreAdministration:
 
     def _refusal(self, reason: object) -> ValueError:
         return ValueError("; ".join((str(reason), *self._troubles())))
+
+    async def _free_history(self, client: MajorityClient) -> None:
+        """If the store is over its quota, discard the old revisions, which count towards it."""
+        try:
+            revision = await client.current_revision()
+        except Corrupt:
+            return  # That alarm forbids compaction.
+        if all(alarm.kind != AlarmKind.NOSPACE for alarm in (await client.status()).alarms):
+            return
+        with suppress(Compacted):
+            await client.compact(revision)
+        # A member frees compacted history gradually, and would meanwhile raise the alarm again.
+        for address, status in (await client.survey()).items():
+            if isinstance(status, MemberStatus):
+                member = StoreClient(self._actor, [address])
+                with suppress(ActorError):
+                    await member.current_revision()  # It has then applied the compaction.
+                    await member.defragment()
 
     async def _defragment(self) -> dict[str, Any]:
         """Defragment one member after the other, so that a majority always answers.

@@ -20,6 +20,13 @@ class Members:
 
 
 @frozen
+class Added(Members):
+    """A new learner. ``can_join`` is False if all masters run in one process: none can join it."""
+
+    can_join: bool
+
+
+@frozen
 class Alarms:
     """The active alarms."""
 

@@ -268,3 +268,27 @@ def test_a_member_that_a_running_cluster_rebuilds_is_in_use(stopped):
         refused = CliRunner().invoke(main, words)
     assert (refused.exit_code, "in use" in refused.stderr) == (1, True)
     assert CliRunner().invoke(main, words).exit_code == 0
+
+
+@pytest.mark.parametrize(
+    ("member", "note"),
+    [("store/1", "whose last snapshot ends at term"), ("store/2", "which has no readable log")],
+)
+def test_no_position_is_given_for_an_unreadable_log(stopped, member, note):
+    (log,) = Path(shutil.copytree(stopped.data, "data")).glob(f"{member}/*.seg")
+    log.write_bytes(b"damaged")
+    assert f"left out data/{member}, {note}" in snapshot("save", "f", "--data-dir", "data").stderr
+
+
+def test_rebuild_asks_for_the_member_number_if_the_identity_is_damaged(stopped):
+    Path(shutil.copytree(stopped.data, "data"), "store/2/identity.json").write_text("damaged")
+    rebuild = ["store", "rebuild", "data/store/2"]
+    assert "with --member" in CliRunner().invoke(main, rebuild).stderr
+    assert CliRunner().invoke(main, [*rebuild, "--member", "2"]).exit_code == 0
+
+
+@pytest.mark.parametrize("text", ["damaged", "2"])
+def test_only_a_newer_format_file_prevents_a_rescue(stopped, text):
+    Path("format").write_text("9")  # Not that of a data directory.
+    Path(shutil.copytree(stopped.data, "data"), "format").write_text(text)
+    assert snapshot("save", "f", "--data-dir", "data").exit_code == 0

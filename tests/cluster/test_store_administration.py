@@ -1,5 +1,7 @@
 """The store of a cluster looked after: rebuilt, saved, restored, and what people are told."""
 
+from contextlib import suppress
+
 import anyio
 import pytest
 
@@ -9,15 +11,19 @@ from kube_actors.cluster import Timings
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.store import (
     AlarmKind,
+    DeleteRange,
     MemoryDisk,
     NoQuorum,
+    NoSpace,
+    Range,
     StoreClient,
+    Txn,
     decode_saved,
     disks_from_snapshot,
     member_address,
 )
 from tests.cluster.few_controllers import only
-from tests.store.groups import put
+from tests.store.groups import open_group, put
 
 from .test_faults import works
 
@@ -154,3 +160,36 @@ async def test_the_corrupt_alarm_is_disarmed_although_it_refuses_reads() -> None
         administration = StoreAdministration(cluster.actor, 3, cluster.rebuild_store)
         await administration.answer("disarm", {"kind": "corrupt"})
         assert await cluster.store.alarms() == ()
+
+
+@pytest.mark.parametrize("size_bytes", [100, 50_000])
+async def test_every_member_accepts_writes_after_a_deletion_and_disarm(size_bytes) -> None:
+    async with open_group(quota_bytes=200_000) as group:
+        with suppress(NoSpace):
+            for number in range(2000):
+                await group.client.txn(put(b"k%d" % number, b"x" * size_bytes))
+        await group.client.txn(Txn((), (DeleteRange(b"k", b"l"),)))
+        assert (await StoreAdministration(group.actor, 3, None).answer("disarm", {}))["alarms"]
+        for member in group.numbers:
+            await group.at(member).txn(put(b"new%d" % member, b"x" * 60_000))
+
+
+@pytest.mark.parametrize("raised", [(), (AlarmKind.NOSPACE, AlarmKind.CORRUPT)])
+async def test_disarm_keeps_the_history_without_an_alarm_or_of_a_corrupt_store(raised) -> None:
+    async with open_group() as group:
+        first = await group.client.txn(put(b"k", b"old"))
+        await group.client.txn(put(b"k", b"new"))
+        for kind in raised:
+            await group.client.activate_alarm(1, kind)
+        for kind in ("nospace", "corrupt"):
+            await StoreAdministration(group.actor, 3, None).answer("disarm", {"kind": kind})
+        assert await group.client.alarms() == ()
+        assert (await group.client.range(Range(b"k", revision=first.revision))).kvs
+
+
+@pytest.mark.parametrize("is_one_process", [True, False])
+async def test_add_says_whether_a_master_can_join(is_one_process) -> None:
+    async with simulated() as cluster:
+        rebuild = cluster.rebuild_store if is_one_process else None
+        answer = await StoreAdministration(cluster.actor, 3, rebuild).answer("add", {"name": "m4"})
+        assert answer["can_join"] is not is_one_process
