@@ -20,7 +20,7 @@ from kube_actors import BlockingCluster, Cluster, FaultRule, InvalidConfig, Node
 from kube_actors.actor import ActorEnded
 from kube_actors.cluster import NotRunning
 from kube_actors.faults import Delay, Entry, Kill
-from kube_actors.lab import LabError, Node, load_protocol
+from kube_actors.lab import LabError, Limits, Node, load_protocol
 from kube_actors.operators import Program
 from kube_actors.plugins import Result
 from tests.support.core_api import (
@@ -129,6 +129,10 @@ async def test_each_argument_in_seconds_takes_a_duration(tmp_path):
 
 async def test_a_duration_means_the_same_everywhere():
     assert Timings(node_grace_s="1m30s").node_grace_s == 90
+    assert Cluster(raft={"tick_s": "20ms"}).config.raft.tick_s == 0.02
+    assert Limits(time_s="5m") == Limits(time_s=300)
+    with pytest.raises(LabError, match="time_s takes seconds"):
+        Limits(time_s="soon")
     assert Delay("leader", "50ms") == Delay("leader", timedelta(milliseconds=50))
     assert Entry("1m", Delay("leader", "50ms"), "2s") == Entry(60, Delay("leader", 0.05), 2)
     assert FaultRule("delay", verbs=["get"], delay_s="2m") == FaultRule(

@@ -53,6 +53,7 @@ async def test_isolated_member_raises_its_term_only_without_pre_vote(pre_vote: b
     [
         ({"raft": {"quorum": "flexible:2/1"}}, "allow_unsafe_quorum"),
         ({"raft": {"prevote": False}}, "unknown Raft option"),
+        ({"raft": {"tick_s": "soon"}}, "tick_s must be a number"),
         ({"raft": "fast"}, "raft takes RaftOptions"),
         ({"raft": {}, "timings": Timings(store_tick_s=1)}, "leave those unset"),
     ],

@@ -27,7 +27,7 @@ from kube_actors.controllers import (
 from kube_actors.node.images import Image, ImagePolicy
 from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration
-from kube_actors.serialization import expand_home, warn_caller
+from kube_actors.serialization import expand_home, seconds_of, warn_caller
 
 MASTER_COUNTS = (1, 3, 5)
 PodNetworkName = Literal["loopback", "namespaces", "private", "reserved", "auto"]
@@ -96,6 +96,9 @@ def _raft(value: Any) -> RaftOptions | None:
         return value
     check_argument(isinstance(value, Mapping), "raft", "RaftOptions or a dict of them", value)
     try:
+        if "tick_s" in value:
+            with suppress(ValueError):  # ``RaftOptions`` then rejects it by name.
+                value = {**value, "tick_s": seconds_of(value["tick_s"])}
         return RaftOptions.from_mapping(value)
     except ValueError as error:
         raise InvalidConfig(f"raft: {error}") from None

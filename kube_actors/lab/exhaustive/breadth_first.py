@@ -17,10 +17,12 @@ from kube_actors.lab.exhaustive.liveness import Liveness, Stall
 from kube_actors.lab.exhaustive.visited import Visited
 from kube_actors.lab.models import Model
 from kube_actors.lab.untimed import check_invariants, check_property
+from kube_actors.serialization import checked_as
 
 POLL_STATES: Final = 256
 
 
+@checked_as(LabError)
 @frozen
 class Limits:
     """The limits at which a search gives up and is incomplete. None means no limit.
