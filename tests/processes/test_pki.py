@@ -208,3 +208,16 @@ def test_an_expired_certificate_is_shown_as_such(tmp_path: Path) -> None:
     pki = PkiDirectory.create(tmp_path / "pki", block=20, now_s=1e9, entropy=os.urandom)
     pki.issue("m1", now_s=1e9, entropy=os.urandom)
     assert "EXPIRED" in kube_actors("show", str(pki.path)).output
+
+
+def test_removed_certificates_are_renewed_with_the_same_identity(tmp_path: Path) -> None:
+    pki = made(tmp_path / "pki")
+    pki.issue("m1", now_s=NOW_S, entropy=os.urandom)
+    old, number = pki.keys("m1"), pki.number("m1")
+    for name in ("m1.crt", "m1.key", "admin.crt", "admin.key"):
+        (pki.path / name).unlink()
+    assert kube_actors("issue", str(pki.path), "m1", "admin").exit_code == 0
+    new = pki.keys("m1")
+    assert new.admin != old.admin
+    assert new.admin.certificate().subject == old.admin.certificate().subject
+    assert (new.authority, pki.number("m1")) == (old.authority, number)

@@ -109,8 +109,20 @@ class PkiDirectory:
     ) -> IssuedCertificate:
         """Issue the certificate of the process ``name``, reachable at ``hosts``.
 
-        A ``node`` certificate cannot be used to impersonate the API server.
+        A ``node`` certificate cannot be used to impersonate the API server. The name "admin" renews
+        the administrator's certificate, once that and its key have been removed.
         """
+        if name == "admin" and not (hosts or node or (self.path / "admin.crt").exists()):
+            pair = issue_client(
+                self._pair("ca"),
+                ADMIN_USER,
+                [ADMIN_GROUP],
+                now_s=now_s,
+                entropy=entropy,
+                valid_s=valid_s,
+            )
+            self._keep_pair(name, pair)
+            return _issued(name, pair.certificate())
         if not _NAME.fullmatch(name) or name in RESERVED:
             raise PkiError(
                 f"{name!r} cannot name a process: use lower-case letters, digits and dashes, and "
