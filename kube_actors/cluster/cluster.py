@@ -124,9 +124,10 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         check_references: Keep a scripted pod from starting while a ConfigMap, Secret or key that
             it needs is missing. Pods that run a program always wait for those.
         dns: Whether to serve cluster DNS.
-        pod_network: "loopback", "namespaces" for separate network namespaces, or "auto" for
-            namespaces where the machine and the nodes allow them. "private" is namespaces with
-            RFC 1918 addresses, and "reserved" with addresses in 240.0.0.0/8, the default.
+        pod_network: "loopback" (the default), "namespaces" for separate network namespaces, or
+            "auto" for namespaces where the machine and the nodes allow them. "private" is
+            namespaces with RFC 1918 addresses, and "reserved" with addresses in 240.0.0.0/8, which
+            "namespaces" and "auto" give to a new cluster too.
         ip_family: "ipv4", "ipv6" or "dual". The last two need ``pod_network="namespaces"`` or
             simulated nodes.
         stages: A manifest of KWOK Stages, in any form that ``client.apply`` accepts.
@@ -469,7 +470,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         """Return a snapshot of the whole store, for ``Cluster(snapshot=…)``.
 
         It has every acknowledged write. Without a majority, it is the state of the most advanced
-        member that responds: a warning is logged, and ``decode_saved(data).may_be_behind`` is true.
+        member that responds: a warning is logged, and
+        ``kube_actors.store.decode_saved(data).may_be_behind`` is true.
 
         Raises:
             ActorError: No store member responds.
