@@ -54,7 +54,7 @@ def run_store_server(*, backend: str, **options: Any) -> None:
 def _greet(server: StoreServer, data_dir: Path | None, *, secure: bool) -> None:
     count = len(server.endpoints)
     members = "1 member is" if count == 1 else f"{count} members are"
-    where = f"kept in {data_dir}" if data_dir else "in memory, and is lost on exit"
+    where = f"kept in {data_dir}" if data_dir else "in memory, and is lost when this command exits"
     usage = usage_lines(server.endpoints, server.certificates if secure else None)
     for line in (
         f"{members} ready at {','.join(server.endpoints)}",

@@ -46,7 +46,11 @@ async def _up(options: ClusterOptions) -> None:
 
 def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | None) -> None:
     config = cluster.config
-    where = f"kept in {config.data_dir}" if config.data_dir else "in memory, and is lost on exit"
+    where = (
+        f"kept in {config.data_dir}"
+        if config.data_dir
+        else "in memory, and is lost when this command exits"
+    )
     if store:
         where = store.replace("=", " at ", 1)
     echo(f"{describe_size(config)} are ready at {cluster.url}")
@@ -59,7 +63,7 @@ def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | N
         echo(switches)
     echo(f"the store is {where}")
     if config.masters == 1:
-        echo("one master: the cluster cannot survive its failure")
+        echo("the cluster has only one master, and stops working if that master fails")
     for error in cluster.disk_errors:
         echo(f"DEGRADED: {error}")
     echo("")

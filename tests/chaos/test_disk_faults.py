@@ -200,9 +200,10 @@ def test_a_finding_lists_the_files_that_lost_the_most_bytes_and_escapes_their_na
     result, lines = printed(CHECKED, record(injections=(cut,), writes=reads(*["a"] * 5)))
     first, _, last = [line for line in lines if line.startswith("file ")]
     assert first == (
-        "file /data/<b>\\n{x} of web-0: unsynced writes were lost in 2,000 bytes, from byte 4,096"
+        "file /data/<b>\\n{x} of web-0: 2,000 bytes of unsynced writes were lost from the file, "
+        "starting at byte 4,096"
     )
-    assert last.endswith("in 7 bytes, from byte 0 (and 6 more changes of files)")
+    assert last.endswith("starting at byte 0 (and 6 more changes of files)")
     assert first in chaos.finding_of(result, "").details
     page = chaos.write_report([result], {}, tmp_path).read_text("utf-8")
     assert "/data/&lt;b&gt;" in page

@@ -127,7 +127,7 @@ def test_a_server_keeps_its_writes_through_a_power_cut_only_if_it_syncs_them(
 def test_without_fuse_a_power_cut_is_only_a_restart_and_is_reported_as_not_measured(home):
     result, text = run_server(program(home, "600"), home, "buffered", POWER_CUT)
     assert "sudo chmod 666 /dev/fuse" in text.partition("seed 0: ")[0]
-    assert "only a restart" in result["unmeasured_runs"]["seed 0"]
+    assert "could lose no data" in result["unmeasured_runs"]["seed 0"]
 
 
 @pytest.mark.parametrize("mode", ["fsync", "careless"])
@@ -178,7 +178,7 @@ def test_a_pod_with_a_corrupted_file_may_refuse_to_start_but_may_not_lose_writes
     assert "acknowledged writes" not in result["checked"]
     result, text = run_server(program(home), home, "fsync", corruption("pod/web-0", "*/log"))
     assert failures(result) == ["lost-writes"]
-    assert "file /data/log of web-0: the last " in text
+    assert "file /data/log of web-0: the file's last " in text
 
 
 @pytest.mark.system("etcd")

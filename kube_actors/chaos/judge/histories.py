@@ -41,7 +41,7 @@ One dequeue may be hit by the faults, and one of the final dequeues may use a de
 _OTHER_MODELS: Final = {"generate": "unique-ids", "enqueue": "queue"}
 """The model to use if a history that pods logged has one of these functions."""
 _TOO_HARD: Final = "the checker could not decide: too many operations have an unknown outcome"
-_NOT_DRAINED: Final = "the final dequeues never found the queue empty"
+_NOT_DRAINED: Final = "the final dequeues never found the queue empty, so elements may be missing"
 
 
 def calls_of(history: OperationHistory) -> list[Call]:
@@ -184,13 +184,16 @@ def _doubt(history: OperationHistory, overlapping: int) -> str:
     if successes.total() < max(_SUCCESSES_MIN, _SUCCESS_SHARE_MIN * len(operations)):
         return f"only {successes.total():,} of {len(operations):,} operations succeeded"
     if overlapping < _OVERLAPS_MIN:
-        return f"only {overlapping} of {len(operations):,} operations overlapped with another"
+        return (
+            f"only {overlapping} of {len(operations):,} operations overlapped with another, "
+            "too few to show an anomaly"
+        )
     if unread := _missing_final_reads(history):
         return f"{unread:,} of {history.final_reads:,} final reads never succeeded"
     if history.model.startswith("list-append"):
         steps = [step for each in operations if each.outcome == "ok" for step in each.result]
         if not any(step[0] == "r" and step[2] for step in steps):
-            return "no transaction read an element"
+            return "no transaction read a non-empty list, so no order could be checked"
     if history.model == "register" and not any(
         each.function == "read" and each.result is not None for each in operations
     ):

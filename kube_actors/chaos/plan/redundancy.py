@@ -112,4 +112,4 @@ def why_together(workload: Workload, *, is_zone: bool, has_moved: bool) -> str:
     if "nodeName" in spec or pinned:
         return f"nodeSelector pins the pods to {pinned}" if pinned else "nodeName pins the pods"
     has_affinity = "podAffinity" in spec.get("affinity", {})
-    return "a podAffinity draws the pods together" if has_affinity else ""
+    return "a podAffinity rule makes the scheduler put the pods together" if has_affinity else ""

@@ -55,9 +55,14 @@ def choose_workload(functions: Collection[str], model: str) -> str:
         missing = " and ".join(_missing(SIGNATURES[family], functions))
         raise ValueError(f"for --model {model}, the file must define {missing}")
     if model and defined:
-        raise ValueError(f"the file is for --model {' or '.join(defined)}, not {model}")
+        raise ValueError(
+            f"the client file's functions fit --model {' or '.join(defined)}, not {model}"
+        )
     if len(defined) > 1:
-        raise ValueError(f"the file has several workloads: choose --model {' or '.join(defined)}")
+        raise ValueError(
+            "the client file has the functions of several workloads: "
+            f"choose --model {' or '.join(defined)}"
+        )
     # ``write`` and ``read`` may come from a library, so they are checked when the file is loaded.
     if not defined and {"write", "read"}.isdisjoint(functions):
         for text in _incomplete(functions):

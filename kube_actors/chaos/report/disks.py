@@ -11,9 +11,9 @@ from kube_actors.serialization import printable
 
 _LINES_MAX: Final = 3
 _KINDS: Final = {
-    "flipped bit": "a bit was flipped in byte {offset:,}",
-    "tail": "the last {size} were cut off, from byte {offset:,}",
-    "write": "unsynced writes were lost in {size}, from byte {offset:,}",
+    "flipped bit": "a bit was flipped in byte {offset:,} of the file",
+    "tail": "the file's last {size} were cut off, starting at byte {offset:,}",
+    "write": "{size} of unsynced writes were lost from the file, starting at byte {offset:,}",
     "creation": "the file's unsynced creation was undone",
     "rename": "the file's unsynced rename was undone",
     "truncation": "the file's unsynced resize by {size}, from byte {offset:,}, was undone",
@@ -48,8 +48,8 @@ def loss_lines(losses: list[FileLoss], count: int = _LINES_MAX) -> Iterator[str]
 def why_not_measured(verdict: RunVerdict) -> str:
     """Explain why a run could not check for data loss, or return "" if it could."""
     if verdict.is_unread:
-        return "without the damaged member, the data could not be read"
+        return "the data could not be read while the member with the damaged disk was down"
     if not verdict.spared:
         return ""
     volume = f"the volume {verdict.spared[0].volume} of {verdict.spared[0].workload}"
-    return f"the power cut was only a restart, since {volume} kept its unsynced writes"
+    return f"the power cut could lose no data, because {volume} kept its unsynced writes"

@@ -88,7 +88,7 @@ class RunLog:
                 yield f"{heading}: {text.partition('. ')[0]}"
                 continue
             if key in self._first_runs:
-                yield f"{heading}, as in the run of {self._first_runs[key]}"
+                yield f"{heading}, the same failure as in the run of {self._first_runs[key]}"
                 continue
             self._first_runs[key], has_news = run_title(result), True
             yield from f"{heading}: {text}".split("\n")

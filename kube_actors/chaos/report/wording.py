@@ -366,7 +366,7 @@ def describe_trouble(trouble: Stall | Starvation | Unstartable) -> str:
         case Starvation():
             return f"{_starvation(trouble)}: {_LESS_BUSY}"
         case Unstartable(name, "unsupported", message):
-            advice = "--skip-idle runs the program as a real process"
+            advice = "pass --skip-idle to run the program as a real process instead"
             return f"{name} cannot run on virtual time: {message}; {advice}"
         case Unstartable(name, "not created", message):
             return f"this machine cannot start {name}: {message}"

@@ -34,12 +34,17 @@ def _bound(name: str, default: int | None, text: str) -> Callable[[F], F]:
 @_bound("crashes", 0, "How often a node may crash and restart in each explored execution.")
 @_bound("losses", 0, "How many messages may be lost in each explored execution.")
 @_bound("duplicates", 0, "How many messages may arrive twice in each explored execution.")
-@_bound("terms", None, "The highest term, view or round number that the search explores.")
+@_bound(
+    "terms", None, "The highest term, view or round number that a node may reach in the search."
+)
 @_bound("clients", None, "How many client requests may be in flight at once.")
 @click.option(
     "--deepen",
     is_flag=True,
-    help="Repeat the search with ever larger bounds until --time is used up.",
+    help=(
+        "Search again and again, allowing more timeouts, requests and faults each time, "
+        "until --time is used up."
+    ),
 )
 @click.option(
     "--walks",

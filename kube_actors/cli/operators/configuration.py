@@ -272,7 +272,9 @@ def _adapted(ctx: click.Context, choices: "Iterable[Choice]") -> "Iterator[Choic
             "explore", True, "the input is not a custom resource, so no scenarios can be generated"
         )
         if "time" not in given:
-            yield Choice("time", "5m", "the same time limit that --example has by default")
+            yield Choice(
+                "time", "5m", "the search stops after the same time as a search with --example"
+            )
 
 
 def _shown(ctx: click.Context, choices: "Iterable[Choice]") -> list[Setting]:

@@ -194,7 +194,7 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
     "--quiet",
     "quiet_s",
     type=Number("s"),
-    help="Consider the operator idle after this many seconds without a write.",
+    help="Go on to the next step once the operator has written nothing for this many seconds.",
 )
 @click.option(
     "--settle",
@@ -285,7 +285,7 @@ def test(
 def _list_faults_and_oracles() -> None:
     from kube_actors import operators
 
-    faults = (f"fault  {name:<17} {each.effect} …" for name, each in operators.FAULTS.items())
+    faults = (f"fault  {name:<17} {each.effect}" for name, each in operators.FAULTS.items())
     invariants = (f"oracle {name:<17} {text}" for name, text in operators.INVARIANTS.items())
     echo(*faults, *invariants)
 

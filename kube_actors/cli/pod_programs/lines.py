@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from kube_actors.cli.pod_programs.choice import Choice
 from kube_actors.cli.pod_programs.usage import Usage
 
-_OFFER = "--runtime oci runs the image itself"
+_OFFER = "pass --runtime oci to run the image itself"
 
 
 def image_lines(
@@ -29,7 +29,7 @@ def _fate(usage: Usage, choice: Choice, suggest: Callable[[Usage], str]) -> str:
     if choice.adapts_manifests:
         fate = "scripted"
     elif usage.has_commands:
-        return "runs its containers' commands with this machine's programs"
+        return "is not pulled: its containers' commands run with this machine's programs"
     else:
         fate = "cannot start"
     return f"{fate}; {_OFFER}; {usage.runs or f'or add to --images: {suggest(usage)}'}"

@@ -71,7 +71,7 @@ def explain_choice(
     elif choice.time != "virtual" and (others := _others(runtimes)):
         return [
             *choice.notes,
-            *(f"image {u.image}: handled by the runtime {others}" for u in usages),
+            *(f"image {u.image}: the nodes' runtime ({others}) decides what runs" for u in usages),
         ]
     suggest = Suggester(manifests, catalogue.parent if catalogue else Path(), usages)
     return [*choice.notes, *image_lines(usages, choice, suggest)]

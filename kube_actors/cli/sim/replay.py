@@ -25,7 +25,9 @@ from kube_actors.cli.sim.options import (
 @click.command()
 @seed_options
 @click.option(
-    "--schedule", type=InputPath(), help="Use this fault schedule instead of the seed's own."
+    "--schedule",
+    type=InputPath(),
+    help="Inject the faults of this schedule file instead of those that the seed generates.",
 )
 @click.option(
     "--report",

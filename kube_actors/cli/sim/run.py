@@ -27,7 +27,8 @@ from kube_actors.cli.sim.reports import findings_of, write_pages
     without=(),
     fault="Inject only these faults or groups of faults; see `chaos list`.",
     mutant=(
-        "Inject this known bug (see `sim mutants`); the scenario then defaults to the bug's own."
+        "Inject this known bug (see `sim mutants`); "
+        "the default scenario is then the one that finds this bug."
     ),
 )
 @click.option(

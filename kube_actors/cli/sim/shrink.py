@@ -26,7 +26,9 @@ from kube_actors.cli.sim.options import (
 @click.command()
 @seed_options
 @click.option(
-    "--schedule", type=InputPath(), help="Start from this fault schedule instead of the seed's own."
+    "--schedule",
+    type=InputPath(),
+    help="Shrink the faults of this schedule file instead of those that the seed generates.",
 )
 @click.option("--out", type=FILE, help="Write the shrunk schedule to this file.")
 @click.option(

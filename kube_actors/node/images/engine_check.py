@@ -91,7 +91,7 @@ def _check_copy(engine: str, names: list[str]) -> EngineCheck:
         name = min(images, key=lambda each: images[each].size_bytes)
         copy_local(ImageStore(directory), name, images[name], stop_early)
     except _EnoughCopied:
-        return EngineCheck(subject, True, f"a trial export of the image {name} worked")
+        return EngineCheck(subject, True, f"as a test, the image {name} was exported successfully")
     except BadImage as error:
         remedy = f"remove the image and build or pull it again, until `{engine} save` can export it"
         return EngineCheck(subject, False, f"{name}: {error}" if name else str(error), remedy)

@@ -92,7 +92,7 @@ class Fetch:
 
     def _copying(self, done: int, total: int) -> None:
         if self._given_up.is_set():
-            raise BadImage("the copy of the image was cancelled")
+            raise BadImage("copying the image from Docker or Podman was cancelled")
         self._meter(done, total)
 
     def note_loaded(self) -> None:
@@ -144,4 +144,4 @@ class Fetch:
         except BadImage as error:
             if self._store.lookup(self._name) is None:
                 raise
-            return f"from the image store, although it may be outdated: {error}"
+            return f"taken from the local image store, although that copy may be outdated: {error}"

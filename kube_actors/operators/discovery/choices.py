@@ -194,7 +194,7 @@ class Candidates:
     @cached_property
     def definitions(self) -> list[tuple[Choice, list[Object]]]:
         """The options that install the repository's CRDs, each with its objects."""
-        reason = "this path has CRDs that the operator's manifests do not install"
+        reason = "these files define CRDs that the operator's manifests do not install"
         return [
             (Choice("setup", path.as_posix(), reason), objects)
             if is_whole

@@ -45,7 +45,7 @@ def find_go_programs(repository: Repository, executable: str) -> Iterator[list[C
         variable = Choice(
             "env",
             f"KO_DATA_PATH={data.as_posix()}",
-            "the build tool ko puts this directory into the image",
+            "the operator's build tool, ko, would put this directory into its image",
         )
         env = [variable] if data.is_dir() else []
         names = (executable, Path(output).name, main.absolute().parent.name, Path.cwd().name)
@@ -63,7 +63,10 @@ def find_go_programs(repository: Repository, executable: str) -> Iterator[list[C
             obstacle = "go is not on the PATH" if has_module else "there is no go.mod"
             yield [*env, Choice("operator", _command(binary), f"{obstacle} to rebuild this binary")]
         elif shutil.which("go"):
-            reason = "there is no go.mod, so a copy of the source is built"
+            reason = (
+                "the repository has no go.mod, "
+                "so the operator is built in a temporary copy of its source"
+            )
             yield [
                 *env,
                 Choice("build", _build_without_module(repository, output, package), reason),

@@ -124,7 +124,10 @@ def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
             yield Choice(
                 "step",
                 f"wait {chosen.wait_s}s",
-                "the operator acts only on objects that have existed for a while",
+                (
+                    "the operator acts only on objects that have existed for a while, "
+                    "so the test waits"
+                ),
             )
         return
     others: dict[str, str] = {}

@@ -231,7 +231,11 @@ def _crd_switches(repository: Repository, source: Path) -> Iterator[Choice]:
             settings += [(f"{key}.{name}", flag) for name, flag in value.items()]
         for path, flag in settings:
             if flag is False and _CRD_SWITCH.fullmatch(path):
-                yield Choice("set", f"{path}=true", "the chart leaves out its CRDs by default")
+                yield Choice(
+                    "set",
+                    f"{path}=true",
+                    "without this setting, the chart does not install its CRDs",
+                )
 
 
 def find_definitions(repository: Repository) -> Iterator[tuple[Path, list[Object], bool]]:

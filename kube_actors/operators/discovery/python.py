@@ -62,7 +62,7 @@ def guess_programs(repository: Repository) -> Iterator[tuple[list[str], str]]:
     if handlers := [path for path, text in sources.items() if _HANDLER.search(text)]:
         words = [word for path in handlers for word in _importable(path)]
         program = ["-m", "kopf", "run", *words] if handlers[1:] else words
-        yield program, "the program registers kopf handlers"
+        yield program, "this program looks like an operator: it registers kopf handlers"
     for project in repository.named(_PROJECT) if clients else ():
         for script in _SCRIPT.findall(repository.text(project)):
             is_likely = re.search("operator|controller", script) or script == Path.cwd().name
@@ -71,10 +71,16 @@ def guess_programs(repository: Repository) -> Iterator[tuple[list[str], str]]:
     scripts = [path for path in clients if not is_tool(path.stem)]
     for path in scripts:
         if re.search("main|operator|controller", path.stem) and _has_control_loop(path, sources):
-            yield [path.as_posix()], "the program watches or polls with a Kubernetes client"
+            yield (
+                [path.as_posix()],
+                "this program looks like an operator: it watches or polls the Kubernetes API",
+            )
     for path in scripts:
         if "__main__" in sources[path] and _CONTROL_LOOP.search(sources[path]):
-            yield [path.as_posix()], "the program watches or polls with a Kubernetes client"
+            yield (
+                [path.as_posix()],
+                "this program looks like an operator: it watches or polls the Kubernetes API",
+            )
 
 
 def _has_control_loop(program: Path, sources: Mapping[Path, str]) -> bool:

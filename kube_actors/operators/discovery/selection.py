@@ -443,7 +443,9 @@ class _InputSearch:
         candidate = self.candidate
         if not self._candidates.needs_inputs:
             if self.lacks_definition:
-                return _Result(Grade.IDLE, "the operator waits for a CRD", candidate)
+                return _Result(
+                    Grade.IDLE, "the operator waits for a CRD that is not installed", candidate
+                )
             return _Result(
                 Grade.IDLE if self.repairs else Grade.WORKS, "the operator starts", candidate
             )

@@ -149,7 +149,9 @@ class Trial(OperatorRun):
             self._report(assess(self._recent()))
 
     async def _apply(self, objects: Sequence[Object]) -> None:
-        await self._user.take(Step("the API rejects the input", with_namespaces(objects)))
+        await self._user.take(
+            Step("the API server rejects the sample objects", with_namespaces(objects))
+        )
 
     def _patience_s(self, candidate: Input) -> float:
         kind = self._observation().kind_of(candidate.main)

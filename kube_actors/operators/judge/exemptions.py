@@ -78,11 +78,17 @@ NEEDS_SERVER: Final = Exemption(
 )
 BY_DESIGN: Final = Exemption(
     "by-design",
-    "The field is fixed at creation, the operator ignores most updates, or the object is in use.",
+    (
+        "An update or deletion had no effect, perhaps on purpose: the field is fixed at creation, "
+        "the operator ignores most updates, or the object is in use."
+    ),
 )
 OTHER_INPUT: Final = Exemption(
     "other-input",
-    "The spec cannot be satisfied, or update and direct creation ended with different specs.",
+    (
+        "An updated object was not compared with a new object, "
+        "because the operator cannot satisfy the spec, or the two specs differ."
+    ),
 )
 NEVER_REPAIRED: Final = Exemption(
     "never-repaired",

@@ -33,8 +33,8 @@ from kube_actors.operators.record import NOISE, STAND_IN, Change, Injected, Reco
 class OperatorFault(NamedTuple):
     """A fault of ``kube_actors.faults`` that operator tests inject, and its wording in reports.
 
-    ``effect`` is a phrase such as "the operator crashes just before"; the request or step that the
-    fault hit is appended to it.
+    ``effect`` is a phrase such as "the operator crashes just before a request". In a report, the
+    request, event or step that the fault hit replaces the last two words.
     """
 
     fault: Fault
@@ -46,21 +46,29 @@ def _api(effect: str, kind: ApiFault, **parameters: Any) -> OperatorFault:
 
 
 FAULTS: Mapping[str, OperatorFault] = {
-    "crash-before": OperatorFault(CrashBefore(), "the operator crashes just before"),
-    "crash-after": OperatorFault(CrashAfter(), "the operator crashes just after"),
-    "api-lose-answer": _api("the response is lost after the server executed", "lose-answer"),
-    "api-status:500": _api("the server responds with 500 to", "status", code=500),
-    "api-status:429": _api("the server responds with 429 to", "status", code=429, retry_after_s=1),
-    "conflict": OperatorFault(Conflict(), "another client changes the object just before"),
-    "api-delay": _api("other requests and the user's next step overtake", "delay", delay_s=0),
-    "api-hold-event": _api("the watch lags behind from", "hold-event", delay_s=0),
-    "api-expire-watch": _api("the watch stalls, then ends with 410, at", "expire-watch"),
-    "api-cut-watch": _api("the watch breaks in the middle of", "cut-watch"),
-    "kill:operator": OperatorFault(Kill("operator"), "the operator is down during"),
-    "time-travel": OperatorFault(
-        TimeTravel(), "the operator restarts against a stale API server after"
+    "crash-before": OperatorFault(CrashBefore(), "the operator crashes just before a request"),
+    "crash-after": OperatorFault(CrashAfter(), "the operator crashes just after a request"),
+    "api-lose-answer": _api(
+        "the response is lost after the server executed a request", "lose-answer"
     ),
-    "kill:master": OperatorFault(Kill("leader"), "the leading master restarts at"),
+    "api-status:500": _api("the server responds with 500 to a request", "status", code=500),
+    "api-status:429": _api(
+        "the server responds with 429 to a request", "status", code=429, retry_after_s=1
+    ),
+    "conflict": OperatorFault(Conflict(), "another client changes the object just before a write"),
+    "api-delay": _api(
+        "other requests and the user's next step overtake a request", "delay", delay_s=0
+    ),
+    "api-hold-event": _api("the watch lags behind, starting at an event", "hold-event", delay_s=0),
+    "api-expire-watch": _api(
+        "the watch stalls and then ends with 410 Gone, instead of sending an event", "expire-watch"
+    ),
+    "api-cut-watch": _api("the watch breaks in the middle of an event", "cut-watch"),
+    "kill:operator": OperatorFault(Kill("operator"), "the operator is down during a step"),
+    "time-travel": OperatorFault(
+        TimeTravel(), "the operator restarts against a stale API server after a step"
+    ),
+    "kill:master": OperatorFault(Kill("leader"), "the leading master restarts just after a step"),
 }
 """The supported faults. A key is a name of the catalogue, and a variant after a colon."""
 _ORDER = (
@@ -127,7 +135,8 @@ class InjectionPoint:
         if self.span:
             back = self.fault == "time-travel"
             steps += f" back to {self.step - self.span}" if back else f" to {self.step + self.span}"
-        return Injected(self.fault, f"({steps}): {FAULTS[self.fault].effect} `{hit}`")
+        effect = FAULTS[self.fault].effect.rsplit(maxsplit=2)[0]
+        return Injected(self.fault, f"({steps}): {effect} `{hit}`")
 
 
 def parse_point(text: str) -> InjectionPoint:

@@ -24,10 +24,13 @@ NOTHING_ACCEPTED = (
 )
 _OBSTACLES = {
     updates.Obstacle.OTHER_SPEC: (
-        "the operator or a webhook changes the spec if the object is created directly"
+        "the operator or a webhook changes the spec of a newly created object, "
+        "so the two runs differ"
     ),
-    updates.Obstacle.UNSATISFIABLE: "the operator cannot satisfy the spec even if created directly",
-    updates.Obstacle.NO_WORK: "the operator wrote nothing that could be compared",
+    updates.Obstacle.UNSATISFIABLE: (
+        "the operator cannot satisfy the updated spec even in a newly created object"
+    ),
+    updates.Obstacle.NO_WORK: "the operator wrote nothing that could be compared between the runs",
 }
 
 

@@ -113,7 +113,10 @@ class _Translation:
         self._known[key] = None
         self._entries.append(Entry(self._command("delete", key)))
         if (policy := (call.body or {}).get("propagationPolicy")) in ("Orphan", "Foreground"):
-            reason = "a scenario always deletes dependents in the background"
+            reason = (
+                "a scenario cannot choose a propagation policy; "
+                "it always deletes dependents in the background"
+            )
             self._entries.append(Entry(f"propagation policy {policy}", reason))
 
     def _add_write(self, call: Call, key: Key, subresource: str) -> None:

@@ -79,7 +79,7 @@ def test_client_functions_are_found_even_if_imported_from_a_package_or_assigned_
         ("def get(key): pass", "", r"the file defines get\(key\), so it must define put\("),
         (REGISTER + LOCK, "", "choose --model register or lock"),
         (REGISTER, "queue", r"must define enqueue\(value\) and dequeue\(\)"),
-        (REGISTER, "set", "is for --model register, not set"),
+        (REGISTER, "set", "fit --model register, not set"),
         (REGISTER, "list-append/snapshot", "unknown model.*list-append/snapshot-isolation"),
         (REGISTER, "none.py:Model", "none.py: no such file"),
     ],

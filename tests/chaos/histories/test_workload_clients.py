@@ -370,7 +370,7 @@ async def test_a_client_function_that_never_succeeds_is_reported_before_any_faul
         ("register", "cas", [False, []], "return True or False"),
         ("list-append", "transact", [], "with a list in each read"),
         ("list-append", "transact", True, "with a list in each read"),
-        ("queue", "dequeue", False, "or None if there is none"),
+        ("queue", "dequeue", False, "or None if the key has no value"),
     ],
 )
 async def test_a_client_function_that_returns_the_wrong_type_is_an_error(

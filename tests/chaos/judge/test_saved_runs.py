@@ -40,5 +40,5 @@ def test_a_liveness_restart_of_a_paused_container_is_not_reported():
     assert (result.diagnoses, result.crashes) == ((), [])
 
 
-def test_a_liveness_restart_without_a_pause_is_reported_as_a_crash():
+def test_a_liveness_restart_that_no_pause_fault_caused_is_reported_as_a_crash():
     assert conclude(PLAN, evolve(saved("paused-worker"), injections=())).crashes

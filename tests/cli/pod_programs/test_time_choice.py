@@ -69,7 +69,13 @@ def time_of(plan: chaos.Plan) -> str:
 @pytest.mark.parametrize(
     ("images", "flags", "lacks", "expected", "said"),
     [
-        ("nginx", "", "", "virtual loopback", "nginx: scripted; --runtime oci runs the image"),
+        (
+            "nginx",
+            "",
+            "",
+            "virtual loopback",
+            "nginx: scripted; pass --runtime oci to run the image",
+        ),
         ("py busybox other", "--images images.yaml", "", "virtual loopback", "time: virtual, be"),
         ("py nginx", "--images images.yaml", "", "skipped namespaces", "because nginx cannot run"),
         (

@@ -129,7 +129,7 @@ def test_a_pull_has_the_users_login_and_only_a_moving_tag_is_asked_for_again(sto
     Fetch(store, name, meter=lambda *pair: shown.append(pair)).from_registry()
     assert shown[-1][0] == shown[-1][1] > 0
     content.image(b"2")
-    assert fetched(store, name) == ("from the image store", b"1")
+    assert fetched(store, name) == ("from the local image store", b"1")
     assert fetched(store, name, is_moving=True) == (f"pulled from {server.host}", b"2")
     server.handler = lambda request: (404, {}, b"")
     assert "may be outdated" in fetched(store, name, is_moving=True)[0]
@@ -426,7 +426,7 @@ async def test_a_node_warns_of_a_failed_copy_and_leaves_the_image_to_the_pull_po
 def test_a_cancelled_copy_does_not_lead_to_the_registry(store, home):
     build(home, "docker", b"1")
     (given_up := threading.Event()).set()
-    with pytest.raises(BadImage, match=r"^the copy of the image was cancelled$"):
+    with pytest.raises(BadImage, match=r"^copying the image from Docker or Podman was cancelled$"):
         Fetch(store, "shop:dev", given_up).without_registry()
 
 

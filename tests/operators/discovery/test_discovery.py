@@ -385,7 +385,7 @@ def test_discovery_supplies_the_secrets_and_variables_that_the_operator_needs_to
     files = {"examples/simple.yaml": json.dumps(widget(size="large")), "README.md": readme}
     env = [token, {"name": "SHOP_REGION", "value": ""}]
     code, output = tried(text, files, "--build", "echo >> builds", "--save-config", env=env)
-    assert "(examples/simple.yaml): the API rejects" in output
+    assert "(examples/simple.yaml): the API server rejects" in output
     assert "(examples/simple.yaml) with secret/login: real work" in output
     assert (code, Path("builds").read_text()) == (0, "\n")
     assert "SHOP_REGION=sample" in run("--dry-run")[1]

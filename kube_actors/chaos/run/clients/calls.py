@@ -86,7 +86,7 @@ def _number(value: Any, expected: str) -> Any:
 
 
 def _stored_value(result: Any) -> Answer:
-    expected = "the value as a number or as text, or None if there is none"
+    expected = "the stored value as a number or as text, or None if the key has no value"
     return "ok", None if result is None else _number(result, expected)
 
 

@@ -89,7 +89,11 @@ class Copy:
             exec(compile(file.read(), self._path, "exec"), vars(module))
         for signature in self._signatures:
             if not callable(getattr(module, signature.partition("(")[0], None)):
-                others = ", or the functions of another workload" if self._is_set else ""
+                others = (
+                    ", or else the functions of another workload, such as a lock or a queue"
+                    if self._is_set
+                    else ""
+                )
                 raise Misuse(f"the file must define the function {signature}{others}")
         for name, value in self._settings.items():
             if getattr(module, name, None) != value:

@@ -29,7 +29,7 @@ _HOLD_S: Final = 0.02
 """The longest that a lock is normally held, which gives other clients time to contend for it."""
 _DEADLOCK_S: Final = 1.2
 """Longer than databases usually wait before they end a deadlock."""
-_NO_MEMBER: Final = Rejection("found no pod with an address")
+_NO_MEMBER: Final = Rejection("found no member pod with an IP address")
 
 
 @define(eq=False)
