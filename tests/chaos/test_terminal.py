@@ -71,7 +71,7 @@ def test_a_repeated_failure_is_printed_in_one_line_unless_its_container_log_diff
     ]
     assert first[-1] == "replay: again"
     assert log.lines(stuck(faults.Drain("node/a"), 95), "again")[1:] == [
-        f"recovery: violated at 95.000 s by {DEPLOYMENT} as in the run of {TITLE}"
+        f"recovery: violated at 95.000 s by {DEPLOYMENT}, the same failure as in the run of {TITLE}"
     ]
     assert "  | no space" in log.lines(stuck(faults.Kill("node/a"), log=("no space",)), "again")
 

@@ -129,7 +129,7 @@ def test_a_pull_has_the_users_login_and_only_a_moving_tag_is_asked_for_again(sto
     Fetch(store, name, meter=lambda *pair: shown.append(pair)).from_registry()
     assert shown[-1][0] == shown[-1][1] > 0
     content.image(b"2")
-    assert fetched(store, name) == ("from the local image store", b"1")
+    assert fetched(store, name) == ("from the image store", b"1")
     assert fetched(store, name, is_moving=True) == (f"pulled from {server.host}", b"2")
     server.handler = lambda request: (404, {}, b"")
     assert "may be outdated" in fetched(store, name, is_moving=True)[0]
