@@ -27,8 +27,8 @@ class ForkServer:
     Call ``pause`` at each checkpoint, in ascending order.
 
     Args:
-        controls: The socket on which each checkpoint is served.
-        directory: Is removed when the first process ends.
+        controls: For each checkpoint, the socket on which requests for a fork arrive.
+        directory: A temporary directory, which is removed when the first process ends.
         release: Stops the subprocesses that a process has started; it may be called from a signal
             handler.
     """

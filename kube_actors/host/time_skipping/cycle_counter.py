@@ -288,8 +288,9 @@ def _was_reset(thread: Thread, program: _Program) -> bool:
 def _restore_signal(thread: Thread, program: _Program, *, is_alone: bool) -> None:
     """Restore the action and mask of SIGSEGV, which the kernel may reset at a counter read.
 
-    If the handler was reset, the signal had been blocked. Without a handler there is no such
-    evidence, so SIGSEGV is assumed to have been blocked if SIGILL, SIGBUS and SIGFPE are.
+    A read of the cycle counter is intercepted as a SIGSEGV. If the thread had blocked that signal,
+    the kernel unblocks it and resets its handler, so a reset handler shows that it was blocked.
+    Without a handler, SIGSEGV is assumed to have been blocked if SIGILL, SIGBUS and SIGFPE are.
     """
     mask, clocks = ptrace.signal_mask(thread.number), thread.process.clocks
     was_blocked = mask & _OTHER_FAULTS == _OTHER_FAULTS

@@ -37,10 +37,10 @@ class Branch:
 
 
 def draw_opening(random: Random, swarm: Swarm) -> Mix:
-    """Generate the settings of a short extra run, in which faults are injected from the start.
+    """Generate the settings of a short run, besides the seeds' runs, with faults from its start.
 
-    The faults react to the nodes' steps. The run has its own random settings, and repeats nothing
-    of an earlier run.
+    An adversary injects the faults in response to what the nodes do. Unlike a variant, the run does
+    not branch off an earlier run, and has random settings of its own.
     """
     overrides = swarm.draw_overrides(random)
     policy = draw_policy(random, swarm, members_share=0.4)

@@ -451,7 +451,7 @@ class _InputSearch:
             )
         best = _Result(
             Grade.IDLE,
-            f"{_describe_watches(self._seen)}; no input object for it was found",
+            f"{_describe_watches(self._seen)}; no sample object was found to test it with",
             candidate,
         )
         if self._tried:

@@ -34,8 +34,8 @@ BOOKKEEPING: Final = Exemption(
 )
 LAPSED: Final = Exemption(
     "lapsed-condition",
-    "Only one of the compared runs has this condition or status field, and it was reset earlier "
-    "or is a False condition that Kubernetes set.",
+    "Only one of the compared runs has this condition or status field, with a value that means "
+    "the same as its absence: False, 0 or empty.",
 )
 IGNORED: Final = Exemption(
     "ignored",
