@@ -94,7 +94,10 @@ def _answered(
         config, credentials = _authenticate(kubeconfig)
         headers = [("user-agent", "kube-actors"), *credentials.headers()]
     except MissingKubeconfig as error:
-        raise CannotReach(f"{error}: start `kube-actors up` first, or give --kubeconfig") from None
+        advice = "start `kube-actors up` first, or give --kubeconfig"
+        if what.startswith("store/"):
+            advice += "; for the store of `store serve`, use etcdctl"
+        raise CannotReach(f"{error}: {advice}") from None
     except BadKubeconfig as error:
         raise CannotReach(str(error)) from None
     path = what if what.startswith("/") else f"/debug/kube-actors/{what}"

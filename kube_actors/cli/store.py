@@ -85,8 +85,8 @@ def _harm(kubeconfig: Kubeconfig, member: int) -> str:
     voters = [one for one in _ask(kubeconfig, "members")["members"] if not one["learner"]]
     well = {one["id"] for one in voters if (one["address"] or f"store/{one['id']}") in answering}
     left, left_well = len(voters) - 1, len(well) - 1
-    if member not in well or left_well > left // 2 + 1:
-        return ""
+    if member not in well or left_well != left // 2 + 1:
+        return ""  # With fewer voters than that, the store refuses the removal.
     return (
         f"without member {member}, {left_well} of {left} voters answer, and one more "
         "failure would lose the quorum"
@@ -199,6 +199,11 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
     from kube_actors.store import CorruptLog, DiskError, NewerFormat, prepare_rebuild
     from kube_actors.store.disk import IdentityFile
 
+    if target.isdecimal() and not Path(target).exists():
+        raise click.UsageError(
+            f"there is no directory {target}; to rebuild a member of a running `up`, give its name "
+            "from the column STORE of `store members`, such as store/3"
+        )
     if target.startswith("store/") and target.removeprefix("store/").isdecimal():
         place = int(target.removeprefix("store/"))
         answer = _ask(kubeconfig, "rebuild", master=place)

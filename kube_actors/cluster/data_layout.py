@@ -23,6 +23,12 @@ LOST_MAJORITY = (
     "a rebuild needs an intact majority: without one, use `kube-actors store snapshot save FILE "
     "--data-dir DIR` and restore that"
 )
+_REBUILD_ADVICE = re.compile(r"; (run|copy its data [^;]* with) `kube-actors store rebuild`[^;]*")
+
+
+def describe_lost_majority(troubles: Iterable[str]) -> str:
+    """Join the members' errors, with the remedy for a lost majority in place of their own."""
+    return "; ".join((*(_REBUILD_ADVICE.sub("", each) for each in troubles), LOST_MAJORITY))
 
 
 def check_store_layout(data_dir: Path | None, *, one_member: bool = False) -> None:

@@ -20,7 +20,7 @@ from kube_actors.admin_api import MasterState, NodeState
 from kube_actors.api import Object, StatusError
 from kube_actors.client import STORED, Client
 from kube_actors.cluster.config import ClusterConfig
-from kube_actors.cluster.data_layout import LOST_MAJORITY
+from kube_actors.cluster.data_layout import LOST_MAJORITY, describe_lost_majority
 from kube_actors.cluster.faults import Faults, cached, most_stores_failed
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
@@ -108,7 +108,7 @@ def _check_disks(faults: Faults) -> None:
     if most_stores_failed(
         one for one in faults.machines.values() if one.name.startswith("master/")
     ):
-        raise NotReady(f"the store cannot be opened: {'; '.join(faults.troubles)}; {LOST_MAJORITY}")
+        raise NotReady(f"the store cannot be opened: {describe_lost_majority(faults.troubles)}")
 
 
 def _check_crashes(config: ClusterConfig, faults: Faults) -> None:

@@ -201,11 +201,12 @@ def test_nightly_saves_leave_one_file_despite_restarts_deletions_and_compaction(
     assert list(Path().glob("f*")) == [Path("f")]
 
 
-def test_members_of_two_copies_are_not_compared_by_their_logs():
+@pytest.mark.parametrize("place", ["store", "store/1", "1"])
+def test_members_of_two_copies_are_not_compared_by_their_logs(place):
     run_store("one", 1, put(b"common"))
     for seed, name in enumerate("ab", 2):
         run_store(shutil.copytree("one", name), seed, put(name.encode()))
-        shutil.copytree(f"{name}/1", f"survivors/{name}/store")
+        shutil.copytree(f"{name}/1", f"survivors/{name}/{place if name == 'a' else 'store'}")
     assert "different clusters" in snapshot("save", "f", "--data-dir", "survivors").stderr
 
 

@@ -28,3 +28,23 @@ def test_add_advises_a_master_process_only_if_one_can_join(monkeypatch, can_join
 )
 def test_disarm_says_what_it_cleared(monkeypatch, alarms, text):
     assert output(monkeypatch, {"alarms": alarms}, "disarm") == text
+
+
+@pytest.mark.parametrize(("answering", "is_asked"), [("123", True), ("13", False)])
+def test_remove_asks_only_if_a_bare_majority_would_be_left(monkeypatch, answering, is_asked):
+    answer = {
+        "store": {"members": {place: {"answers": place in answering} for place in "123"}},
+        "members": [{"id": number, "learner": False, "address": ""} for number in (1, 2, 3)],
+    }
+    monkeypatch.setattr("kube_actors.cli.remote.request_json", lambda *_: answer)
+    done = CliRunner().invoke(main, ["store", "remove", "1"], input="n\n")
+    assert ("one more failure" in done.output) == is_asked
+
+
+@pytest.mark.parametrize(
+    ("words", "advice"), [(["disarm"], "use etcdctl"), (["rebuild", "2"], "such as store/3")]
+)
+def test_a_command_that_finds_no_target_says_what_to_use(tmp_path, monkeypatch, words, advice):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("KUBECONFIG", raising=False)
+    assert advice in CliRunner().invoke(main, ["store", *words]).output

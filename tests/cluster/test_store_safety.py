@@ -7,7 +7,7 @@ from contextlib import suppress
 import anyio
 import pytest
 
-from kube_actors import Cluster
+from kube_actors import Cluster, NotReady
 from kube_actors.actor import ActorError
 from kube_actors.cluster.etcd.endpoints import _announce
 from kube_actors.cluster.store_administration import StoreAdministration
@@ -269,3 +269,13 @@ async def test_a_damaged_member_names_a_command_that_repairs_it(masters, raft, c
         await anyio.sleep(1)
         (trouble,) = cluster.disk_errors
         assert trouble.endswith(f"`kube-actors {command}`")
+
+
+async def test_a_start_without_a_majority_advises_a_snapshot_and_no_rebuild(tmp_path):
+    async with bare(data_dir=tmp_path):
+        await anyio.sleep(3)
+    for number in (1, 2):
+        shutil.rmtree(tmp_path / f"store/{number}")
+    with pytest.raises(NotReady, match=r"is empty.*snapshot save") as raised:
+        await bare(data_dir=tmp_path).start()
+    assert "kube-actors store rebuild" not in str(raised.value)

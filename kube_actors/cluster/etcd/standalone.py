@@ -24,7 +24,7 @@ from kube_actors.actor import (
 )
 from kube_actors.actor.loop import unwrap_single
 from kube_actors.cluster.config import QUOTA_BYTES, InvalidConfig, check_argument
-from kube_actors.cluster.data_layout import LOST_MAJORITY, check_store_layout
+from kube_actors.cluster.data_layout import check_store_layout, describe_lost_majority
 from kube_actors.cluster.directory import (
     cluster_directory,
     record_master_count,
@@ -180,7 +180,7 @@ class StoreServer(Lifecycle[_Served]):
                 await anyio.sleep(POLL_S)
         why = "; ".join(self.problems) or f"no quorum within {self._ready_timeout_s:g} s"
         if most_stores_failed(self._machines):
-            why += f"; {LOST_MAJORITY}"
+            why = describe_lost_majority(self.problems)
         raise NotReady(f"the store did not start: {why}")
 
     async def _all_listed(self, actor: Actor, urls: list[str]) -> bool:

@@ -41,7 +41,7 @@ def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
     """
     reject_newer_directory(directory)
     members = _members_in(directory, "", "store/", "[0-9]/", "store/[0-9]/")
-    members = members or _members_in(directory, "*/store/")
+    members = members or _members_in(directory, "*/store/", "*/store/[0-9]/", "*/[0-9]/")
     logs: dict[Path, Recovered] = {}
     notes: list[str] = []
     for member in members:
