@@ -26,11 +26,13 @@ def with_final_reads(history: Sequence[Call]) -> list[Call]:
     last_reads = set()
     for calls in by_key(history, "read", "add", "increment", "broadcast"):
         succeeded = [call for call in calls if call.outcome == "ok"]
-        if not succeeded or any(call.final and call.function == "read" for call in succeeded):
+        # An add that was invoked after the last marked read would go unchecked.
+        relevant = [call for call in succeeded if call.final or call.function != "read"]
+        if not succeeded or (relevant and relevant[-1].function == "read"):
             continue
         if succeeded[-1].function != "read" or any(call.final for call in calls):
             problem = "no final read completed after this operation, so convergence is unknown"
-            raise HistoryError(succeeded[-1].where, problem)
+            raise HistoryError((relevant or succeeded)[-1].where, problem)
         last_reads.add(succeeded[-1])
     return [evolve(call, final=True) if call in last_reads else call for call in history]
 

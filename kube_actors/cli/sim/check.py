@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from kube_actors.cli.errors import as_usage_error
-from kube_actors.cli.output import echo_report
+from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import Duration, InputPath, Limit
 from kube_actors.host import peak_memory_bytes
 
@@ -26,6 +26,7 @@ _NOTHING_COMPLETED = "no operation completed with :ok, so there is nothing to ch
 _NO_READ = (
     "no read completed with :ok, so there is nothing to check: any system passes writes alone"
 )
+_WITHOUT_READS = ("lock", "mutex", "unique-ids", "queue")
 MODELS = ("register", "cas-register", "key-value", "set", "append", "lock", "mutex")
 """The models whose histories must be linearizable."""
 _OTHER_MODELS = (
@@ -125,8 +126,10 @@ def check(
     if work.error is not None:
         raise work.error
     exit_code, report = work.result
-    if work.lacks_reads and not exit_code:
-        raise click.UsageError(f"{history}: {_NO_READ}")
+    if not exit_code and work.read_types is not None and "ok" not in work.read_types:
+        if work.read_types:
+            raise click.UsageError(f"{history}: {_NO_READ}")
+        echo("warning: the history has no read, so a lost write would not show", err=True)
     echo_report(report)
     if exit_code:
         sys.exit(exit_code)
@@ -137,7 +140,8 @@ class _Check(threading.Thread):
 
     ``result`` is always the best answer so far. The search and the shrinker stop by themselves at
     the time or memory limit. Reading a pipe, parsing and preparing the search do not, so the
-    command stops waiting for this thread at that limit.
+    command stops waiting for this thread at that limit. ``read_types`` has the event types, such as
+    "ok", of the history's reads; it is None if the model needs no read.
     """
 
     def __init__(
@@ -157,7 +161,7 @@ class _Check(threading.Thread):
             "unknown: the --timeout or --memory limit was reached while reading the file",
         )
         self.error: Exception | None = None
-        self.lacks_reads = False
+        self.read_types: set[str] | None = None
 
     def run(self) -> None:
         from kube_actors.checkers import linearizability
@@ -185,9 +189,9 @@ class _Check(threading.Thread):
             keyed=self._keyed,
             transactions=self._name.startswith("list-append") or ":" in self._name,
         )
-        if ":" not in self._name:  # A user's own workload may give its functions another meaning.
-            reads = {event.type for event in events if _is_read(event)}
-            self.lacks_reads = bool(reads) and "ok" not in reads
+        # A user's own workload may give its functions another meaning.
+        if ":" not in self._name and self._name not in _WITHOUT_READS:
+            self.read_types = {event.type for event in events if _is_read(event)}
         if isinstance(model, linearizability.Model):
             self._linearize(model, events)
         else:
