@@ -16,7 +16,7 @@ from click.core import ParameterSource
 from kube_actors.cli.flags import together
 from kube_actors.cli.operators.deployment import make_deployment
 from kube_actors.cli.operators.error_report import OUTDATED_REPORT, reporting_errors
-from kube_actors.cli.operators.globs import repeat_file_options
+from kube_actors.cli.operators.file_options import copy_pipes, repeat_file_options
 from kube_actors.cli.operators.once import RESULTS, once
 from kube_actors.cli.operators.runner import DROPPED_RUNTIME, make_runner
 from kube_actors.cli.operators.stand_ins import SIMULATED, fetch_images_of
@@ -84,7 +84,7 @@ class ConfiguredCommand(SectionedCommand):
         with suppress(click.UsageError):
             ctx.meta[OUTDATED_REPORT] = self.make_parser(ctx).parse_args([*args])[0].get("report")
         with reporting_errors(ctx):
-            ctx.meta[_key(ctx)] = words = repeat_file_options(args)
+            ctx.meta[_key(ctx)] = words = copy_pipes(repeat_file_options(args))
             return super().parse_args(ctx, list(words))
 
     def invoke(self, ctx: click.Context) -> Any:

@@ -212,6 +212,16 @@ def test_every_file_of_a_glob_goes_to_the_option_before_it(option):
     assert output.endswith(f"{option} a.yaml {option} b.yaml {option} c.yaml -- d.yaml\n")
 
 
+def test_a_printed_command_names_a_copy_of_piped_input(tmp_path, monkeypatch):
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    read_end, write_end = os.pipe()
+    os.write(write_end, b"kind: Namespace")
+    os.close(write_end)
+    _, output = run("--dry-run", "--python", "h.py", "--setup", f"/dev/fd/{read_end}")
+    os.close(read_end)
+    assert Path(output.split()[-1]).read_text() == "kind: Namespace"
+
+
 def test_a_second_file_for_an_option_that_takes_one_is_rejected():
     for name in "ab":
         Path(f"{name}.yaml").write_text("{}")
