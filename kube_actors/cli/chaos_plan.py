@@ -75,7 +75,10 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
         _FILE,
     ),
     "--rate": (
-        "Requests per second to each Service [default: 10; real pods: 1].",
+        (
+            "Requests per second to each Service [default: 10; real pods: 1, "
+            "unless --max-errors is 0]."
+        ),
         {"type": Limit()},
     ),
     "--max-outage": ("Fail if a Service is down for longer than this, such as 30s.", _LIMIT),

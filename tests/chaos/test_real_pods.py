@@ -166,3 +166,10 @@ def test_a_service_without_a_selector_is_mapped_to_the_workloads_of_its_endpoint
         "endpointslices": [endpoints("leader", targetRef={"uid": "db"}), endpoints("outside")],
     }
     assert Application.of(objects).services == {"service/n/leader": ("pod/n/db",)}
+
+
+@pytest.mark.parametrize(
+    ("limits", "rate"), [({}, 1), ({"errors": 5}, 1), ({"errors": 0}, 10), ({"error_share": 0}, 10)]
+)
+def test_real_pods_get_the_full_request_rate_if_no_request_may_fail(limits, rate):
+    assert chaos.Plan([], real_time=True, limits=chaos.Limits(**limits)).load_rate == rate

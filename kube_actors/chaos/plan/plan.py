@@ -252,9 +252,12 @@ class Plan:
     def load_rate(self) -> float:
         """The number of requests that the load generator sends per second.
 
-        With an outage limit it is at least 1, so that no outage is missed.
+        Real pods get fewer requests by default, unless no request may fail: a gap of half a second
+        in a rollout must then show. With an outage limit the rate is at least 1, so that no outage
+        is missed.
         """
-        rate = self.rate or (1 if self.real_time else _RATE)
+        allows_no_error = 0 in (self.limits.errors, self.limits.error_share)
+        rate = self.rate or (1 if self.real_time and not allows_no_error else _RATE)
         return rate if self.limits.outage_s is None else max(rate, 1)
 
     @property
