@@ -120,7 +120,7 @@ def test_top_shows_and_breaks(up: Up) -> None:
 
 @pytest.mark.system
 def test_trace_tells_of_one_client(up: Up) -> None:
-    assert "recording" in up.ask("trace").stderr
+    assert "records requests" in up.ask("trace").stderr
     up.ask("chaos", "api", "add", "status", "--certificate", "*,O=system:masters")
     caller = Caller(up)
     assert caller.create("b", 1) == 503

@@ -104,9 +104,7 @@ def write_report(
         blocks.append(Section("The worst case of each weakness", [Table(HEAD, cells)], folded=True))
     about_test = [*notes(results, rows), describe_exemptions(exemptions_of(results))]
     if any(about_test):
-        blocks.append(
-            Section("Notes on the test's requests and on this machine", about_test, folded=True)
-        )
+        blocks.append(Section("Notes on the requests and the machine", about_test, folded=True))
     patches = "---\n".join(map(dump_yaml, patches_of([row for row in rows if row.helps])))
     if patches:
         blocks.append(
