@@ -195,6 +195,7 @@ RAW_WRITERS = {
     "chaos/run/storage.py": {"remove_tree"},
     "chaos/search/chart_values.py": {"copyfile", "copytree", "write_bytes", "write_text"},
     "cli/next_commands.py": {"rmdir", "unlink", "write_private"},
+    "cli/operators/file_options.py": {"write_private"},
     "cluster/assembly.py": {"remove_tree"},
     "cluster/kind_replacement/environment.py": {"write_private"},
     "kubeconfig/credentials.py": {"write_private"},

@@ -120,7 +120,7 @@ def test_a_server_keeps_its_writes_through_a_power_cut_only_if_it_syncs_them(
     assert "loses no unsynced write" not in text
     assert ("--fault disk --sweep-only" in text) == (not findings)
     if findings and (volume == "FUSE" or HAS_CACHESTAT):
-        assert "file /data/log of web-0: unsynced writes were lost" in text
+        assert re.search("file /data/log of web-0: .* of unsynced writes were lost", text)
         assert [loss["path"] for loss in result["file_losses"]["seed 0"]] == ["/data/log"]
 
 

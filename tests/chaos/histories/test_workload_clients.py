@@ -366,7 +366,7 @@ async def test_a_client_function_that_never_succeeds_is_reported_before_any_faul
 @pytest.mark.parametrize(
     ("model", "function", "result", "message"),
     [
-        ("register", "get", [7], r"get\(\) returned \[7\]; return the value"),
+        ("register", "get", [7], r"get\(\) returned \[7\]; return the stored value"),
         ("register", "cas", [False, []], "return True or False"),
         ("list-append", "transact", [], "with a list in each read"),
         ("list-append", "transact", True, "with a list in each read"),

@@ -136,11 +136,11 @@ def test_discovery_suggests_the_image_if_it_finds_no_program(dockerfile, build):
     repository({dockerfile: "FROM a"}, image="a/shop:1")
     with pytest.raises(NotDiscovered) as caught:
         list(discover({"from": (Path("deploy"),), "namespace": "default"}))
-    assert str(caught.value).splitlines()[1:] == [
-        "To test the operator's image a/shop:1 instead:",
-        *[f"  docker build {build}"] * bool(build),
-        "  kube-actors test --from deploy --namespace default --runtime oci --operator-image",
-    ]
+    first = f"docker build {build} && " if build else ""
+    assert str(caught.value).endswith(
+        f". To test the operator's image a/shop:1 instead: {first}"
+        "kube-actors test --from deploy --namespace default --runtime oci --operator-image"
+    )
 
 
 def test_discovery_suggests_the_image_if_the_build_fails():
