@@ -22,6 +22,7 @@ from kube_actors.node.runtimes import ContainerState, ContainerStatus, RunsProgr
 from kube_actors.serialization import write_private
 
 _EXITS = "exits="
+_KILLED = 137
 _MARGIN_S = 2.0
 """A container whose preStop hook uses up the grace period still gets this long after its signal."""
 
@@ -77,10 +78,18 @@ class ShutdownRecord:
 
 
 def _ended_containers(nodes: Iterable[Machine]) -> Iterator[ContainerStatus]:
+    """Yield the containers that had ended before the stop began.
+
+    A cancellation may reach the tasks of Python programs first, and kills them. They are left out,
+    so that the next start reports them as disrupted, with the same exit code.
+    """
     for runtime in (node.runtime for node in nodes if node.runtime is not None):
+        has_tasks = isinstance(runtime, RunsPrograms)
         for sandbox in runtime.sandboxes():
-            runs = runtime.containers(sandbox.pod_uid)
-            yield from (run for run in runs if run.state is ContainerState.EXITED)
+            for run in runtime.containers(sandbox.pod_uid):
+                is_killed = run.exit_code == _KILLED and run.reason != "OOMKilled"
+                if run.state is ContainerState.EXITED and not (has_tasks and is_killed):
+                    yield run
 
 
 def _terminated(run: ContainerStatus) -> Object:

@@ -8,6 +8,7 @@ from typing import Any
 import anyio
 import pytest
 
+import kube_actors
 from kube_actors import Cluster
 from kube_actors.api import Object
 from kube_actors.cluster.shutdown import ShutdownRecord
@@ -163,3 +164,19 @@ def test_a_reboot_ends_pods_whose_running_containers_do_not_restart(
     pod: Object, fails: bool
 ) -> None:
     assert fails_at_reboot(pod) == fails
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_a_cancelled_stop_is_a_disruption_in_any_order_of_tasks(seed):
+    async def main():
+        cluster = cluster_of()
+        with anyio.CancelScope() as scope:
+            async with cluster:
+                await start_pods(cluster)
+                scope.cancel()
+                await anyio.sleep_forever()
+        async with cluster:
+            return await fate(cluster)
+
+    result = kube_actors.run(main, virtual_time=True, seed=seed, backend="trio")
+    assert result == ("TerminationByKubelet", 137)
