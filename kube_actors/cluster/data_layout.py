@@ -27,7 +27,11 @@ _REBUILD_ADVICE = re.compile(r"; (run|copy its data [^;]* with) `kube-actors sto
 
 
 def describe_lost_majority(troubles: Iterable[str]) -> str:
-    """Join the members' errors, with the remedy for a lost majority in place of their own."""
+    """Return one error message for a store in which most members cannot start.
+
+    ``troubles`` has each member's error. Their advice to rebuild the member is removed, because a
+    rebuild needs a majority. The message advises restoring a snapshot instead.
+    """
     return "; ".join((*(_REBUILD_ADVICE.sub("", each) for each in troubles), LOST_MAJORITY))
 
 

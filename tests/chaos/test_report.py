@@ -142,7 +142,7 @@ def test_an_outage_limit_is_rejected_if_every_service_is_excluded_from_measureme
 @pytest.mark.parametrize(
     ("excluded", "reason"), [((WEB,), "left out, by --exclude"), ((), "manifests have no Service")]
 )
-def test_an_error_limit_without_a_loaded_service_says_why_there_is_none(excluded, reason):
+def test_max_errors_explains_why_no_service_got_requests(excluded, reason):
     result = conclude(PLAN, record(excluded=excluded))
     with pytest.raises(ValueError, match=reason):
         chaos.require_checked(chaos.Limits(errors=0), [result])

@@ -168,7 +168,7 @@ def test_the_worst_failure_of_a_check_is_the_run_with_the_most_harm(check):
         ("stop", 0, "no request fails"),
     ],
 )
-def test_the_result_of_a_remedy_says_what_it_counts(kind, failed, after):
+def test_the_result_of_a_tried_remedy_names_its_unit_as_requests(kind, failed, after):
     row = chaos.Row(Weakness(WEB, kind, "kill", "", outage_s=9, failed=9), run())
     rerun = run(traffic=down(range(failed), outages=()))
     assert compared(row, [rerun]).after == after
@@ -181,7 +181,7 @@ def test_the_result_of_a_remedy_says_what_it_counts(kind, failed, after):
         ("restart statefulset/default/db", "restart of all pods in statefulset/default/db"),
     ],
 )
-def test_a_restart_has_the_name_that_the_manual_gives_it(group, title):
+def test_a_run_that_restarts_everything_is_titled_as_a_restart_not_by_its_faults(group, title):
     result = evolve(stuck(), group=group)
     assert chaos.RunLog().lines(result, "")[0] == f"{title}: FAILED"
     assert f"FAILED recovery of deployment/web under {title}" in screen([result], [])

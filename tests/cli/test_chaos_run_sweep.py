@@ -77,7 +77,7 @@ def test_a_misspelt_fault_beside_a_known_one_gets_a_warning_with_a_suggestion(we
         ("--fault pod-kill", "any random combination"),
     ],
 )
-def test_the_time_limit_stops_a_test_early_only_if_a_run_is_left_out(
+def test_the_verdict_says_stopped_early_only_if_the_time_limit_skipped_a_run(
     flags, left_out, web, tmp_path
 ):
     output = chaos_run(f"{web} {flags} --time 0.001s --report {tmp_path}/out").output

@@ -289,7 +289,7 @@ def test_rebuild_asks_for_the_member_number_if_the_identity_is_damaged(stopped):
 
 
 @pytest.mark.parametrize("text", ["damaged", "2"])
-def test_only_a_newer_format_file_prevents_a_rescue(stopped, text):
+def test_saving_from_a_directory_tolerates_a_damaged_format_file_but_no_newer_one(stopped, text):
     Path("format").write_text("9")  # Not that of a data directory.
     Path(shutil.copytree(stopped.data, "data"), "format").write_text(text)
     assert snapshot("save", "f", "--data-dir", "data").exit_code == 0

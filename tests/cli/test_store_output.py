@@ -44,7 +44,9 @@ def test_remove_asks_only_if_a_bare_majority_would_be_left(monkeypatch, answerin
 @pytest.mark.parametrize(
     ("words", "advice"), [(["disarm"], "use etcdctl"), (["rebuild", "2"], "such as store/3")]
 )
-def test_a_command_that_finds_no_target_says_what_to_use(tmp_path, monkeypatch, words, advice):
+def test_a_store_command_that_finds_no_cluster_or_directory_gives_a_remedy(
+    tmp_path, monkeypatch, words, advice
+):
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("KUBECONFIG", raising=False)
     assert advice in CliRunner().invoke(main, ["store", *words]).output

@@ -167,7 +167,7 @@ def test_a_reboot_ends_pods_whose_running_containers_do_not_restart(
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_a_cancelled_stop_is_a_disruption_in_any_order_of_tasks(seed):
+def test_cancelling_a_cluster_marks_a_jobs_pod_as_disrupted_in_any_task_order(seed):
     async def main():
         cluster = cluster_of()
         with anyio.CancelScope() as scope:

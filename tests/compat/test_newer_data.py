@@ -104,7 +104,9 @@ async def test_a_data_directory_states_its_version_and_a_higher_one_is_rejected(
         "snapshot save saved --data-dir link",
     ],
 )
-def test_offline_commands_reject_a_newer_data_directory(data, command, monkeypatch):
+def test_rebuild_and_snapshot_save_reject_a_data_directory_of_a_newer_format(
+    data, command, monkeypatch
+):
     monkeypatch.chdir(data.parent)
     (data.parent / "link").symlink_to(data / "store" / "1")
     (data / "format").write_text("3\n")

@@ -49,7 +49,7 @@ def test_runs_forked_from_one_booted_cluster_serve_the_api_and_call_webhooks(
 
 @pytest.mark.parametrize(("is_coarse", "counts"), [(False, (1, 0)), (True, (0, 1))])
 @pytest.mark.linux("operators as commands")
-def test_a_violation_on_a_coarsely_simulated_clock_is_a_finding_only_if_a_rerun_shows_it(
+def test_a_violation_in_a_run_whose_timers_may_fire_late_must_recur_to_be_a_finding(
     monkeypatch: pytest.MonkeyPatch, is_coarse: bool, counts: tuple[int, int]
 ) -> None:
     monkeypatch.setattr(confirmation, "run_once", lambda *_, **__: Record(0, lasted_s=9))

@@ -96,7 +96,7 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
 
 
 def extent(violation: Violation, result: Result) -> int:
-    """Return how badly a run violated a check, in writes, values, requests or whole seconds.
+    """Return the size of a violation, such as the number of lost writes or an outage's seconds.
 
     It is 0 for a check that has no measure, such as ``recovery``.
     """

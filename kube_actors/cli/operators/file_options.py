@@ -1,4 +1,4 @@
-"""Rewrites what a shell makes of the options that take a file: globs and pipes."""
+"""Lets the file options of ``kube-actors test`` take a shell glob or a pipe."""
 
 from collections.abc import Sequence
 from os.path import exists

@@ -29,7 +29,7 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
     name: f"--{name}"
     for name in ("setup", "example", "expect", "always", "images", "without", "ignore", "account")
 }
-"""The option for each argument of ``OperatorTest`` that its errors begin with."""
+"""Maps an argument of ``OperatorTest`` to its command-line option, for error messages."""
 
 
 @click.command(

@@ -203,6 +203,8 @@ class _Check(threading.Thread):
         from kube_actors.checkers import linearizability
         from kube_actors.serialization import InputError
 
+        if any(event.type == "fail" and model.observes_failure(event.function) for event in events):
+            self.read_types = None  # With --strict-cas, a failed cas has read the value too.
         operations = linearizability.operations(events, model)
         if not any(operation.known for operation in operations):
             raise InputError(self._history, _NOTHING_COMPLETED)

@@ -27,7 +27,10 @@ _SALTS: Final = 4
 
 @frozen
 class _Run:
-    """The result of a short run with some number of nodes or keys; ``problem`` says what failed."""
+    """The result of a short run that tests whether a protocol supports a number of nodes or keys.
+
+    ``problem`` says what failed.
+    """
 
     schedule: Schedule
     served: tuple[Request, ...] = ()

@@ -9,7 +9,7 @@ from kube_actors.operators.record import (
 
 
 class Sign(Enum):
-    """A kind of evidence, such as a failing handler, that an operator has not finished its work."""
+    """The kinds of evidence that an operator has not finished, such as a failing handler."""
 
     FAILING_HANDLER = auto()
     UNSCHEDULABLE = auto()

@@ -91,7 +91,9 @@ def test_an_outage_lists_exactly_the_faults_that_contributed_to_it(changes, need
         (STOPPED, [pod_kill("web-0", 10), pod_kill("web-1", 13)], 0),
     ],
 )
-def test_failed_requests_near_two_faults_are_blamed_on_the_fault_that_fits(reason, hits, blamed):
+def test_requests_that_fail_near_two_faults_are_blamed_on_the_fault_that_caused_them(
+    reason, hits, blamed
+):
     traffic = {SITE: failing([10, 12], reason, endpoints=2)}
     record = record_of(application("ab"), {0: "ab"}, hits, traffic=traffic)
     assert of_site(record).faults == (hits[blamed],)

@@ -116,3 +116,9 @@ def test_only_a_workload_of_ones_own_gets_a_short_transaction_as_it_is(tmp_path)
 
     assert "the checker saw ['txn', 'txn']" in check(f"{workload}:Own")
     assert "NOT linearizable" in check("register")
+
+
+@pytest.mark.parametrize(("options", "code"), [([], 2), (["--strict-cas"], 0)])
+def test_a_failed_cas_counts_as_a_read_only_with_strict_cas(options, code):
+    words = ["sim", "check", "-", "--model", "cas-register", *options]
+    assert CliRunner().invoke(main, words, edn("write 1; fail cas [2 3]")).exit_code == code

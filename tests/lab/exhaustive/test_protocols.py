@@ -63,7 +63,7 @@ def test_search_bounds_determine_which_message_delivery_orders_are_explored(
 
 
 @pytest.mark.parametrize(("walks", "has_note"), [(1, True), (2, False)])
-def test_the_note_on_synced_writes_is_given_only_if_no_walk_had_slow_disks(walks, has_note):
+def test_explore_warns_of_untested_write_loss_only_if_no_walk_had_slow_disks(walks, has_note):
     caveats = explore("abd", walks=walks).caveats
     assert any("synced at once" in caveat for caveat in caveats) == has_note
 

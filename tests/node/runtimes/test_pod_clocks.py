@@ -1,4 +1,4 @@
-"""Clock skew of real processes that exit, fork or end threads at the worst moment."""
+"""Injecting and healing clock skew while a pod's processes exit, fork or end threads."""
 
 import os
 import subprocess
@@ -76,7 +76,7 @@ async def skewed_pod(subjects):
     assert not warnings
 
 
-async def test_a_process_that_exits_during_a_scan_does_not_stop_the_healing(subjects, monkeypatch):
+async def test_healing_clock_skew_goes_on_if_one_of_the_pods_processes_exits(subjects, monkeypatch):
     dying, survivor = subjects
     is_current = host.ShiftedClocks.is_current
 
@@ -94,7 +94,9 @@ async def test_a_process_that_exits_during_a_scan_does_not_stop_the_healing(subj
         await survivor.comes_to(0)
 
 
-async def test_a_child_that_is_forked_during_the_healing_is_healed_too(subjects, monkeypatch):
+async def test_healing_clock_skew_resets_a_child_process_that_is_forked_meanwhile(
+    subjects, monkeypatch
+):
     parent, family, child_days = subjects[0], clocks_module.family, []
 
     def fork_after_the_listing(pid):
@@ -111,7 +113,9 @@ async def test_a_child_that_is_forked_during_the_healing_is_healed_too(subjects,
         await parent.comes_to(0)
 
 
-async def test_a_process_is_skewed_although_a_thread_ends_while_it_stops(subjects, monkeypatch):
+async def test_clock_skew_reaches_a_process_whose_thread_ends_during_the_injection(
+    subjects, monkeypatch
+):
     listdir, ended = os.listdir, ["0"]
 
     def list_an_ended_thread(path):

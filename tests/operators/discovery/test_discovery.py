@@ -229,7 +229,7 @@ def test_a_second_file_for_an_option_that_takes_one_is_rejected():
     assert (code, "--example takes one file" in output) == (2, True)
 
 
-def test_zero_runs_on_the_command_line_override_a_saved_exploration():
+def test_runs_0_on_the_command_line_overrides_explore_in_the_config_file():
     Path("kube-actors-test.yaml").write_text("python: h.py\nexplore: true")
     assert "--explore" in run("--dry-run")[1]
     assert "--explore" not in run("--dry-run", "--runs", "0")[1]

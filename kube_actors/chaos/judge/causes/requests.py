@@ -211,7 +211,7 @@ class _Chain:
         return None, faults
 
     def _fit(self, loss: Loss) -> tuple[bool, int, int]:
-        """Return a key that is greater the better a pod's downtime explains the failed requests.
+        """Return a sort key that ranks how well a pod's downtime explains the failed requests.
 
         Only a fault that stops a node explains requests to a dead node. Otherwise the failures near
         the downtime decide, and then those within it.

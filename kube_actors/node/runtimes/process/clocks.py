@@ -63,7 +63,7 @@ class PodClocks:
         self._release(present)
 
     async def _shift(self, pod: ProcessPod, pid: int, offset_s: float, rate: float) -> bool:
-        """Set the clocks of a process. Returns True if no further scan is needed for its sake."""
+        """Set a process's clocks. Returns False if the pod's processes must be checked again."""
         if host.is_skipping():
             host.adjust_clock(pid, offset_s, rate)
             return True
