@@ -8,7 +8,7 @@ from typing import Any
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.utils import decode_dss_signature
-from jwt import PyJWS, PyJWTError
+from jwt import PyJWK, PyJWS, PyJWTError
 from jwt.algorithms import ECAlgorithm
 
 _ALGORITHM = "ES256"
@@ -28,6 +28,11 @@ _JWS = PyJWS(algorithms=())
 _JWS.register_algorithm(_ALGORITHM, _Repeatable(hashes.SHA256))
 
 
+def _bound(key: ec.EllipticCurvePrivateKey | ec.EllipticCurvePublicKey) -> PyJWK:
+    """Bind a key to ES256. Since version 2.16, PyJWT warns of a key without an algorithm."""
+    return PyJWK(ECAlgorithm.to_jwk(key, as_dict=True), _ALGORITHM)
+
+
 def public_jwk(key: ec.EllipticCurvePublicKey, key_id: str) -> dict[str, Any]:
     """Return a public key as a JSON Web Key (RFC 7517, RFC 7518 6.2)."""
     return {**ECAlgorithm.to_jwk(key, as_dict=True), "kid": key_id, "alg": _ALGORITHM, "use": "sig"}
@@ -35,13 +40,13 @@ def public_jwk(key: ec.EllipticCurvePublicKey, key_id: str) -> dict[str, Any]:
 
 def sign_payload(payload: bytes, key: ec.EllipticCurvePrivateKey, key_id: str) -> str:
     """Return a signed payload in the compact serialization."""
-    return _JWS.encode(payload, key, _ALGORITHM, {"kid": key_id, "typ": None})
+    return _JWS.encode(payload, _bound(key), _ALGORITHM, {"kid": key_id, "typ": None})
 
 
 def verified_payload(token: str, key: ec.EllipticCurvePublicKey) -> bytes:
     """Return a token's payload. Raises ValueError if it is malformed or not signed by ``key``."""
     try:
-        payload: bytes = _JWS.decode(token, key, [_ALGORITHM])
+        payload: bytes = _JWS.decode(token, _bound(key), [_ALGORITHM])
     except PyJWTError as error:
         raise ValueError(str(error)) from None
     return payload

@@ -14,8 +14,7 @@ from typing import Any
 
 import anyio
 import orjson
-from jwt import PyJWS, PyJWTError
-from jwt.algorithms import ECAlgorithm, RSAAlgorithm
+from jwt import PyJWK, PyJWS, PyJWTError
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor.loop import run_in_thread
@@ -59,11 +58,10 @@ def fetch_by(certificate_authority: str) -> Fetch:
 
 @frozen
 class _Key:
-    """A public key of an issuer, and the algorithms that its type can verify."""
+    """A public key of an issuer, bound to one of the algorithms that its type can verify."""
 
     key_id: Any
-    public: Any
-    algorithms: tuple[str, ...]
+    public: PyJWK
 
 
 def _signing_keys(key_set: Object) -> Iterator[_Key]:
@@ -71,11 +69,12 @@ def _signing_keys(key_set: Object) -> Iterator[_Key]:
     for jwk in key_set["keys"]:
         with suppress(PyJWTError, ValueError, KeyError, TypeError):
             if jwk["kty"] == "RSA":
-                rsa = RSAAlgorithm.from_jwk({name: jwk[name] for name in ("kty", "n", "e")})
-                yield _Key(jwk.get("kid"), rsa, _RSA_ALGORITHMS)
+                rsa = {name: jwk[name] for name in ("kty", "n", "e")}
+                for algorithm in _RSA_ALGORITHMS:
+                    yield _Key(jwk.get("kid"), PyJWK(rsa, algorithm))
             elif jwk["kty"] == "EC":
-                ec = ECAlgorithm.from_jwk({name: jwk[name] for name in ("kty", "crv", "x", "y")})
-                yield _Key(jwk.get("kid"), ec, (_EC_ALGORITHMS[jwk["crv"]],))
+                ec = {name: jwk[name] for name in ("kty", "crv", "x", "y")}
+                yield _Key(jwk.get("kid"), PyJWK(ec, _EC_ALGORITHMS[jwk["crv"]]))
 
 
 def id_tokens(config: TokenIssuer) -> "IdTokens":
@@ -111,7 +110,7 @@ class IdTokens:
         for key in self._keys:
             if not key_id or key_id == key.key_id:
                 with suppress(PyJWTError):
-                    _JWS.decode(token, key.public, key.algorithms)
+                    _JWS.decode(token, key.public, [key.public.algorithm_name])
                     return True
         return False
 

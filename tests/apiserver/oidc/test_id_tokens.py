@@ -1,5 +1,6 @@
 """Users of another issuer: whose token is good, and how often its keys are asked for."""
 
+import warnings
 from typing import Any
 
 import attrs
@@ -60,9 +61,15 @@ class Provider:
         return {"keys": [{**key, "kid": str(each), "alg": "ES256"} for each, key in known]}
 
 
+def encode(claims: Any, key: Any, algorithm: str, header: Any = None) -> str:
+    """Make a token as an issuer would. PyJWT warns of bare keys, which only this test may use."""
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        return jwt.encode(claims, key, algorithm, header)
+
+
 def signed(key: int = 0, name: str = "", **claims: Any) -> str:
     told = {name: value for name, value in {**CLAIMS, **claims}.items() if value is not None}
-    return jwt.encode(told, KEYS[key], "ES256", {"kid": name or str(key)})
+    return encode(told, KEYS[key], "ES256", {"kid": name or str(key)})
 
 
 def known_to(provider: Provider) -> IdTokens:
@@ -96,14 +103,14 @@ async def test_a_token_is_its_owner_by_the_rules_of_the_file(claims: Any, owner:
 async def test_a_token_that_the_issuer_did_not_sign_is_nobodys() -> None:
     tokens = known_to(Provider())
     forged = signed(1, name="0")
-    unsigned = jwt.encode(CLAIMS, None, "none", {"kid": "0"})
-    shared = jwt.encode(CLAIMS, "a" * 64, "HS256", {"kid": "0"})
+    unsigned = encode(CLAIMS, None, "none", {"kid": "0"})
+    shared = encode(CLAIMS, "a" * 64, "HS256", {"kid": "0"})
     for token in (forged, unsigned, shared, "a.b.c", "", signed() + "A"):
         assert await tokens.owner_of(token, NOW_S) is None
 
 
 async def test_a_token_that_names_no_key_may_be_of_any_of_the_issuers() -> None:
-    nameless = jwt.encode(CLAIMS, KEYS[1], "ES256")
+    nameless = encode(CLAIMS, KEYS[1], "ES256")
     assert await known_to(Provider(keys=(0, 1))).owner_of(nameless, NOW_S) == JANE
     assert await known_to(Provider()).owner_of(nameless, NOW_S) is None
 
@@ -161,7 +168,7 @@ def trusting(keys: list[Any]) -> IdTokens:
 async def test_an_rsa_key_verifies_every_rsa_algorithm(rsa_key: Any, members: Any) -> None:
     tokens = trusting([jwk(rsa_key, kid="a", **members)])
     for algorithm in ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512"):
-        token = jwt.encode(CLAIMS, rsa_key, algorithm, {"kid": "a"})
+        token = encode(CLAIMS, rsa_key, algorithm, {"kid": "a"})
         assert await tokens.owner_of(token, NOW_S) == JANE
 
 
@@ -174,15 +181,15 @@ async def test_a_token_finds_its_key_among_others_of_any_type(rsa_key: Any, head
     unusable = [None, {}, {"kty": "AKP"}, {"kty": "RSA", "n": "!", "e": ""}, {"kty": "EC"}, secret]
     tokens = trusting([*unusable, *(jwk(key, kid="a") for key in signers.values())])
     for algorithm, key in signers.items():
-        assert await tokens.owner_of(jwt.encode(CLAIMS, key, algorithm, header), NOW_S) == JANE
-    assert await tokens.owner_of(jwt.encode(CLAIMS, "a" * 66, "HS256", header), NOW_S) is None
+        assert await tokens.owner_of(encode(CLAIMS, key, algorithm, header), NOW_S) == JANE
+    assert await tokens.owner_of(encode(CLAIMS, "a" * 66, "HS256", header), NOW_S) is None
 
 
 @pytest.mark.parametrize("header", [{}, {"kid": "a"}])
 async def test_a_key_rotated_without_a_new_id_is_fetched(header: Any) -> None:
     published = [jwk(KEYS[0], **header)]
     tokens = trusting(published)
-    old, new = (jwt.encode(CLAIMS, key, "ES256", header) for key in KEYS)
+    old, new = (encode(CLAIMS, key, "ES256", header) for key in KEYS)
     assert await tokens.owner_of(old, NOW_S) == JANE
     published[:] = [jwk(KEYS[1], **header)]
     assert await tokens.owner_of(new, NOW_S + 10) == JANE
