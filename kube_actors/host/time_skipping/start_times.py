@@ -29,6 +29,7 @@ The first of those fields is empty.
 """
 _TICK_NS: Final = 10_000_000
 _KNOWN_MAX: Final = 100_000
+_MFD_CLOEXEC: Final = 1  # ``os`` lacks this name if Python was built for an old glibc.
 
 
 class StartTimes:
@@ -94,7 +95,7 @@ def _replace(process: Process, thread: int, descriptor: int, text: bytes, name_a
         return ptrace.inject(thread, process.clocks.syscall_at, number, *arguments)
 
     flags = int(field(read_file(f"/proc/{process.pid}/fdinfo/{descriptor}"), b"flags"), 8)
-    if (copy := call(Syscall.MEMFD_CREATE, name_at, os.MFD_CLOEXEC)) < 0:
+    if (copy := call(Syscall.MEMFD_CREATE, name_at, _MFD_CLOEXEC)) < 0:
         return
     try:
         with open(process.borrow(copy), "r+b", buffering=0) as file:
