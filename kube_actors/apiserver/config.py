@@ -90,6 +90,7 @@ class ApiServerConfig:
     static_tokens: Mapping[str, StaticToken] = attrs.field(factory=dict, repr=False)
     token_issuers: tuple[TokenIssuer, ...] = ()
     admission_plugins: tuple[str, ...] = ()
+    disabled_admission_plugins: frozenset[str] = frozenset()
     admission_functions: tuple[AdmissionFunction, ...] = ()
     coroutine_pods: CoroutinePods | None = None
     dual_stack: bool = False
@@ -116,6 +117,7 @@ class ApiServerConfig:
     compacts: bool = True
     read_timeout_s: float = attrs.field(default=5.0, validator=gt(0.0))
     bootstrap: bool = True
+    default_storage_class: bool = True
     node_of: Callable[[Address], str] | None = None
     audit: AuditConfig | None = None
     relocates: bool = False

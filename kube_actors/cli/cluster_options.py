@@ -1,6 +1,6 @@
 """Builds a cluster from the options that ``up`` and ``run`` share, and from ``--config``."""
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any
@@ -98,7 +98,7 @@ class ClusterOptions:
             stages=list(options["stages"]),
             admission_plugins=options["enable_admission_plugins"],
             scheduler=options["scheduler"] and scheduler_of(options),
-            controllers=_switches(options["controllers"]),
+            controllers=self.controllers(),
             allow_host_ports=options["allow_host_ports"],
             dns=options["dns"],
             check_references=options.get("check_references", False),
@@ -107,6 +107,12 @@ class ClusterOptions:
             protocol=protocol_of(options),
             local_images=options["local_images"],
         )
+
+    def controllers(self) -> list[str]:
+        """Split the values of ``--controllers``. An empty one runs none, as in Kubernetes."""
+        lists = self["controllers"]
+        switches = [name for each in lists for name in each.replace(",", " ").split()]
+        return ["-*"] if lists and not switches else switches
 
     def _adopt_stored_size(self) -> None:
         """Start what the data directory holds, where the command would use its own default."""
@@ -164,12 +170,6 @@ def run_reporting_errors(main: Callable[[], Awaitable[None]], backend: str) -> N
     hint = "choose another --listen or --data-dir"
     with server_errors(NoFreeBlock, NotReady, StatusError, hint=hint), short_collections():
         anyio.run(main, backend=backend)
-
-
-def _switches(lists: Sequence[str]) -> list[str]:
-    """Split the values of ``--controllers``. An empty one runs none, as in Kubernetes."""
-    switches = [name for each in lists for name in each.replace(",", " ").split()]
-    return ["-*"] if lists and not switches else switches
 
 
 def _read_file(path: Path) -> dict[str, Any]:

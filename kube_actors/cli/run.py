@@ -67,15 +67,16 @@ def run_command(
     sys.exit(run.exit_code)
 
 
+def _say(text: str) -> None:
+    echo(f"kube-actors: {text}", err=True)
+
+
 @contextmanager
 def _skipping() -> Iterator[None]:
-    def say(text: str) -> None:
-        echo(f"kube-actors: {text}", err=True)
-
-    with skipped_time(say):
+    with skipped_time(_say):
         yield
         for line in skipping_status().summary if is_skipping() else ():
-            say(line)
+            _say(line)
 
 
 class _Run:
@@ -92,8 +93,11 @@ class _Run:
         with receive_signals(numbers) as signals, temporary_kubeconfig() as kubeconfig:
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(self._handle_signals, signals, tasks.cancel_scope)
-                with judging_store(cluster := self._options.cluster()):
-                    await self._run_in_cluster(cluster, kubeconfig)
+                if self._options["tool"]:
+                    await self._run_with_stand_ins(kubeconfig)
+                else:
+                    with judging_store(cluster := self._options.cluster()):
+                        await self._run_in_cluster(cluster, kubeconfig)
                 tasks.cancel_scope.cancel()
 
     async def _handle_signals(self, signals: AsyncIterator[int], start: anyio.CancelScope) -> None:
@@ -104,6 +108,16 @@ class _Run:
             else:
                 with suppress(OSError):  # The command has just exited.
                     self._forward(number)
+
+    async def _run_with_stand_ins(self, kubeconfig: Path) -> None:
+        from kube_actors.cli.stand_ins import tool_of
+        from kube_actors.cluster.stand_ins import serving
+
+        tool = tool_of(self._options, kubeconfig)
+        async with serving(tool, kubeconfig, _say) as environment:
+            await self._execute(environment, None)
+        for note in tool.closing_notes():
+            _say(note)
 
     async def _run_in_cluster(self, cluster: Cluster, kubeconfig: Path) -> None:
         options = self._options

@@ -21,7 +21,7 @@ _raft = click.option(
 
 
 _CLUSTER_SECTIONS: Final = {
-    "Usual options": "--masters --nodes --runtime --filename --data-dir --dashboard --config",
+    "Usual options": "--as --masters --nodes --runtime --filename --data-dir --dashboard --config",
     "Pods and nodes": "--images --local-images --pod-network --pod-access --ip-family --dns "
     "--allow-host-port --isolation --cri-socket --stages --eviction-*",
     "Control plane": "--listen --kubeconfig --quick --skip-idle --controllers --scheduler* "
@@ -179,6 +179,13 @@ def _options_of_up(**changes: dict[str, object]) -> list[click.Parameter]:
     ),
 )
 @click.option(
+    "--as",
+    "tool",
+    type=click.Choice(["envtest", "kind"]),
+    help="Let COMMAND start its own clusters, through stand-ins for this tool's programs. "
+    "envtest: etcd and kube-apiserver, by default without controllers; kind: the kind command.",
+)
+@click.option(
     "--pod-access/--no-pod-access",
     default=True,
     help="Let COMMAND connect to pod and Service addresses of the namespace network. Without "
@@ -197,6 +204,8 @@ def run(**options: Any) -> None:
     Examples:
       kube-actors run -- pytest
       kube-actors run --nodes 3 -f app.yaml -- kubectl get pods
+      kube-actors run --as envtest --skip-idle -- make test
+      kube-actors run --as kind --runtime oci -- make test-e2e
 
     COMMAND finds the cluster through $KUBECONFIG. When it exits, the cluster and every process
     that it left running are ended.

@@ -31,7 +31,8 @@ if TYPE_CHECKING:
 def start_machines(run: RunningCluster, lazy_leases: LazyLeases | None) -> Iterator[None]:
     """Start the masters and the first wave of nodes; return the waves that are left."""
     plan, config = run.plan, run.config
-    api = attrs.evolve(api_config(config, run.wiring, run.keys), lazy_leases=lazy_leases)
+    api = api_config(config, run.wiring, run.keys)
+    api = attrs.evolve(api, lazy_leases=lazy_leases, **plan.api_settings)
     if plan.programs:
         api = attrs.evolve(api, coroutine_pods=run.program_wiring())
     group = None

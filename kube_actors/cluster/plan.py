@@ -4,6 +4,8 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+import attrs
+
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import (
     Child,
@@ -36,6 +38,7 @@ class ClusterPlan:
         kwok: The actor that plays ``stages``.
         order: How the members of a store on a ``protocol`` learn the order of its writes.
         keeps_store: False if the user supplies the store or its disks.
+        api_settings: Values for fields of ``ApiServerConfig``, in place of those of a cluster.
     """
 
     config: ClusterConfig
@@ -50,6 +53,7 @@ class ClusterPlan:
     engine: Engine | None
     disks: StoreDisks
     keeps_store: bool
+    api_settings: Mapping[str, Any] = attrs.field(factory=dict)
 
     @property
     def is_durable(self) -> bool:

@@ -6,7 +6,7 @@ and reject by raising the same ``StatusError`` as Kubernetes.
 
 from kube_actors.apiserver.admission.attributes import Admission
 from kube_actors.apiserver.admission.certificates import restrict_attesting, restrict_signing
-from kube_actors.apiserver.admission.chain import changeable, run_plugins
+from kube_actors.apiserver.admission.chain import OPTIONAL_PLUGINS, changeable, run_plugins
 from kube_actors.apiserver.admission.expressions import MatchConditionError
 from kube_actors.apiserver.admission.expressions import values_of as admission_values
 from kube_actors.apiserver.admission.keyed_lock import KeyedLock
@@ -29,6 +29,7 @@ __all__ = [
     "AdmissionRequest",
     "CONNECT",
     "KeyedLock",
+    "OPTIONAL_PLUGINS",
     "MatchConditionError",
     "admission_values",
     "run_plugins",

@@ -12,6 +12,7 @@ from kube_actors.api import Object
 from kube_actors.apiserver.admission import (
     admin_access,
     certificates,
+    default_class,
     limit_ranger,
     namespace_lifecycle,
     service_account,
@@ -56,27 +57,34 @@ CHAIN: tuple[Plugin, ...] = (
     Plugin("Priority", priority.admit, _PODS, updates=("",)),
     Plugin("Priority", priority.admit_class, _CLASSES, updates=("",)),
     Plugin("DefaultTolerationSeconds", tolerations.admit, _PODS, updates=("",)),
-    Plugin("DefaultStorageClass", storage.default_class, _CLAIMS),
+    Plugin("DefaultStorageClass", default_class.admit_claim, _CLAIMS),
     *(Plugin("StorageObjectInUseProtection", storage.protect, of) for of in storage.PROTECTED),
     Plugin("PersistentVolumeClaimResize", storage.admit_growth, _CLAIMS, updates=("",)),
     Plugin("RuntimeClass", runtime_class.admit, _PODS),
     Plugin("CertificateSubjectRestriction", certificates.admit, _REQUESTS),
+    Plugin("DefaultIngressClass", default_class.admit_ingress, "ingresses.networking.k8s.io"),
     Plugin("PodTopologyLabels", topology.admit, _PODS),
     # Upstream checks this in the registry, not in an admission plugin.
     Plugin("DRAAdminAccess", admin_access.admit, _DEVICES, updates=("status",)),
     Plugin("DRAAdminAccess", admin_access.admit, "resourceclaimtemplates.resource.k8s.io"),
 )
+OPTIONAL_PLUGINS = frozenset(plugin.name for plugin in CHAIN) - {
+    # A part of each of these runs outside this chain.
+    *("NamespaceLifecycle", "LimitRanger", "NodeRestriction", "PodTopologyLabels", "DRAAdminAccess")
+}
+"""The plugins that ``ApiServerConfig.disabled_admission_plugins`` can switch off."""
 
 
 @lru_cache(maxsize=4096)
 def _plugins_for(
-    resource: str, updated: str | None
+    resource: str, updated: str | None, disabled: frozenset[str]
 ) -> tuple[Callable[[Admission, Object], None], ...]:
     """Return the plugins for a creation, or for an update of the subresource ``updated``."""
     return tuple(
         plugin.admit
         for plugin in CHAIN
         if plugin.resource in ("", resource) and (updated is None or updated in plugin.updates)
+        if plugin.name not in disabled
     )
 
 
@@ -102,5 +110,6 @@ def run_plugins(admission: Admission, obj: Object) -> None:
     Raises ``StatusError`` 403 or 404 if a plugin rejects it.
     """
     updated = None if admission.old is None else admission.subresource
-    for admit in _plugins_for(admission.kind.group_resource, updated):
+    disabled = admission.config.disabled_admission_plugins
+    for admit in _plugins_for(admission.kind.group_resource, updated, disabled):
         admit(admission, obj)

@@ -1,4 +1,4 @@
-"""Storage admission plugins: default StorageClass, claim resize and in-use protection."""
+"""Storage admission plugins: claim resize and in-use protection."""
 
 from kube_actors.api import Object
 from kube_actors.api.storage import size_of
@@ -10,22 +10,6 @@ PROTECTED = {
     "volumeattributesclasses.storage.k8s.io": "kubernetes.io/vac-protection",
 }
 """The in-use protection finalizer of each storage resource."""
-_DEFAULT = "storageclass.kubernetes.io/is-default-class"
-
-
-def default_class(admission: Admission, claim: Object) -> None:
-    """Give a PVC the default StorageClass (the first by name) if it omits ``storageClassName``.
-
-    An explicit "" is kept.
-    """
-    spec = claim.setdefault("spec", {})
-    if "storageClassName" in spec:
-        return
-    for entry in admission.cache.resource("storage.k8s.io", "storageclasses").entries():
-        annotations = entry.decode()["metadata"].get("annotations") or {}
-        if annotations.get(_DEFAULT) == "true":
-            spec["storageClassName"] = entry.name
-            return
 
 
 def admit_growth(admission: Admission, claim: Object) -> None:

@@ -19,7 +19,10 @@ def initial_objects(config: ApiServerConfig) -> list[Object]:
     They are the default namespaces, PriorityClasses, StorageClass and ServiceCIDR. If configured,
     the objects that publish the cluster's CAs and the ``kubernetes`` Service are included.
     """
-    found = [*_namespaces(), *_priority_classes(), _storage_class(), _service_cidr(config)]
+    found = [*_namespaces(), *_priority_classes()]
+    if config.default_storage_class:
+        found.append(_storage_class())
+    found.append(_service_cidr(config))
     found += trust_objects(config)
     if config.advertise_address:
         found.extend(kubernetes_service(config))

@@ -1,0 +1,169 @@
+"""Stand-ins for the ``etcd`` and ``kube-apiserver`` that controller-runtime's envtest starts.
+
+Each ``kube-apiserver`` is a cluster with one master, and without nodes or a scheduler. Its store is
+in memory. The ``etcd`` only responds to health checks, and keeps a snapshot of that store while the
+suite restarts its API server.
+"""
+
+import shutil
+import ssl
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import urlsplit
+
+import anyio
+import attrs
+
+from kube_actors._base.frozen import define
+from kube_actors.apiserver.auth import server_context
+from kube_actors.apiserver.http import serve
+from kube_actors.cluster.cluster import Cluster
+from kube_actors.cluster.config import ClusterConfig
+from kube_actors.cluster.load_balancer import listen
+from kube_actors.cluster.stand_ins.apiserver_flags import ApiServerFlags, read_apiserver_flags
+from kube_actors.cluster.stand_ins.go_flags import split_flags
+from kube_actors.cluster.stand_ins.server import Invocation, Program, Refused
+
+_HELP: Final = "A stand-in of kube_actors; see `kube-actors run --help`."
+"""envtest passes some flags only if the help lists them, and the stand-ins need none of those."""
+_NOT_THE_API: Final = (
+    "this etcd is a stand-in of kube_actors, and responds only to /health; the objects of its API "
+    "server are not stored here"
+)
+
+
+@define
+class _Etcd:
+    """A running stand-in for etcd. ``snapshot`` has what its last API server stored."""
+
+    snapshot: bytes | None = None
+    is_in_use: bool = False
+
+
+class Envtest:
+    """The programs of envtest. Each control plane runs the built-in ``controllers``, or none.
+
+    Raises InvalidConfig if a controller is unknown.
+    """
+
+    def __init__(self, controllers: Sequence[str] = ()) -> None:
+        self._controllers = ClusterConfig(controllers=tuple(controllers or ["-*"])).controllers
+        self._etcd_by_url: dict[str, _Etcd] = {}
+        self._was_used = False
+
+    @property
+    def programs(self) -> Mapping[str, Program]:
+        """The stand-ins, by the name of the program that each replaces."""
+        return {
+            "etcd": self._run_etcd,
+            "kube-apiserver": self._run_apiserver,
+            "kubectl": _no_kubectl,
+        }
+
+    def environment(self, scripts: Path) -> dict[str, str | None]:
+        """Return the variables that lead envtest and ``setup-envtest`` to ``scripts``."""
+        if kubectl := shutil.which("kubectl"):
+            (scripts / "kubectl").unlink()
+            (scripts / "kubectl").symlink_to(Path(kubectl).absolute())
+        return {
+            # These two take precedence over the KUBEBUILDER_ASSETS that a Makefile sets.
+            "TEST_ASSET_ETCD": str(scripts / "etcd"),
+            "TEST_ASSET_KUBE_APISERVER": str(scripts / "kube-apiserver"),
+            # setup-envtest prints this directory, if all three programs are in it.
+            "KUBEBUILDER_ASSETS": str(scripts),
+            "ENVTEST_USE_ENV": "true",
+            "ENVTEST_INSTALLED_ONLY": "true",
+            "USE_EXISTING_CLUSTER": None,
+        }
+
+    def closing_notes(self) -> list[str]:
+        """Return a warning if the command never started the stand-in for kube-apiserver."""
+        if self._was_used:
+            return []
+        return [
+            "warning: the command started no control plane of kube_actors. Either it ran no "
+            "envtest suite, or the suite sets UseExistingCluster or DownloadBinaryAssets, or the "
+            "Path of its API server"
+        ]
+
+    async def _run_etcd(self, invocation: Invocation) -> int:
+        flags, _ = split_flags(invocation.arguments)
+        if flags.keys() & {"help", "h", "version"}:
+            await invocation.print(_HELP)
+            return 0
+        urls = flags.get("listen-client-urls", ["http://localhost:2379"])[-1].split(",")
+        etcd = _Etcd()
+        async with AsyncExitStack() as stack:
+            for url in urls:
+                if not url.startswith("http://"):
+                    raise Refused(f"--listen-client-urls takes only http:// URLs, not {url!r}")
+                await stack.enter_async_context(_serving(_health, urlsplit(url).netloc, None))
+                self._etcd_by_url[url] = etcd
+                stack.callback(self._etcd_by_url.pop, url)
+            await invocation.stop_requested.wait()
+        return 0
+
+    async def _run_apiserver(self, invocation: Invocation) -> int:
+        if {"--help", "-h", "--version"} & {*invocation.arguments}:
+            await invocation.print(_HELP)
+            return 0
+        self._was_used = True
+        flags = read_apiserver_flags(invocation.arguments, invocation.directory)
+        known = (self._etcd_by_url[url] for url in flags.etcd_servers if url in self._etcd_by_url)
+        etcd = next(known, None) or _Etcd()
+        if etcd.is_in_use:
+            raise Refused("--etcd-servers: a second API server on one etcd is not supported")
+        try:
+            tls = server_context(flags.certificate, flags.client_authority_pem)
+        except ssl.SSLError as error:
+            raise Refused(f"its serving certificate or key is invalid: {error}") from None
+        etcd.is_in_use = True
+        try:
+            async with self._control_plane(flags, etcd.snapshot) as cluster:
+                async with _serving(cluster.app, flags.listen, tls):
+                    await invocation.stop_requested.wait()
+                etcd.snapshot = await cluster.snapshot()
+        finally:
+            etcd.is_in_use = False
+        return 0
+
+    def _control_plane(self, flags: ApiServerFlags, snapshot: bytes | None) -> Cluster:
+        cluster = Cluster(
+            masters=1,
+            nodes=0,
+            listen=None,
+            dns=False,
+            scheduler=False,
+            controllers=self._controllers,
+            snapshot=snapshot,
+        )
+        # On Kubernetes, the default StorageClass comes from an add-on.
+        settings = {**flags.settings, "default_storage_class": False, "unenforced": {}}
+        cluster._plan = attrs.evolve(cluster._plan, api_settings=settings)
+        return cluster
+
+
+@asynccontextmanager
+async def _serving(app: Any, address: str, tls: ssl.SSLContext | None) -> AsyncIterator[None]:
+    try:
+        listener, _, _ = await listen(address)
+    except (OSError, ValueError) as error:
+        raise Refused(getattr(error, "strerror", None) or f"cannot listen on {address}") from None
+    async with listener, anyio.create_task_group() as tasks:
+        tasks.start_soon(partial(serve, app, listener, tls=tls))
+        yield
+        tasks.cancel_scope.cancel()
+
+
+async def _health(scope: Any, _: Any, send: Any) -> None:
+    """The ASGI application of the stand-in for etcd."""
+    status, body = (200, '{"health":"true"}') if scope["path"] == "/health" else (501, _NOT_THE_API)
+    await send({"type": "http.response.start", "status": status, "headers": []})
+    await send({"type": "http.response.body", "body": body.encode()})
+
+
+async def _no_kubectl(_: Invocation) -> int:
+    raise Refused("kubectl is not part of kube_actors: install it in a directory of $PATH")

@@ -1,0 +1,178 @@
+"""Writes the scripts of stand-ins, and runs a function of this process when one is started."""
+
+import json
+import os
+import shlex
+import sys
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from pathlib import Path
+from typing import Any, Final, Protocol
+
+import anyio
+from anyio.abc import ByteStream, Listener
+from anyio.streams.buffered import BufferedByteReceiveStream
+
+from kube_actors.cluster.config import InvalidConfig
+from kube_actors.cluster.kind_replacement import (
+    OWN_KUBECONFIG,
+    client_environment,
+    write_temporary_kubeconfig,
+)
+from kube_actors.cluster.stand_ins import relay
+
+_MESSAGE_BYTES_MAX: Final = 16 << 20
+_SOCKET_PATH_MAX: Final = 100
+_DISCONNECTED: Final = (anyio.BrokenResourceError, anyio.IncompleteRead, anyio.DelimiterNotFound)
+
+
+class Refused(Exception):
+    """A stand-in cannot do what its command line asks. The message names the argument."""
+
+
+class Invocation:
+    """One start of a stand-in's process.
+
+    Attributes:
+        arguments: The command line, without the program's name.
+        directory: The working directory, against which relative paths are resolved.
+        environment: The process's environment variables.
+        stop_requested: Set when the process gets SIGTERM or SIGINT, or is killed.
+    """
+
+    def __init__(
+        self,
+        stream: ByteStream,
+        arguments: Sequence[str],
+        directory: Path,
+        environment: Mapping[str, str],
+    ) -> None:
+        self.arguments, self.directory, self.environment = arguments, directory, environment
+        self.stop_requested = anyio.Event()
+        self._stream = stream
+        self._input, self._input_arrived = "", anyio.Event()
+
+    async def print(self, text: str, *, err: bool = False) -> None:
+        """Write text and a newline to the process's standard output or standard error."""
+        await self._send("stderr" if err else "stdout", f"{text}\n")
+
+    async def read_input(self) -> bytes:
+        """Return all of the process's standard input; nothing if a stop is requested first."""
+        await self._send("read", None)
+        await self._input_arrived.wait()
+        return os.fsencode(self._input)
+
+    async def _send(self, instruction: str, value: object) -> None:
+        with suppress(*_DISCONNECTED):
+            await self._stream.send(json.dumps([instruction, value]).encode() + b"\n")
+
+    async def _listen(self, messages: BufferedByteReceiveStream) -> None:
+        with suppress(*_DISCONNECTED):
+            while True:
+                self._input = await _receive(messages)
+                self._input_arrived.set()
+        self._input_arrived.set()
+        self.stop_requested.set()
+
+
+Program = Callable[[Invocation], Awaitable[int]]
+"""Does the work of a stand-in, and returns its exit code. It may raise ``Refused``."""
+
+
+class Tool(Protocol):
+    """A test tool, such as envtest, whose programs are replaced."""
+
+    @property
+    def programs(self) -> Mapping[str, Program]:
+        """The stand-ins, by the name of the program that each replaces."""
+
+    def environment(self, scripts: Path) -> dict[str, str | None]:
+        """Return the variables that lead a command to ``scripts``; None unsets a variable."""
+
+    def closing_notes(self) -> list[str]:
+        """Return what the user should know after the command has ended."""
+
+
+@asynccontextmanager
+async def serving(
+    tool: Tool, kubeconfig: Path, report: Callable[[str], None]
+) -> AsyncIterator[dict[str, str]]:
+    """Serve a tool's stand-ins, and yield the whole environment for a command that uses them.
+
+    The command's ``$KUBECONFIG`` is ``kubeconfig``, which is created without a cluster, so that the
+    command cannot reach the user's clusters. The scripts and the socket are put into that file's
+    directory, which must be private. ``report`` gets each distinct refusal, because test tools
+    often hide the output of the programs that they start.
+
+    Raises InvalidConfig if the scripts cannot run.
+    """
+    if os.name != "posix":
+        raise InvalidConfig("stand-ins for a test tool's programs need Linux or macOS")
+    if os.pathsep in str(kubeconfig):
+        raise InvalidConfig(
+            f"$KUBECONFIG cannot name {kubeconfig}, whose path has a {os.pathsep!r}: set $TMPDIR "
+            "to another directory"
+        )
+    write_temporary_kubeconfig(kubeconfig, {"apiVersion": "v1", "kind": "Config"})
+    address, scripts = kubeconfig.with_name("socket"), kubeconfig.with_name("bin")
+    scripts.mkdir()
+    for name in tool.programs:
+        _write_script(scripts / name, address)
+    reported = set[str]()
+
+    def report_once(text: str) -> None:
+        if text not in reported:
+            reported.add(text)
+            report(text)
+
+    async with await _listen(address) as listener, anyio.create_task_group() as tasks:
+        tasks.start_soon(listener.serve, partial(_serve, tool, report_once))
+        merged = {**os.environ, **client_environment(kubeconfig), **tool.environment(scripts)}
+        merged.pop(OWN_KUBECONFIG)  # The pytest plugin must not expect a cluster there.
+        yield {name: value for name, value in merged.items() if value is not None}
+        tasks.cancel_scope.cancel()
+
+
+def _write_script(path: Path, address: Path) -> None:
+    command = [sys.executable, "-I", "-S", relay.__file__, str(address), path.name]
+    path.write_bytes(os.fsencode(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n'))
+    path.chmod(0o700)
+    if not os.access(path, os.X_OK):
+        raise InvalidConfig(
+            f"programs in {path.parent} cannot be executed: set $TMPDIR to a directory that is not "
+            "mounted with noexec"
+        )
+
+
+async def _listen(address: Path) -> Listener[Any]:
+    if len(os.fsencode(address)) <= _SOCKET_PATH_MAX or sys.platform != "linux":
+        return await anyio.create_unix_listener(address)
+    directory = os.open(address.parent, os.O_RDONLY)
+    try:
+        return await anyio.create_unix_listener(f"/proc/self/fd/{directory}/{address.name}")
+    finally:
+        os.close(directory)
+
+
+async def _receive(messages: BufferedByteReceiveStream) -> Any:
+    return json.loads(await messages.receive_until(b"\n", _MESSAGE_BYTES_MAX))
+
+
+async def _serve(tool: Tool, report: Callable[[str], None], stream: ByteStream) -> None:
+    async with stream, anyio.create_task_group() as tasks:
+        messages = BufferedByteReceiveStream(stream)
+        try:
+            name, arguments, directory, environment = await _receive(messages)
+        except _DISCONNECTED:
+            return
+        invocation = Invocation(stream, arguments, Path(directory), environment)
+        tasks.start_soon(invocation._listen, messages)
+        try:
+            code = await tool.programs[name](invocation)
+        except Refused as refusal:
+            code, text = 1, f"the stand-in for {name} refuses to run: {refusal}"
+            report(text)
+            await invocation.print(text, err=True)
+        await invocation._send("exit", code)
+        tasks.cancel_scope.cancel()
