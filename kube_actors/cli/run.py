@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import AsyncExitStack, ExitStack, contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import anyio
 import click
@@ -44,6 +44,9 @@ from kube_actors.host import (
     start_outside,
 )
 from kube_actors.network import ClusterNetwork
+
+if TYPE_CHECKING:
+    from kube_actors.cluster.stand_ins import Tool
 
 
 def run_command(
@@ -85,6 +88,11 @@ class _Run:
     def __init__(self, command: Sequence[str], options: ClusterOptions) -> None:
         self._command, self._options = command, options
         self._forward: Callable[[int], object] | None = None
+        self._tool: Tool | None = None
+        if options["tool"]:
+            from kube_actors.cli.stand_ins import tool_of
+
+            self._tool = tool_of(options)
         self.exit_code = 1
 
     async def main(self) -> None:
@@ -93,8 +101,8 @@ class _Run:
         with receive_signals(numbers) as signals, temporary_kubeconfig() as kubeconfig:
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(self._handle_signals, signals, tasks.cancel_scope)
-                if self._options["tool"]:
-                    await self._run_with_stand_ins(kubeconfig)
+                if self._tool:
+                    await self._run_with_stand_ins(self._tool, kubeconfig)
                 else:
                     with judging_store(cluster := self._options.cluster()):
                         await self._run_in_cluster(cluster, kubeconfig)
@@ -109,11 +117,9 @@ class _Run:
                 with suppress(OSError):  # The command has just exited.
                     self._forward(number)
 
-    async def _run_with_stand_ins(self, kubeconfig: Path) -> None:
-        from kube_actors.cli.stand_ins import tool_of
+    async def _run_with_stand_ins(self, tool: "Tool", kubeconfig: Path) -> None:
         from kube_actors.cluster.stand_ins import serving
 
-        tool = tool_of(self._options, kubeconfig)
         async with serving(tool, kubeconfig, _say) as environment:
             await self._execute(environment, None)
         for note in tool.closing_notes():

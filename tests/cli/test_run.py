@@ -186,3 +186,19 @@ def test_a_python_without_flock_does_not_sweep_a_running_cluster(sweeper):
 
 def test_the_exit_code_after_a_signal_is_that_of_a_shell(sweeper):
     assert sweeper.returncode == 128 + signal.SIGPIPE
+
+
+@pytest.mark.parametrize("option", ["--nodes=2", "--data-dir=kept", "--no-scheduler"])
+def test_as_envtest_rejects_an_option_that_would_have_no_effect(option):
+    done = run("--as", "envtest", option, "--", "true")
+    assert done.returncode == 2
+    assert option.partition("=")[0] in done.stderr
+
+
+def test_as_envtest_returns_the_exit_code_and_ends_the_programs_that_a_suite_left(tmp_path):
+    script = "$TEST_ASSET_ETCD --listen-client-urls=http://127.0.0.1:0 & echo $!; exit 7"
+    environment = {**os.environ, "TMPDIR": str(tmp_path)}
+    done = run("--as", "envtest", "--", "sh", "-c", script, env=environment)
+    assert (done.returncode, list(tmp_path.iterdir())) == (7, [])
+    assert not psutil.pid_exists(int(done.stdout))
+    assert "started no control plane" in done.stderr

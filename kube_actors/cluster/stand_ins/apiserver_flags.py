@@ -15,9 +15,10 @@ from typing import Any, Final
 from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1
 
 from kube_actors._base.frozen import frozen
+from kube_actors.actor import Address
 from kube_actors.api import BUILTIN
 from kube_actors.api.schedules import duration_s
-from kube_actors.apiserver import StaticToken
+from kube_actors.apiserver import ApiServerConfig, StaticToken
 from kube_actors.apiserver.admission import OPTIONAL_PLUGINS
 from kube_actors.apiserver.audit import AuditFlags
 from kube_actors.apiserver.auth import KeyPair, load_key
@@ -140,6 +141,7 @@ def read_apiserver_flags(arguments: Sequence[str], directory: Path) -> ApiServer
         if name in flags.flags:
             with _reading(name):
                 settings |= read(flags)
+                ApiServerConfig(stores=(Address("store/1"),), **settings)  # Validates the value.
     certificate, etcd_servers = _certificate(flags), tuple(flags.items("etcd-servers"))
     _check_feature_gates(flags.items("feature-gates"))
     _check_runtime_config(flags.items("runtime-config"))
@@ -174,10 +176,9 @@ def _admission(flags: _Unread) -> dict[str, Any]:
 
 
 def _service_range(flags: _Unread) -> dict[str, Any]:
-    ranges = flags.items("service-cluster-ip-range")
-    if len(ranges) > 1:
+    if "," in (text := flags.text("service-cluster-ip-range")):
         raise ValueError("only one range is supported, of IPv4 or of IPv6")
-    return {"service_cidr": str(ipaddress.ip_network(ranges[0], strict=False))} if ranges else {}
+    return {"service_cidr": str(ipaddress.ip_network(text, strict=False))}
 
 
 def _node_ports(flags: _Unread) -> dict[str, Any]:

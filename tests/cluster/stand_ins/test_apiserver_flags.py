@@ -1,0 +1,103 @@
+"""Each flag of kube-apiserver is honoured, harmless and ignored, or refused by name."""
+
+import re
+import subprocess
+
+import pytest
+
+from kube_actors.apiserver import ApiServerConfig, StaticToken
+from kube_actors.cluster.stand_ins.apiserver_flags import read_apiserver_flags
+from kube_actors.cluster.stand_ins.server import Refused
+from tests.cluster.stand_ins.environment import Environment
+from tests.support.programs import find_program
+
+
+@pytest.fixture(scope="module")
+def suite(tmp_path_factory):
+    environment = Environment(tmp_path_factory.mktemp("flags") / "suite", "", "")
+    (environment.directory / "tokens.csv").write_text('secret,ann,7,"dev,ops"\n\nother,bob,8\n')
+    (environment.directory / "short.csv").write_text("secret,ann\n")
+    return environment
+
+
+def read(suite, line):
+    return read_apiserver_flags([*suite.flags(), *line.split(" ")], suite.directory)
+
+
+@pytest.mark.parametrize(
+    ("line", "field", "value"),
+    [
+        ("--service-cluster-ip-range=172.30.0.1/16", "service_cidr", "172.30.0.0/16"),
+        ("--service-node-port-range 20000-20100", "node_port_range", (20000, 20100)),
+        ("--anonymous-auth=false", "anonymous", False),
+        ("--event-ttl=2m", "event_ttl_s", 120),
+        ("--enable-admission-plugins=PodNodeSelector", "admission_plugins", ("PodNodeSelector",)),
+        (
+            "--disable-admission-plugins TaintNodesByCondition,Priority",
+            "disabled_admission_plugins",
+            {"ServiceAccount", "TaintNodesByCondition", "Priority"},
+        ),
+        (
+            "--token-auth-file=tokens.csv",
+            "static_tokens",
+            {"secret": StaticToken("ann", ("dev", "ops")), "other": StaticToken("bob")},
+        ),
+    ],
+)
+def test_an_honoured_flag_configures_the_api_server(suite, line, field, value):
+    config = ApiServerConfig(stores=("store/1",), **read(suite, line).settings)
+    assert getattr(config, field) == value
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "-v 4",
+        "--v=2 --profiling --etcd-prefix /other",
+        "--advertise-address=127.0.0.1 --insecure-port=0 ",
+        "--runtime-config=batch/v1=true,api/all=true,batch/v2alpha1=false",
+    ],
+)
+def test_a_harmless_flag_changes_nothing(suite, line):
+    assert read(suite, line) == read(suite, "")
+
+
+@pytest.mark.parametrize(
+    ("line", "named"),
+    [
+        ("--no-such-flag", "--no-such-flag"),
+        ("--authorization-mode=Webhook", "--authorization-mode"),
+        ("--allow-privileged=false", "--allow-privileged"),
+        ("--insecure-port=8080", "--insecure-port"),
+        ("--enable-admission-plugins=AlwaysPullImages", "AlwaysPullImages"),
+        ("--enable-admission-plugins=ServiceAccount", "ServiceAccount"),
+        ("--disable-admission-plugins=PodSecurity", "PodSecurity"),
+        ("--disable-admission-plugins=LimitRanger", "LimitRanger"),
+        ("--feature-gates=NoSuchGate=true", "NoSuchGate"),
+        ("--runtime-config=batch/v2alpha1", "batch/v2alpha1"),
+        ("--runtime-config=batch/v1=false", "batch/v1"),
+        ("--service-cluster-ip-range=10.0.0.0/24,fd00::/112", "--service-cluster-ip-range"),
+        ("--service-cluster-ip-range=10.0.0.0/31", "10.0.0.0/31"),
+        ("--service-node-port-range=9-1", "9-1"),
+        ("--secure-port=https", "--secure-port"),
+        ("--event-ttl=soon", "--event-ttl"),
+        ("--anonymous-auth=perhaps", "--anonymous-auth"),
+        ("--client-ca-file=absent.crt", "absent.crt"),
+        ("--client-ca-file=tokens.csv", "--client-ca-file"),
+        ("--token-auth-file=short.csv", "short.csv, line 1"),
+        ("--cert-dir=absent", "--cert-dir"),
+        ("--profiling=true serve", "'serve'"),
+    ],
+)
+def test_any_other_flag_is_refused_by_name(suite, line, named):
+    with pytest.raises(Refused, match=re.escape(named)):
+        read(suite, line)
+
+
+@pytest.mark.system("kube-apiserver")
+def test_every_default_admission_plugin_of_the_real_server_can_be_enabled(suite):
+    text = subprocess.check_output([find_program("kube-apiserver"), "--help"], text=True)
+    plugins = re.search(r"in addition to default enabled ones \((.*?)\)", text)[1].split(", ")
+    plugins.remove("ServiceAccount")
+    flags = read(suite, f"--enable-admission-plugins={','.join(plugins)}")
+    assert len(flags.settings["admission_plugins"]) > 20

@@ -1,0 +1,219 @@
+"""The stand-ins for etcd and kube-apiserver, started as envtest starts the real programs."""
+
+import os
+import ssl
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import anyio
+import httpx
+import pytest
+
+from kube_actors.cluster.stand_ins import Envtest, serving
+from tests.cluster.stand_ins.environment import Environment
+from tests.support.polling import NotYet, eventually
+from tests.support.programs import ETCD, find_program
+
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+
+CORE = "/api/v1/namespaces/default"
+CONFIG_MAPS = f"{CORE}/configmaps"
+CONTAINERS = [{"name": "main", "image": "app"}]
+CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+BACKEND = {"defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}}
+
+
+class Served:
+    """The environment variables of the command, and the refusals that were reported."""
+
+    def __init__(self, directory, variables, reports):
+        self.variables, self.reports, self._directory = variables, reports, directory
+
+    def environment(self, name="suite"):
+        programs = (self.variables[f"TEST_ASSET_{each}"] for each in ("ETCD", "KUBE_APISERVER"))
+        return Environment(self._directory / name, *programs)
+
+    async def run_apiserver(self, *flags):
+        command = [self.variables["TEST_ASSET_KUBE_APISERVER"], *flags]
+        return await anyio.run_process(command, check=False)
+
+
+@asynccontextmanager
+async def stand_ins(directory, tool=None):
+    reports = []
+    async with serving(tool or Envtest(), directory / "kubeconfig", reports.append) as variables:
+        yield Served(directory, variables, reports)
+
+
+async def create(client, path, name, **fields):
+    response = await client.post(path, json={"metadata": {"name": name}, **fields})
+    assert response.status_code == 201, response.text
+    return response.json()
+
+
+async def names(client, path):
+    return [item["metadata"]["name"] for item in (await client.get(path)).json()["items"]]
+
+
+async def admitted(client):
+    """Return what a control plane makes of the objects that depend on admission and add-ons."""
+
+    async def default_objects():
+        if not await names(client, f"{CORE}/services"):
+            raise NotYet
+
+    await eventually(default_objects)
+    seen = {}
+    for path in ("serviceaccounts", "namespaces/default/configmaps", "services", "nodes", "pods"):
+        seen[path] = await names(client, f"/api/v1/{path}")
+    seen["classes"] = await names(client, "/apis/storage.k8s.io/v1/storageclasses")
+    for name, spec in (("plain", {}), ("runner", {"serviceAccountName": "absent"})):
+        pod = await create(client, f"{CORE}/pods", name, spec={"containers": CONTAINERS, **spec})
+        seen[name] = pod["spec"], pod["status"]
+    claim = await create(client, f"{CORE}/persistentvolumeclaims", "data", spec=CLAIM)
+    seen["claim"] = claim["spec"], claim["metadata"]["finalizers"]
+    service = await create(client, f"{CORE}/services", "web", spec={"ports": [{"port": 80}]})
+    seen["service range"] = service["spec"]["clusterIP"].rpartition(".")[0]
+    networking = "/apis/networking.k8s.io/v1"
+    metadata = {
+        "name": "edge",
+        "annotations": {"ingressclass.kubernetes.io/is-default-class": "true"},
+    }
+    spec = {"controller": "example.com/edge"}
+    await create(client, f"{networking}/ingressclasses", "edge", metadata=metadata, spec=spec)
+
+    async def ingress_class():
+        path = f"{networking}/namespaces/default/ingresses?dryRun=All"
+        spec = (await create(client, path, "web", spec=BACKEND))["spec"]
+        return spec["ingressClassName"]
+
+    seen["ingress class"] = await eventually(ingress_class, KeyError, timeout_s=10)
+    return seen
+
+
+@pytest.mark.system("kube-apiserver", "etcd")
+async def test_objects_are_admitted_and_defaulted_as_by_the_real_programs(tmp_path):
+    real = Environment(tmp_path / "real", ETCD, find_program("kube-apiserver"))
+    # Without a route to the outside, kube-apiserver finds no address of its own.
+    async with real.running("--advertise-address=192.0.2.1") as client:
+        expected = await admitted(client)
+    async with stand_ins(tmp_path) as served, served.environment().running() as client:
+        assert await admitted(client) == expected
+
+
+@pytest.mark.both_loops
+async def test_pods_get_no_token_and_claims_get_no_class(tmp_path):
+    async with stand_ins(tmp_path) as served, served.environment().running() as client:
+        seen = await admitted(client)
+    assert "volumes" not in seen["plain"][0]
+    assert seen["runner"][0]["serviceAccountName"] == "absent"
+    assert "storageClassName" not in seen["claim"][0]
+    assert (seen["serviceaccounts"], seen["ingress class"]) == ([], "edge")
+
+
+async def test_environments_that_run_together_share_neither_objects_nor_users(tmp_path):
+    async with stand_ins(tmp_path) as served:
+        first, second = served.environment("first"), served.environment("second")
+        async with first.running() as first_admin, second.running() as second_admin:
+            await create(first_admin, CONFIG_MAPS, "only-here")
+            assert await names(second_admin, CONFIG_MAPS) == []
+            async with second.client(trusted_by=first) as stranger:
+                with pytest.raises((ssl.SSLError, httpx.TransportError)):
+                    await stranger.get(CONFIG_MAPS)
+            async with first.client("alice", ()) as alice:
+                assert (await alice.get(CONFIG_MAPS)).status_code == 403
+
+
+@pytest.mark.both_loops
+async def test_objects_outlive_a_restart_of_the_api_server_but_not_of_etcd(tmp_path):
+    async with stand_ins(tmp_path) as served:
+        environment = served.environment()
+        async with environment.etcd():
+            async with environment.apiserver(), environment.client() as client:
+                await create(client, CONFIG_MAPS, "kept")
+            async with environment.apiserver(), environment.client() as client:
+                assert await names(client, CONFIG_MAPS) == ["kept"]
+        async with environment.running() as client:
+            assert await names(client, CONFIG_MAPS) == []
+
+
+async def test_a_control_plane_ends_when_its_process_is_killed(tmp_path):
+    async with stand_ins(tmp_path) as served:
+        environment = served.environment()
+        async with environment.apiserver() as process:
+            process.kill()
+
+        async def port_is_closed():
+            try:
+                await (await anyio.connect_tcp("127.0.0.1", environment.port)).aclose()
+            except OSError:
+                return
+            raise NotYet
+
+        await eventually(port_is_closed)
+
+
+async def test_chosen_controllers_delete_dependents_and_finish_namespaces(tmp_path):
+    tool = Envtest(["namespace", "garbage-collector"])
+    async with stand_ins(tmp_path, tool) as served, served.environment().running() as client:
+        await create(client, "/api/v1/namespaces", "short")
+        owner = (await create(client, CONFIG_MAPS, "owner"))["metadata"]
+        reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": owner["uid"]}
+        metadata = {"name": "dependent", "ownerReferences": [reference]}
+        await create(client, CONFIG_MAPS, "dependent", metadata=metadata)
+        await client.delete(f"{CONFIG_MAPS}/owner")
+        await client.delete("/api/v1/namespaces/short")
+
+        async def both_are_gone():
+            if await names(client, CONFIG_MAPS) or "short" in await names(
+                client, "/api/v1/namespaces"
+            ):
+                raise NotYet
+
+        await eventually(both_are_gone)
+        assert await names(client, "/api/v1/serviceaccounts") == []
+
+
+async def test_a_refusal_reaches_the_user_once_although_envtest_retries_in_silence(tmp_path):
+    async with stand_ins(tmp_path) as served:
+        flags = [*served.environment().flags(), "--encryption-provider-config=keys.yaml"]
+        results = [await served.run_apiserver(*flags) for _ in range(2)]
+    (report,) = served.reports
+    assert "--encryption-provider-config" in report
+    assert [(done.returncode, done.stderr.decode()) for done in results] == [(1, f"{report}\n")] * 2
+
+
+async def test_a_taken_port_and_a_second_api_server_on_one_etcd_are_refused(tmp_path):
+    async with stand_ins(tmp_path) as served:
+        environment, other = served.environment(), served.environment("other")
+        async with environment.running() as client:
+            await served.run_apiserver(*other.flags(), f"--secure-port={environment.port}")
+            await served.run_apiserver(*environment.flags(), f"--secure-port={other.port}")
+            assert await names(client, CONFIG_MAPS) == []
+    assert f"cannot listen on 127.0.0.1:{environment.port}" in served.reports[0]
+    assert "second API server" in served.reports[1]
+
+
+async def test_the_command_cannot_reach_the_users_cluster(tmp_path, monkeypatch):
+    for name in ("KUBECONFIG", "USE_EXISTING_CLUSTER", "KUBERNETES_SERVICE_HOST"):
+        monkeypatch.setenv(name, "of-the-user")
+    async with stand_ins(tmp_path) as served:
+        assert "of-the-user" not in served.variables.values()
+        assert "cluster" not in await anyio.Path(served.variables["KUBECONFIG"]).read_text()
+
+
+@pytest.mark.linux("a socket address through /proc")
+async def test_stand_ins_work_below_a_long_path_with_spaces_and_quotes(tmp_path):
+    (directory := tmp_path / ("it's long " * 12)).mkdir()
+    async with stand_ins(directory) as served:
+        assert (await served.run_apiserver("--help")).returncode == 0
+        assets = Path(served.variables["KUBEBUILDER_ASSETS"])
+        assert sorted(os.listdir(assets)) == ["etcd", "kube-apiserver", "kubectl"]
+
+
+async def test_a_command_that_starts_no_control_plane_gets_a_warning(tmp_path):
+    async with stand_ins(tmp_path, tool := Envtest()) as served:
+        await served.run_apiserver("--help")
+        assert "started no control plane" in tool.closing_notes()[0]
+        async with served.environment().running():
+            assert tool.closing_notes() == []
