@@ -53,6 +53,18 @@ class Join:
             )
         return self.numbers.get(name) or self.founders.index(name) + 1
 
+    def renumbered(self, name: str, size: int) -> dict[int, str]:
+        """Propose ``places`` for a group that is restored with ``size`` members, ``name`` included.
+
+        Masters keep their numbers where possible, because they may have started with them already.
+        The list does not say which masters were replaced, so the last initial ones are left out.
+        """
+        ranked = sorted(self.names, key=lambda each: (each != name, each not in self.numbers))
+        chosen = {number: who for number, who in self.places.items() if who in ranked[:size]}
+        vacant = (number for number in range(1, size + 1) if number not in chosen)
+        places = {n if n <= size else next(vacant): who for n, who in chosen.items()}
+        return dict(sorted(places.items()))
+
     def may_hold(self, name: str, address: str) -> bool:
         """Check whether the process ``name`` may register an actor address.
 

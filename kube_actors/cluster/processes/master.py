@@ -448,26 +448,75 @@ def _keep_place(
     member that the group added.
     """
     number, founders = join.number(name), len(join.founders)
+    _undo_misfit_start(directory)
     kept = read_stored_number(directory, "number")
-    joining = kept is None and name in join.numbers
     if kept is not None or join.numbers:
         check_quorum(directory, quorum)
-    if not join.numbers:
+    # A master that joined has no initial group, so it must not record one.
+    if not join.numbers and (kept is None or (directory / "masters").exists()):
         record_master_count(directory, founders, quorum)
-    elif kept is None and not joining:
-        if founders not in MASTER_COUNTS:
-            raise InvalidConfig(master_count_error(founders))
-        record_master_count(directory, founders)
-    if kept is None:
-        if joining:
-            # Before the number, which says that this is done.
-            _join_as(directory / "store", number, promote=promote)
-        store_number(directory, "number", number)
-    elif kept != number:
+    if kept not in (None, number):
         raise DataDirectoryError(
             f"{directory} holds the data of master {kept}, this is master {number}: every master "
-            f"has a directory of its own, and keeps its number: --join {name}@{kept}=HOST:PORT"
+            "has a directory of its own, and keeps its number: write each master in --join with "
+            f"its number, this one as --join {name}@{kept}=HOST:PORT"
         )
+    if join.numbers and kept is None:
+        if restored := _restored_size(directory):
+            _check_restored_place(directory, join, name, restored)
+        elif name in join.numbers:
+            # Before the number, which says that this is done.
+            _join_as(directory / "store", number, promote=promote)
+        elif founders in MASTER_COUNTS:
+            record_master_count(directory, founders)
+        else:
+            raise InvalidConfig(master_count_error(founders))
+    if kept is None:
+        store_number(directory, "number", number)
+
+
+def _restored_size(directory: Path) -> int | None:
+    """Return the size of the group if the directory is restored, and its member has never run."""
+    store = directory / "store"
+    if any(store.glob("log-*.seg")) and not IdentityFile(store).load().incarnation:
+        return read_stored_number(directory, "masters")
+    return None
+
+
+def _check_restored_place(directory: Path, join: Join, name: str, size: int) -> None:
+    """Raise DataDirectoryError unless ``join`` makes ``name`` one of ``size`` restored members."""
+    # A number that is not written out depends on the list, so that must be complete.
+    is_certain = name in join.numbers or len(join.founders) == size
+    if (is_certain and join.number(name) <= size) or [*join.places] == [*range(1, size + 1)]:
+        return
+    text = (
+        f"{directory} is restored for a new group of {size}, whose masters are numbered from 1 to "
+        f"{size}, but --join has {', '.join(f'{who}@{n}' for n, who in join.places.items())}. "
+        "For another size, restore into a new directory with --masters. Otherwise start every "
+        "master with one list, in which a master that replaced another takes that one's number"
+    )
+    if len(places := join.renumbered(name, size)) == size:
+        left_out = ", ".join(each for each in join.names if each not in places.values())
+        text += f"; for example, without {left_out}:" if left_out else ":"
+        for number, who in places.items():
+            text += f" --join {who}@{number}={with_port(*join.masters[who])}"
+    raise DataDirectoryError(text)
+
+
+def _undo_misfit_start(directory: Path) -> None:
+    """Repair a directory whose master number exceeds the size of its initial group.
+
+    No member can run there. Earlier releases left that state after a start with the wrong --join.
+    """
+    number, size = (read_stored_number(directory, name) for name in ("number", "masters"))
+    if not (number and size and number > size):
+        return
+    if _restored_size(directory):
+        IdentityFile(directory / "store").keep(Identity())
+        (directory / "number").unlink()
+    else:
+        # It joined a running group, so it has no initial group.
+        (directory / "masters").unlink()
 
 
 def _join_as(store: Path, number: int, *, promote: bool) -> None:
