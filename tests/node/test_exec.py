@@ -18,7 +18,7 @@ pytestmark = pytest.mark.anyio
 
 @pytest.mark.system
 @pytest.mark.real_time
-async def test_a_command_reads_writes_and_ends_by_itself_or_with_its_caller() -> None:
+async def test_a_command_reads_writes_and_outlives_a_cancelled_caller() -> None:
     async with Cluster(masters=1, nodes=1, listen=None) as cluster:
         await run(cluster, pod("a", container(command=["sleep", "1000"])))
 
@@ -30,12 +30,12 @@ async def test_a_command_reads_writes_and_ends_by_itself_or_with_its_caller() ->
         assert await shell("cat; echo no >&2; exit 3", much) == (3, much, b"no\n")
         with pytest.raises(StatusError, match="executable file not found"):
             await cluster.client.exec("default", "a", ["nothere"])
-        await shell("mkfifo $HOME/begun")
+        await shell("mkfifo $HOME/begun $HOME/go")
         async with anyio.create_task_group() as tasks:
-            tasks.start_soon(shell, "flock $HOME/held sh -c 'echo > $HOME/begun; sleep 1000'")
+            tasks.start_soon(shell, "echo > $HOME/begun; read _ < $HOME/go; echo on > $HOME/begun")
             assert await shell("cat $HOME/begun") == (0, b"\n", b"")
             tasks.cancel_scope.cancel()
-        assert await shell("flock -w 60 $HOME/held true") == (0, b"", b"")
+        assert await shell("echo > $HOME/go; cat $HOME/begun") == (0, b"on\n", b"")
 
 
 @pytest.mark.system

@@ -152,7 +152,8 @@ class SecureStream(BareStream):
         while not (size := self._decrypt(parts, max_bytes)):
             fed_bytes = self._incoming.write(await super().receive(_RECORD_BYTES))
         # After a full read, keep reading without waiting, as long as most of the input is payload.
-        with suppress(BlockingIOError):
+        # A reset must not discard what is decrypted already; the next call finds the stream ended.
+        with suppress(BlockingIOError, ConnectionError):
             while size < max_bytes:
                 reads_were_full = fed_bytes > 0 and fed_bytes % _RECORD_BYTES == 0
                 mostly_payload = fed_bytes <= 2 * size + _RECORD_BYTES

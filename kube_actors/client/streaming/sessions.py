@@ -20,7 +20,7 @@ class OpenSession:
     """A request to a kubelet to open an exec, attach or port-forward session, as a stream.
 
     The stream yields ``SessionOpened``, any number of ``SessionOutput``, then ``SessionEnded``. If
-    ``command`` is given it is an exec, which ends when the stream is closed; otherwise an attach.
+    ``command`` is given it is an exec, which runs on if the stream is closed; otherwise an attach.
     If ``container`` is empty it is a TCP connection to the pod's ``port``. If ``only_look`` is
     true, the kubelet only checks that the container is running. ``uid``, if given, distinguishes
     the pod from others of the same name.

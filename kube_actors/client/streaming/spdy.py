@@ -42,6 +42,8 @@ _SYN_STREAM, _SYN_REPLY, _RST_STREAM, _SETTINGS, _PING, _HEADERS = 1, 2, 3, 4, 6
 _FIN, _REFUSED_STREAM = 1 << 24, 3
 NO_SETTINGS = _HEAD.pack(_VERSION_3 | _SETTINGS, 4) + bytes(4)
 """A frame that changes nothing and is not answered."""
+PING = _HEAD.pack(_VERSION_3 | _PING, 4) + (1).to_bytes(4)
+"""A client's ping, which the server sends back unchanged."""
 
 
 class SpdyProtocolError(ValueError):

@@ -442,7 +442,10 @@ class ContainerRuntime(Protocol):
     def open_session(
         self, container_id: str, config: SessionConfig
     ) -> AbstractAsyncContextManager[Session]:
-        """Open an exec or attach session; leaving the context ends a running command.
+        """Open an exec or attach session.
+
+        After the context is left, a command runs on until it exits or its container ends, as in
+        containerd. It gets the input that was written, and then EOF unless it has a terminal.
 
         Entering raises RuntimeRefused, with reason ``NotRunning`` if the container is not running
         and another reason if the command cannot start.

@@ -6,6 +6,9 @@ from typing import Protocol, runtime_checkable
 
 from kube_actors._base.frozen import frozen
 
+DETACHED_MAX = 128
+"""How many commands a runtime lets run on without their client; more end the oldest."""
+
 
 @frozen
 class SessionConfig:

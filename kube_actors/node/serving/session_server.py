@@ -1,7 +1,7 @@
 """The kubelet's streaming server for exec, attach and port-forward.
 
 Only the client that opened a session may write to it. When that client disconnects or the kubelet
-stops, the session's command is ended.
+stops, the session is closed, and its command runs on.
 """
 
 from collections.abc import Callable

@@ -11,7 +11,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.apiserver.endpoints.streaming.connection import AHEAD_BYTES_MAX, UpgradedConnection
+from kube_actors.apiserver.endpoints.streaming.connection import (
+    AHEAD_BYTES_MAX,
+    STALLED_S,
+    UpgradedConnection,
+)
 from kube_actors.apiserver.endpoints.streaming.multiplexing import Channels, Stream, Streams
 from kube_actors.client.streaming import spdy
 
@@ -86,7 +90,7 @@ async def test_a_client_that_is_not_read_is_missed_when_it_is_gone(kind: str) ->
             raise BrokenPipeError
         sent.append(message["bytes"])
 
-    gone_at = anyio.current_time() + 60
+    gone_at = anyio.current_time() + 2.5 * STALLED_S
     with anyio.CancelScope() as scope:
         line = UpgradedConnection(kind, receive, send, scope)
         await (
@@ -94,5 +98,33 @@ async def test_a_client_that_is_not_read_is_missed_when_it_is_gone(kind: str) ->
             if kind == "upgrade"
             else Channels(line, 2, 1).listen()
         )
-    assert 0 < anyio.current_time() - gone_at <= 10
+    assert 0 < anyio.current_time() - gone_at <= 2 * STALLED_S
     assert list(spdy.Framer().feed(sent[-1])) == [None] if kind == "upgrade" else sent[-1] == b"\1"
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("sends_fail", [False, True])
+@pytest.mark.parametrize(("read_s", "pieces"), [(STALLED_S - 10, 20), (STALLED_S + 10, 0)])
+async def test_input_is_passed_on_after_a_disconnect_unless_the_program_stalls(
+    sends_fail: bool, read_s: float, pieces: int
+) -> None:
+    piece, read = bytes(AHEAD_BYTES_MAX // 8), []
+    incoming = [{"type": "websocket.receive", "bytes": b"\0" + piece}] * (pieces or 1)
+
+    async def receive() -> dict[str, Any]:
+        return incoming.pop() if incoming else {"type": "websocket.disconnect"}
+
+    async def send(message: dict[str, Any]) -> None:
+        if sends_fail:
+            raise BrokenPipeError
+
+    async with anyio.create_task_group() as tasks:
+        channels = Channels(
+            UpgradedConnection("websocket", receive, send, tasks.cancel_scope), 2, 1
+        )
+        tasks.start_soon(channels.listen)
+        async for data in channels.lanes[0]:
+            await channels.lanes[1].say(b"output")
+            await anyio.sleep(read_s)
+            read.append(data)
+    assert read == [piece] * pieces

@@ -46,25 +46,10 @@ def test_a_command_ends_whoever_still_holds_its_output(site: Site) -> None:
     site.comes(lambda: sorted(site.exec("a", SLEEPERS).split()), staying)
 
 
-def test_a_command_ends_with_its_client(site: Site) -> None:
-    site.running("a")
-
-    async def shell(script: str) -> None:
-        await site.client.exec(site.namespace, "a", ["busybox", "sh", "-c", script])
-
-    async def leave() -> None:
-        async with anyio.create_task_group() as tasks:
-            tasks.start_soon(shell, "sleep 888 & touch /tmp/begun; exec sleep 777")
-            await shell("until [ -e /tmp/begun ]; do sleep 0.01; done")
-            tasks.cancel_scope.cancel()
-
-    site.cluster.run(leave)
-    site.comes(lambda: site.exec("a", SLEEPERS), "")
-
-
-def test_a_command_ends_with_a_client_that_leaves_as_it_begins(site: Site) -> None:
+def test_a_command_gets_eof_from_a_client_that_leaves_as_it_begins(site: Site) -> None:
     site.running("a")
     run = partial(site.client.exec, site.namespace, "a")
+    reader = ["busybox", "grep", "777"]
 
     async def leave() -> None:
         began_s = anyio.current_time()
@@ -72,7 +57,8 @@ def test_a_command_ends_with_a_client_that_leaves_as_it_begins(site: Site) -> No
         takes_s = anyio.current_time() - began_s
         for step in range(60):
             with anyio.move_on_after(takes_s * step / 40):
-                await run(["busybox", "sleep", "777"])
+                async with site.client.exec_stream(site.namespace, "a", reader, stdin=True):
+                    await anyio.sleep_forever()
 
     site.cluster.run(leave)
     site.comes(lambda: site.exec("a", SLEEPERS), "")

@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from kube_actors.api import StatusError
 from kube_actors.client import ApiRequest
 from kube_actors.host.features import find_parents
 from kube_actors.serialization import remove_tree
+from tests.node.real.disconnects import WAYS, send_and_leave
 from tests.node.real.site import IMAGE, Site, box
 from tests.node.real.test_network import node_address
 from tests.support.programs import KUBECTL
@@ -31,6 +33,8 @@ STATUS = "grep -E '^({})' /proc/self/status | cut -f2"
 FILL = "head -c 3000000 /dev/urandom >%s; exec sleep 999"
 LIMIT = "resources: {limits: {ephemeral-storage: %s}}"
 EMPTY = "volumes: [{name: v, emptyDir: {sizeLimit: %s}}]"
+GATE = "until [ -e /tmp/go ]; do sleep 0.1; done"
+LINE = b"123456789\n"
 once_per_engine = pytest.mark.only_with("process loopback", "runc", "cri")
 
 
@@ -307,6 +311,70 @@ def test_its_input_ends_with_who_attached_only_if_it_says_so(site: Site) -> None
         site.cluster.run(say, name, line)
     site.ended("once")
     assert (site.log("open"), site.log("once")) == ("a b", "c ended")
+
+
+def test_a_command_gets_its_input_after_its_client_has_disconnected(site: Site) -> None:
+    site.running("a")
+    expected = {}
+    for way in WAYS:
+        # A terminal gets no EOF. It echoes, so a closed socket would reset a large transfer.
+        for tty, lines, end in ((False, 100_000, " eof"), (True, 100, "")):
+            file = f"/tmp/{way}-{tty}"
+            script = f"{GATE}; cat >{file}; echo eof >{file}.end"
+            send_and_leave(site, way, "a", LINE * lines, ["busybox", "sh", "-c", script], tty=tty)
+            expected[file] = f"{len(LINE) * lines}{end}"
+    site.exec("a", "touch /tmp/go")
+    for file, result in expected.items():
+        site.comes(partial(site.exec, "a", f"wc -c <{file}; cat {file}.end 2>&-"), result)
+
+
+def test_a_command_without_a_client_blocks_in_its_output_and_ends_with_its_container(
+    site: Site,
+) -> None:
+    def writers() -> list[psutil.Process]:
+        found = psutil.process_iter(["cmdline"])
+        return [each for each in found if (each.info["cmdline"] or [])[1:] == ["yes", marker]]
+
+    marker = f"{site.namespace}-{os.getpid()}"
+    site.running("a", "until [ -e /tmp/end ]; do sleep 0.1; done")
+    for tty in (False, True):
+        command = ["busybox", "sh", "-c", f"{GATE}; exec busybox env -i busybox yes {marker}"]
+        send_and_leave(site, "websocket-close", "a", b"", command, tty=tty)
+    site.exec("a", "touch /tmp/go")
+    site.comes(lambda: [each.status() for each in writers()], ["sleeping"] * 2)
+    with suppress(StatusError):
+        site.exec("a", "touch /tmp/end")
+    assert site.ended("a")["exitCode"] == 0
+    site.comes(writers, [])
+
+
+@pytest.mark.parametrize(
+    ("once", "tty", "end"), [(True, False, " eof"), (False, False, ""), (True, True, "")]
+)
+def test_attached_input_arrives_after_a_disconnect_and_ends_only_a_stdin_once_pipe(
+    site: Site, once: bool, tty: bool, end: str
+) -> None:
+    script = f"{GATE}; cat >/tmp/input; echo eof >/tmp/end; exec sleep 999"
+    site.running("a", script, f"stdin: true, stdinOnce: {once}, tty: {tty}")
+    data = LINE * (100 if tty else 100_000)
+    send_and_leave(site, "websocket-close", "a", data, tty=tty)
+    site.exec("a", "touch /tmp/go")
+    look = partial(site.exec, "a", "wc -c </tmp/input; cat /tmp/end 2>&-")
+    site.comes(look, f"{len(data)}{end}")
+    assert look() == f"{len(data)}{end}"
+
+
+def test_an_attached_client_without_stdin_leaves_a_stdin_once_pipe_open(site: Site) -> None:
+    site.running("a", "cat", "stdin: true, stdinOnce: true")
+
+    async def attach_twice() -> bytes:
+        async with site.client.attach(site.namespace, "a"):
+            pass
+        async with site.client.attach(site.namespace, "a", stdin=True) as stream:
+            await stream.send(LINE)
+            return await stream.receive()
+
+    assert site.cluster.run(attach_twice) == LINE
 
 
 def test_an_image_brings_its_program_user_directory_and_environment(site: Site) -> None:

@@ -1,10 +1,12 @@
 """Talking to real processes and to simulated ones."""
 
 import random
+import signal
 from contextlib import aclosing
 from pathlib import Path
 
 import anyio
+import psutil
 import pytest
 
 from kube_actors.node.runtimes import (
@@ -17,7 +19,8 @@ from kube_actors.node.runtimes import (
     SimulatedRuntime,
 )
 from kube_actors.node.runtimes.process.session import BEHIND_BYTES_MAX
-from tests.node.runtimes.test_process import UID, open_bench
+from tests.node.runtimes.test_process import UID, gone, open_bench
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 PATIENCE_S = 60
@@ -47,19 +50,26 @@ async def test_a_reader_that_takes_its_time_holds_the_command_up(tmp_path: Path)
 
 
 @pytest.mark.linux("real pods")
-async def test_leaving_ends_the_command_and_nothing_else(tmp_path: Path) -> None:
-    async with open_bench(tmp_path) as bench:
+async def test_detached_commands_end_above_the_limit_or_with_their_container_and_leak_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kube_actors.node.runtimes.process.watch.DETACHED_MAX", 2)
+    command, pids = SessionConfig(("sh", "-c", "echo $$; exec env -i sleep 1000"), stdin=True), []
+    async with open_bench(tmp_path, "none") as bench:
+        descriptors = psutil.Process().num_fds
+        await bench.ended(await bench.start("true", name="first"))
+        before = descriptors()
         main = await bench.start("sleep", "1000")
-        beside = SessionConfig(("sh", "-c", "echo here; exec sleep 1000"), stdin=True)
-        with anyio.fail_after(PATIENCE_S):
+        for _ in range(3):
             async with (
-                bench.runtime.open_session(main, beside) as session,
+                bench.runtime.open_session(main, command) as session,
                 aclosing(session.output()) as output,
             ):
-                assert await anext(output) == ("stdout", b"here\n")
-            # The pod can only be cleared away when nothing of it is left.
-            assert bench.runtime.pid(main) is not None
-            await bench.runtime.remove_sandbox(UID)
+                pids.append(int((await anext(output))[1]))
+        await gone(pids[0])
+        assert "zombie" not in [psutil.Process(pid).status() for pid in pids[1:]]
+        bench.runtime.signal_container(main, signal.SIGKILL)
+        await until(lambda: not any(map(psutil.pid_exists, pids)) and descriptors() <= before)
 
 
 @pytest.mark.linux("real pods")

@@ -15,7 +15,8 @@ AHEAD_BYTES_MAX = 2 << 20
 """Unread client input that is buffered; pings are still handled below this limit."""
 MESSAGE_BYTES_MAX = 32 << 10
 """A kubelet copies streams in chunks of this size, and some clients reject larger messages."""
-_UNREAD_S = 5.0
+STALLED_S = 300.0
+"""How long a program may read none of the input that a disconnected client has left."""
 _JOINED_BYTES, _JOINED_MAX = 256 << 10, 256
 _FRAMES_AT_ONCE = 32
 _PIECE_BYTES = 64
@@ -26,17 +27,19 @@ class UpgradedConnection:
     """A client connection after its upgrade to WebSocket or SPDY, for exec or port-forward.
 
     ``kind`` is the prefix of its ASGI message types. The cancel scope ``scope`` is cancelled when
-    the client disconnects or is idle for too long.
+    the client is idle for too long, or has disconnected and its input has been passed on. Output
+    for a client that has disconnected is discarded.
     """
 
     def __init__(self, kind: str, receive: Receive, send: Send, scope: anyio.CancelScope) -> None:
         self._kind, self._receive, self._send, self._scope = kind, receive, send, scope
         self._ahead = self._taken = 0
         self._room = anyio.Event()
+        self._gone = False
         self._used()
 
     def _used(self) -> None:
-        deadline = loop_time() + IDLE_S
+        deadline = loop_time() + (STALLED_S if self._gone else IDLE_S)
         # Moving a deadline costs more than a message.
         if abs(deadline - self._scope.deadline) > 1:
             self._scope.deadline = deadline
@@ -46,28 +49,34 @@ class UpgradedConnection:
 
         If ``closing`` is true, they go out in the same write as the WebSocket's Close frame.
         """
-        self._used()
+        if not self._gone:
+            self._used()
         if self._kind != "websocket":
             messages = (b"".join(messages),)
         for number, message in enumerate(messages, 1):
             await self._pass_on(message, more=closing or number < len(messages))
 
     async def _pass_on(self, data: bytes, *, more: bool = False) -> None:
+        if self._gone:
+            await anyio.lowlevel.checkpoint()
+            return
         try:
             await self._send({"type": f"{self._kind}.send", "bytes": data, MORE: more})
         except OSError:
-            await self.hang_up()
+            # The socket may still hold input, so ``hear`` goes on to the end of it.
+            self._gone = True
+            self._used()
 
     async def hear(self, nothing: bytes) -> bytes:
         """Return the client's next message, waiting first if too much of its input is still unread.
 
         During that wait the client's EOF is stuck behind unread data, so only a write can detect a
-        disconnect. ``nothing`` is a message that the client ignores, and is sent periodically for
-        that purpose.
+        disconnect. ``nothing`` is a message that the client ignores, and is sent for that purpose.
+        It is sent late, because it resets a closed socket, which discards the input still in there.
         """
         while self._ahead > AHEAD_BYTES_MAX:
             self._room = anyio.Event()
-            with anyio.move_on_after(_UNREAD_S):
+            with anyio.move_on_after(STALLED_S):
                 await self._room.wait()
             if not self._room.is_set():
                 await self._pass_on(nothing)
@@ -76,6 +85,11 @@ class UpgradedConnection:
         except OSError:
             message = {}
         if message.get("type") != f"{self._kind}.receive":
+            self._gone = True
+            self._used()
+            while self._ahead:
+                self._room = anyio.Event()
+                await self._room.wait()
             await self.hang_up()
         self._used()
         return message.get("bytes") or (message.get("text") or "").encode()
@@ -97,6 +111,8 @@ class UpgradedConnection:
     def count(self, size: int) -> None:
         """Adjust the count of buffered input bytes by ``size``, which may be negative."""
         self._ahead += size
+        if size < 0 and self._gone:
+            self._used()
         if self._ahead <= AHEAD_BYTES_MAX:
             self._room.set()
 
@@ -104,7 +120,8 @@ class UpgradedConnection:
 class Substream:
     """One stream, such as stdin or stdout, of a multiplexed exec or port-forward connection.
 
-    Iterate over it to receive data. The function ``frame`` wraps outgoing bytes in a message.
+    Iterate over it to receive data, which counts as buffered until the next iteration. The function
+    ``frame`` wraps outgoing bytes in a message.
     """
 
     def __init__(self, line: UpgradedConnection, frame: Callable[[bytes], bytes]) -> None:
@@ -112,6 +129,7 @@ class Substream:
         self._pieces: deque[bytes] = deque()
         self._news = anyio.Event()
         self._ended = False
+        self._in_flight = 0
 
     async def say(self, data: bytes) -> None:
         """Send bytes to the client."""
@@ -135,16 +153,22 @@ class Substream:
         self.put(b"", last=True)
         while self._pieces:
             self._take()
+        self._release()
 
     def _take(self) -> bytes:
         data = self._pieces.popleft()
-        self._line.count(-len(data) - _PIECE_BYTES)
+        self._in_flight += len(data) + _PIECE_BYTES
         return data
+
+    def _release(self) -> None:
+        self._line.count(-self._in_flight)
+        self._in_flight = 0
 
     def __aiter__(self) -> "Substream":
         return self
 
     async def __anext__(self) -> bytes:
+        self._release()
         while not self._pieces:
             if self._ended:
                 raise StopAsyncIteration

@@ -5,6 +5,7 @@ Engines also accept WebSockets, but before containerd 2 those cannot signal the 
 
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from typing import Any
 from urllib.parse import urlsplit
 
 import anyio
@@ -27,6 +28,8 @@ _BROKEN = (
 )
 _EXEC_FAILED = "Internal error occurred: error executing command in container: "
 _OPEN_S = 30.0
+_FINISH_S = 300.0
+"""How long the engine may take to read the rest of the input after the client has left."""
 _RESPONSE_BYTES_MAX = 64 << 10
 """The size limit for the HTTP response head and for the error stream's status."""
 
@@ -53,6 +56,7 @@ async def streamed(
             await session.open(parts.netloc, parts.path)
             tasks.start_soon(session.send)
             yield session
+            await session.finish_input()
             tasks.cancel_scope.cancel()
     except ExceptionGroup as group:
         raise unwrap_single(group) from None
@@ -72,6 +76,7 @@ class _Streams:
         self._pending_events: list[spdy.Event | None] = []
         self._unsent: list[bytes] = []
         self._news, self._sent = anyio.Event(), anyio.Event()
+        self._has_input_in_flight = False
         self.exit_code = -1
 
     async def open(self, host: str, path: str) -> None:
@@ -115,7 +120,23 @@ class _Streams:
             self._sent = anyio.Event()
             await self._sent.wait()
         self._say(self._input, data)
+        self._has_input_in_flight = True
         return len(data)
+
+    async def finish_input(self) -> None:
+        """Wait until the engine has read all input, and discard its output meanwhile.
+
+        Closing a socket that has unread output discards the input that is still in it. The engine
+        reads frames in order, so its answer to a ping confirms all earlier ones.
+        """
+        if not self._has_input_in_flight:
+            return
+        self._unsent.append(spdy.PING)
+        self._news.set()
+        answer = spdy.Pinged(spdy.PING)
+        with suppress(*_BROKEN), anyio.move_on_after(_FINISH_S):
+            while answer not in self._framer.feed(await self._incoming.receive()):
+                pass
 
     def end_input(self) -> None:
         """Close the input stream."""
@@ -149,7 +170,9 @@ class CommandSession(_Streams):
                         status += piece.data
                 # The engine leaves that stream open: the status is complete once it parses.
                 with suppress(orjson.JSONDecodeError):
-                    self.exit_code = _exit_code(status)
+                    parsed = orjson.loads(status)
+                    self._has_input_in_flight = False
+                    self.exit_code = _exit_code(parsed)
                     return
         raise RuntimeRefused("ExecError", "the engine's stream was interrupted")
 
@@ -174,13 +197,13 @@ class PortSession(_Streams):
                         why += piece.data
                     elif piece.data:
                         yield "stdout", piece.data
+        self._has_input_in_flight = False
         if why:
             raise RuntimeRefused("NotListening", why[:_RESPONSE_BYTES_MAX].decode(errors="replace"))
         self.exit_code = 0
 
 
-def _exit_code(status_json: bytes) -> int:
-    status = orjson.loads(status_json)
+def _exit_code(status: Mapping[str, Any]) -> int:
     if status["status"] == "Success":
         return 0
     if status.get("reason") == "NonZeroExitCode":

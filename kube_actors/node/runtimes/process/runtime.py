@@ -372,7 +372,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
             with talk(group, running, self._watch) as command:
                 yield command
         else:
-            with attach(container) as attached:
+            with attach(container, stdin=config.stdin) as attached:
                 yield attached
 
     def signal_container(self, container_id: str, number: int) -> None:

@@ -157,6 +157,15 @@ class CommandSession(ProcessInput):
                 self._poller.unregister(end)
         return data
 
+    def detach(self) -> list[int]:
+        """Close stdin unless it is a terminal, and hand the output descriptors to the caller."""
+        if not self._group.has_terminal:
+            self.end_input()
+        outputs, self._outputs = list(self._outputs), {}
+        for end in outputs:
+            _widen(end)  # containerd too takes a few pipes' worth before the command blocks.
+        return outputs
+
     def close(self) -> None:
         """Close all descriptors; call this after all reads and writes have finished."""
         super().close()

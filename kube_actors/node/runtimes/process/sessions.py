@@ -43,7 +43,7 @@ async def collect(
 def talk(group: ProcessGroup, beside: ProcessGroup, watch: GroupWatch) -> Iterator[CommandSession]:
     """Let a spawned ``kubectl exec`` command run, and yield the session for its input and output.
 
-    The command is killed if it is still running when the ``with`` block ends.
+    A command that is still running when the ``with`` block ends runs on.
     """
     session = CommandSession(group)
     watch.admit(group, ended=session.ended, beside=beside)
@@ -51,13 +51,17 @@ def talk(group: ProcessGroup, beside: ProcessGroup, watch: GroupWatch) -> Iterat
         yield session
     finally:
         if not session.over:
-            watch.abandon(group)
+            watch.detach(group, session.detach())
         session.close()
 
 
 @contextmanager
-def attach(container: ProcessContainer) -> Iterator[AttachedSession]:
-    """Attach to the container's main process; on exit, close its stdin only if ``stdinOnce``."""
+def attach(container: ProcessContainer, *, stdin: bool) -> Iterator[AttachedSession]:
+    """Attach to the container's main process.
+
+    As in containerd, leaving closes its stdin only with ``stdinOnce``, if the session has ``stdin``
+    and the container has no terminal.
+    """
     group = container.group
     assert group is not None
     session = AttachedSession(group, once=container.config.stdin_once)
@@ -66,5 +70,6 @@ def attach(container: ProcessContainer) -> Iterator[AttachedSession]:
         yield session
     finally:
         container.attached.remove(session)
-        session.end_input()
+        if stdin and not group.has_terminal:
+            session.end_input()
         session.close()

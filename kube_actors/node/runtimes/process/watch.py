@@ -14,8 +14,14 @@ import anyio
 
 from kube_actors._base.frozen import frozen
 from kube_actors.host import new_epoll
-from kube_actors.node.runtimes.process.group import PIPE_BYTES_MAX, ProcessGroup, signal_group
+from kube_actors.node.runtimes.process.group import (
+    PIPE_BYTES_MAX,
+    READ_BYTES,
+    ProcessGroup,
+    signal_group,
+)
 from kube_actors.node.runtimes.process.reaper import Reaper
+from kube_actors.node.runtimes.session import DETACHED_MAX
 
 REAP_S_MAX = 5.0
 _STARTUP_S, _HANDLER_POLL_S = 5.0, 0.02
@@ -42,6 +48,8 @@ class GroupWatch:
         self._kill_at: dict[ProcessGroup, float] = {}
         self._unsignalled: dict[ProcessGroup, float] = {}
         self._remnants: dict[int, ProcessGroup] = {}
+        self._detached: dict[ProcessGroup, list[int]] = {}
+        self._unblock_at = 0.0
         self._keeper = Reaper()
         self._poller = new_epoll()
         self._waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
@@ -58,8 +66,8 @@ class GroupWatch:
         """Start watching a newly spawned process group, and let it execute its program.
 
         The callback ``write`` gets each piece of output with its stream's name. After the last
-        piece, the callback ``ended`` gets the exit code. What a command ``beside`` a container's
-        group leaves in the background lives until that group ends.
+        piece, the callback ``ended`` gets the exit code. A command ``beside`` a container's group,
+        and what it leaves in the background, lives at most until that group ends.
         """
         self._keeper.add(group.pid)
         watched = _Watched(group, write, ended, anyio.current_time(), beside)
@@ -67,6 +75,8 @@ class GroupWatch:
             self._ends[end] = watched
             self._poller.register(end, select.EPOLLIN)
         group.open_gate()
+        if beside and beside.pidfd < 0:
+            self.abandon(group)  # The container ended while the command was being spawned.
 
     def kill_after(self, group: ProcessGroup, grace_s: float) -> None:
         """Send the stop signal, and SIGKILL after ``grace_s``; later calls can only shorten it."""
@@ -86,13 +96,23 @@ class GroupWatch:
         else:
             group.signal(signal.SIGKILL)
 
+    def detach(self, group: ProcessGroup, outputs: list[int]) -> None:
+        """Let a command run on without its client; kill the oldest above ``DETACHED_MAX``.
+
+        ``outputs`` stay open and unread until it exits. So, as in containerd, a command that keeps
+        writing blocks: it gets no SIGPIPE, and costs no processor time.
+        """
+        self._detached[group] = outputs
+        for oldest in list(self._detached)[:-DETACHED_MAX]:
+            self.abandon(oldest)
+
     async def run(self) -> None:
         """Handle the groups' output, exits and kill deadlines, until cancelled."""
         while True:
             due = min(self._kill_at.values(), default=_INF)
             if self._unsignalled:
                 due = min(due, anyio.current_time() + _HANDLER_POLL_S)
-            if self._remnants:
+            if self._remnants or self._relayed():
                 due = min(due, anyio.current_time() + _REMNANT_POLL_S)
             with anyio.CancelScope(deadline=due):
                 await anyio.wait_readable(self._poller.fileno())
@@ -103,8 +123,28 @@ class GroupWatch:
                     group.signal(signal.SIGKILL)
             self._repeat_stop_signals(now)
             self._collect()
+            self._unblock_relays(now)
             for remnant in [each for each in self._remnants if not signal_group(each, 0)]:
                 self._forget_remnant(remnant)
+
+    def _relayed(self) -> list[ProcessGroup]:
+        """Return the detached commands whose terminal an OCI runtime copies to ours."""
+        return [each for each in self._detached if each.stands_in and each.has_terminal]
+
+    def _unblock_relays(self, now: float) -> None:
+        """Now and then, discard what OCI runtimes have copied from detached commands' terminals.
+
+        While crun is blocked in a write it does not reap its command, so the container's PID 1
+        could never finish exiting.
+        """
+        if now < self._unblock_at:
+            return
+        self._unblock_at = now + _REMNANT_POLL_S
+        for group in self._relayed():
+            for end in self._detached[group]:
+                left = READ_BYTES
+                while left > 0 and (data := group.read(end)):
+                    left -= len(data)
 
     def _repeat_stop_signals(self, now: float) -> None:
         """Signal programs again that were still starting, so that the kernel dropped the signal.
@@ -176,6 +216,9 @@ class GroupWatch:
 
     def _end_members(self, group: ProcessGroup, beside: ProcessGroup | None) -> None:
         """Kill what is left of a group, unless it may live on beside a running container."""
+        for end, watched in self._ends.items():
+            if watched.beside is group and end == watched.group.pidfd:
+                self.abandon(watched.group)
         for remnant in list(group.remnants):
             signal_group(remnant, signal.SIGKILL)
             self._forget_remnant(remnant)
@@ -201,6 +244,8 @@ class GroupWatch:
         del self._ends[group.pidfd]
         self._kill_at.pop(group, None)
         self._unsignalled.pop(group, None)
+        for end in self._detached.pop(group, ()):
+            os.close(end)
         group.close()
         watched.ended(code)
         self._changed.set()

@@ -32,10 +32,11 @@ from kube_actors.node.runtimes.protocol import (
     ExecResult,
     LogQuery,
     ProbeKind,
+    RuntimeRefused,
     SandboxConfig,
     ScriptedProbe,
 )
-from kube_actors.node.runtimes.session import Session, SessionConfig
+from kube_actors.node.runtimes.session import DETACHED_MAX, Session, SessionConfig
 from kube_actors.node.runtimes.simulated import (
     Script,
     SimulatedRuntime,
@@ -148,6 +149,7 @@ class ProgramRuntime(SimulatedRuntime):
         self._programs, self._supervisor = programs, supervisor
         self._host, self._add_host = host, add_host
         self._sandboxes: dict[str, _Sandbox] = {}
+        self._detached: dict[anyio.CancelScope, None] = {}
         self._runs: dict[str, _Run] = {}
 
     async def aclose(self) -> None:
@@ -408,7 +410,8 @@ class ProgramRuntime(SimulatedRuntime):
             while run.sandbox.paused and not run.exited:
                 await run.changed.wait()
             if isinstance(self._programs.of(run.config.image), PythonImage):
-                code, output = await self._exec_python(run, argv)
+                output = bytearray()
+                code = await self._exec_python(run, argv, output.extend)
                 return ExecResult(code, output[:_EXEC_BYTES_MAX].decode(errors="replace"))
             if not isinstance(run.container, Container) or run.container.on_exec is None:
                 if sleep_s := sleep_of(argv):
@@ -421,13 +424,15 @@ class ProgramRuntime(SimulatedRuntime):
                 return ExecResult(1, "on_exec raised: see the container's log")
         return ExecResult(-1, timed_out=True)
 
-    async def _exec_python(self, run: _Run, argv: Sequence[str]) -> tuple[int, bytes]:
+    async def _exec_python(
+        self, run: _Run, argv: Sequence[str], write: Callable[[bytes], object]
+    ) -> int:
         while run.container is None and not run.exited:  # A postStart hook may come first.
             await run.changed.wait()
         if run.container is None or isinstance(run.container, Container):
-            return _KILLED, b"container is not running"
-        output = bytearray()
-        return await run.container.exec(argv, output.extend), bytes(output)
+            write(b"container is not running")
+            return _KILLED
+        return await run.container.exec(argv, write)
 
     @asynccontextmanager
     async def open_session(
@@ -440,14 +445,40 @@ class ProgramRuntime(SimulatedRuntime):
                 yield simulated
             return
 
-        async def execute() -> AsyncGenerator[bytes, None]:
-            session.exit_code, output = await self._exec_python(run, config.command)
-            if output:
-                yield output
+        if run.exited or run.sandbox.actor is None:
+            raise RuntimeRefused("NotRunning", "container is not running")
+        output, ended, scope = bytearray(), anyio.Event(), anyio.CancelScope()
+        has_client = True
 
-        async with aclosing(execute()) as chunks:
-            session = SimulatedSession(chunks, 0)
-            yield session
+        def write(data: bytes) -> None:
+            if has_client:
+                output.extend(data)
+
+        async def execute() -> None:
+            try:
+                with scope:
+                    session.exit_code = await self._exec_python(run, config.command, write)
+            finally:
+                self._detached.pop(scope, None)
+                ended.set()
+
+        async def answer() -> AsyncGenerator[bytes, None]:
+            await ended.wait()
+            if output:
+                yield bytes(output)
+
+        async with aclosing(answer()) as chunks:
+            session = SimulatedSession(chunks, _KILLED)
+            # The pod's actor runs the command, so that it outlives the session.
+            run.sandbox.actor.spawn(execute)
+            try:
+                yield session
+            finally:
+                has_client = False
+                if not ended.is_set():
+                    self._detached[scope] = None
+                for oldest in list(self._detached)[:-DETACHED_MAX]:
+                    oldest.cancel()
 
     def _write_output(self, run: _Run, data: bytes) -> None:
         lines, newline, rest = (run.unfinished_line + data).rpartition(b"\n")

@@ -140,6 +140,22 @@ def test_coroutine_and_python_containers_share_a_volume_and_exec_runs(tmp_path):
     simulate(main)
 
 
+def test_commands_outlive_their_clients_up_to_the_limit(tmp_path, monkeypatch):
+    monkeypatch.setattr("kube_actors.node.runtimes.programs.runtime.DETACHED_MAX", 2)
+
+    async def main():
+        async with running(tmp_path, pod("p", ["sleep", "infinity"])) as cluster:
+            for name in "abc":
+                late = python(f"time.sleep(60); print(1); open('/data/{name}', 'w').close()")
+                with anyio.move_on_after(1):
+                    await cluster.pod("p").exec(late)
+            await anyio.sleep(100)
+            done = await cluster.pod("p").exec(python("print(*sorted(os.listdir('/data')))"))
+            assert done.stdout == b"b c\n"
+
+    simulate(main)
+
+
 @pytest.mark.system
 @pytest.mark.parametrize(
     ("fault", "longest_s"),
