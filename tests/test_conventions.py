@@ -207,7 +207,7 @@ RAW_WRITERS = {
     # Our state in a data directory.
     "cluster/addresses/claiming.py": {"unlink"},
     "cluster/custom_consensus/journal.py": {"O_CREAT", "open", "truncate"},
-    "cluster/directory.py": {"remove_tree", "rename", "write_private"},
+    "cluster/directory.py": {"remove_tree", "rename", "unlink", "write_private"},
     "cluster/directory_owners.py": {"unlink", "write_private"},
     "cluster/etcd/endpoints.py": {"unlink", "write_private"},
     "cluster/keys.py": {"write_private"},

@@ -183,6 +183,11 @@ def store_number(directory: Path | None, name: str, number: int) -> None:
         write_private(directory / name, f"{number}\n".encode())
 
 
+def forget_number(directory: Path, name: str) -> None:
+    """Delete a setting that ``store_number`` saved."""
+    (directory / name).unlink()
+
+
 def stored_master_count(directory: Path | None) -> int | None:
     """Return the number of masters that a data directory was made for; None if it is new.
 

@@ -58,6 +58,7 @@ from kube_actors.cluster.directory import (
     DataDirectoryError,
     check_quorum,
     cluster_directory,
+    forget_number,
     read_stored_number,
     record_master_count,
     store_number,
@@ -513,10 +514,10 @@ def _undo_misfit_start(directory: Path) -> None:
         return
     if _restored_size(directory):
         IdentityFile(directory / "store").keep(Identity())
-        (directory / "number").unlink()
+        forget_number(directory, "number")
     else:
         # It joined a running group, so it has no initial group.
-        (directory / "masters").unlink()
+        forget_number(directory, "masters")
 
 
 def _join_as(store: Path, number: int, *, promote: bool) -> None:
