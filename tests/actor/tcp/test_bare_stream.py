@@ -3,11 +3,13 @@
 import ctypes
 import ctypes.util
 import socket
+import ssl
 import time
 from random import Random
 
 import anyio
 import pytest
+from anyio.streams.tls import TLSStream
 
 from kube_actors.actor.tcp.bare_stream import BareStream, SecureStream
 from kube_actors.apiserver.auth import create_authority, issue_server, server_context
@@ -63,3 +65,23 @@ async def test_empty_tls_records_do_not_starve_the_loop() -> None:
                 assert [chunk async for chunk in stream] == [b"word"]
                 tasks.cancel_scope.cancel()
     assert len(iterations) >= len(records) // 16384 >= 6
+
+
+@pytest.mark.anyio
+@pytest.mark.real_time
+@pytest.mark.linux("a socket keeps its received data after a reset")
+async def test_data_that_arrived_before_a_reset_is_received() -> None:
+    options = {"now_s": time.time(), "entropy": Random(1).randbytes}
+    pair = issue_server(create_authority("a", **options), "a", ["a"], **options)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    server_sock, client_sock = socket.socketpair()
+    data = bytes(16384 - 22)  # With the overhead of a TLS 1.3 record, it fills one read.
+    async with SecureStream(BareStream(server_sock), server_context(pair, None)) as stream:
+        async with BareStream(client_sock) as plain:
+            async with anyio.create_task_group() as tasks:
+                tasks.start_soon(stream.handshake)
+                client = await TLSStream.wrap(plain, server_side=False, ssl_context=context)
+            await stream.send(b"unread, so that closing resets the connection")
+            await client.send(data)
+        assert await stream.receive() == data
