@@ -21,8 +21,8 @@ def merge(shape: Shape | None, live: Any, applied: Any) -> Any:
     shape = turned_out(ANY if shape is None else shape, applied)
     if shape.form is Form.LEAF or not live:
         return applied
-    if not applied:
-        # An empty map or list specifies no field, so the live value stays.
+    if not applied and (applied is None or isinstance(applied, type(live))):
+        # An empty map or list specifies no field, so a live value of that type stays.
         return live
     if shape.type == "map" and isinstance(live, dict) and isinstance(applied, dict):
         changed = {}
