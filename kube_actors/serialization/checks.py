@@ -7,13 +7,15 @@ characters.
 import math
 import types
 from collections.abc import Mapping
-from typing import Any, Literal, Union, get_args, get_origin
+from typing import Any, Literal, TypeVar, Union, get_args, get_origin
 
 from cattrs import Converter
 from cattrs.cols import homogenous_tuple_structure_factory, mapping_structure_factory
 from cattrs.dispatch import StructureHook
 
 from kube_actors.serialization.errors import unexpected
+
+T = TypeVar("T")
 
 
 def register_checks(converter: Converter) -> None:
@@ -29,21 +31,24 @@ def register_checks(converter: Converter) -> None:
     converter.register_structure_hook_factory(_is_mapping, _mapping_hook)
 
 
-def _integer(value: Any, _: Any) -> int:
+def _as_subclass(kind: Any, value: T) -> T:
+    """Convert a checked value: cattrs also uses the hook of ``str`` for a StrEnum, and so on."""
+    return kind(value) if isinstance(kind, type) else value
+
+
+def _integer(value: Any, kind: Any) -> int:
     if type(value) is not int:
         raise unexpected("an integer", value)
-    return value
+    return value if kind is int else _as_subclass(kind, value)
 
 
-def _number(value: Any, _: Any) -> float:
-    if type(value) is float and math.isfinite(value):
-        return value
-    if type(value) is not int:
+def _number(value: Any, kind: Any) -> float:
+    if not ((type(value) is float and math.isfinite(value)) or type(value) is int):
         raise unexpected("a number", value)
-    return value
+    return value if kind is float else _as_subclass(kind, value)
 
 
-def _text(value: Any, _: Any) -> str:
+def _text(value: Any, kind: Any) -> str:
     if type(value) is not str:
         raise unexpected("a string", value)
     if not value.isascii():
@@ -52,7 +57,7 @@ def _text(value: Any, _: Any) -> str:
         except UnicodeEncodeError:
             # A lone surrogate is valid in JSON but cannot be encoded as UTF-8.
             raise unexpected("a string that can be encoded as UTF-8", value) from None
-    return value
+    return value if kind is str else _as_subclass(kind, value)
 
 
 def _truth(value: Any, _: Any) -> bool:

@@ -23,6 +23,25 @@ from kube_actors.plugins import ObjectMeta, custom_resource
 Tier = enum.Enum("Tier", {"HOT": "Hot", "NONE": ""})
 Level = enum.IntEnum("Level", {"LOW": 0, "HIGH": 2})
 Access = enum.Flag("Access", ["READ", "WRITE"])
+Policy = enum.StrEnum("Policy", {"KEEP": "Keep", "DELETE": "Delete"})
+Zone = enum.Enum("Zone", {"EAST": "east", "WEST": "west"}, type=str)
+Ratio = enum.Enum("Ratio", {"HALF": 0.5, "WHOLE": 1.0}, type=float)
+Mode = enum.IntFlag("Mode", ["READ", "WRITE"])
+
+
+class Host(str):
+    __slots__ = ()
+
+    def __str__(self):
+        return f"host {self!r}"
+
+
+class Port(int):
+    pass
+
+
+class Weight(float):
+    pass
 
 
 class Window(TypedDict):
@@ -47,6 +66,11 @@ KEYS = [
     (date, st.dates()),
     (Tier, st.sampled_from(Tier)),
     (Level, st.sampled_from(Level)),
+    (Policy, st.sampled_from(Policy)),
+    (Zone, st.sampled_from(Zone)),
+    (Mode, st.integers(0, 3).map(Mode)),
+    (Host, TEXT.map(Host)),
+    (Port, INTEGERS.map(Port)),
     (NewType("Name", str), TEXT),
     (Literal["a", "b"], st.sampled_from("ab")),
 ]
@@ -64,6 +88,10 @@ HASHABLE = [
     (pydantic.HttpUrl, URLS.map(pydantic.HttpUrl)),
     (pydantic.SecretStr, TEXT.map(pydantic.SecretStr)),
     (Access, st.integers(0, 3).map(Access)),
+    (Ratio, st.sampled_from(Ratio)),
+    (Weight, FLOATS.map(Weight)),
+    (Policy | Level, st.sampled_from([*Policy, *Level])),
+    (Host | Port, TEXT.map(Host) | INTEGERS.map(Port)),
     (Literal[0, 1], st.sampled_from([0, 1])),
     (Annotated[int, "a note"], INTEGERS),
     (int | str, INTEGERS | TEXT),
@@ -75,6 +103,9 @@ LEAVES = [
     (pydantic.JsonValue, JSON),
     (Literal["a"] | Literal["b"], st.sampled_from("ab")),
     (Literal[Tier.HOT], st.just(Tier.HOT)),
+    (Literal[Policy.KEEP, Zone.EAST], st.sampled_from([Policy.KEEP, Zone.EAST])),
+    (dict[Policy, Level], st.dictionaries(st.sampled_from(Policy), st.sampled_from(Level))),
+    (Zone | list[Zone], st.sampled_from(Zone) | st.lists(st.sampled_from(Zone), max_size=2)),
     (dict, st.dictionaries(TEXT, JSON, max_size=2)),
     (list, st.lists(JSON, max_size=2)),
     (SplitResult, URLS.map(urlsplit)),
@@ -89,7 +120,8 @@ def make_class(style, name, fields):
     """Make a class from ``{name: (type, options)}``; the options are those of a dataclass field."""
     if style == "pydantic":
         made = {key: (hint, pydantic.Field(**options)) for key, (hint, options) in fields.items()}
-        return pydantic.create_model(name, **made)
+        config = pydantic.ConfigDict(arbitrary_types_allowed=True)
+        return pydantic.create_model(name, __config__=config, **made)
     if style == "dataclass":
         made = [(key, hint, dataclasses.field(**opts)) for key, (hint, opts) in fields.items()]
         return dataclasses.make_dataclass(name, made, kw_only=True)

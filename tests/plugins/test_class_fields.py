@@ -301,6 +301,16 @@ async def test_apply_of_a_read_instance_undoes_no_write_between_its_requests(aft
 
 
 @pytest.mark.anyio
+async def test_an_applied_empty_dict_replaces_a_value_of_another_type():
+    cls, make = holder(Any)
+    async with small_cluster() as cluster:
+        await cluster.client.apply(crd_of(cls))
+        for value in (5, {}, [1], {}, "text", {}):
+            await cluster.client.apply(make(value))
+            assert (await cluster.client.get(cls, "a")).spec.x == value
+
+
+@pytest.mark.anyio
 async def test_a_manifest_drops_what_an_applied_instance_set():
     async with small_cluster() as cluster:
         client, fresh = cluster.client, Backup(ObjectMeta("a"), Plan(note="note"))

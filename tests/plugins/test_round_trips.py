@@ -1,4 +1,4 @@
-"""An instance of a generated class comes back equal through every way to write and read it."""
+"""An instance of a generated class comes back with the same values and types, by any route."""
 
 import logging
 from copy import copy
@@ -8,6 +8,7 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 
 from kube_actors.api.resource_classes import to_object
+from kube_actors.api.resource_classes.fields import fields_of, is_model
 from kube_actors.client.remote import connect
 from kube_actors.plugins import CustomController, ObjectMeta, Result, crd_of
 from tests.client.real_apiserver import real_apiserver
@@ -44,6 +45,24 @@ def changed(instance, **fields):
     return result
 
 
+def types_in(value):
+    """Return the type of a value and of each of its parts, which ``==`` does not compare."""
+    if is_model(type(value)):
+        parts = [types_in(getattr(value, field.name)) for field in fields_of(type(value))]
+    elif isinstance(value, dict):
+        parts = {key: (type(key), types_in(item)) for key, item in value.items()}
+    elif isinstance(value, set | frozenset):
+        parts = {item: type(item) for item in value}
+    else:
+        parts = list(map(types_in, value)) if isinstance(value, list | tuple) else None
+    return type(value), parts
+
+
+def assert_same(found, wanted):
+    assert found == wanted
+    assert types_in(found) == types_in(wanted)
+
+
 def empties(live, wanted):
     if not (isinstance(live, dict) and isinstance(wanted, dict)):
         return False
@@ -65,30 +84,31 @@ async def check_round_trips(client, cls, values, is_kubernetes=False):
     await client.apply([crd_of(cls), cls(metadata=ObjectMeta("applied"), spec=first)])
     for value in (second, third, fourth):
         await apply(cls(metadata=ObjectMeta("applied"), spec=value))
-        assert (await client.get(cls, "applied")).spec == value
+        assert_same((await client.get(cls, "applied")).spec, value)
     await client.delete(cls, "applied")
 
     found = await client.create(cls(metadata=ObjectMeta("a"), spec=first))
-    assert found.spec == first
+    assert_same(found.spec, first)
     await apply(cls(metadata=ObjectMeta("a"), spec=second))
     found = await client.get(cls, "a")
-    assert found.spec == second
+    assert_same(found.spec, second)
     found = await client.update(changed(found, spec=third))
-    assert found.spec == third
+    assert_same(found.spec, third)
     for value in (first, second):
         found = await client.update_status(changed(found, status=value))
-        assert found.status == value
+        assert_same(found.status, value)
     version = found.metadata.resource_version
     await apply(changed(found, spec=fourth, metadata=replace(found.metadata, labels=LABELS)))
     found = await client.wait_for(cls, "a", lambda seen: seen.spec == fourth, timeout_s=0)
-    assert (found.spec, found.status) == (fourth, second)
-    assert await client.items(cls) == await client.list(cls) == [found]
+    assert_same((found.spec, found.status), (fourth, second))
+    assert_same(await client.items(cls), [found])
+    assert_same(await client.list(cls), [found])
     async with client.watch(cls, resource_version=version) as events:
         seen = (await anext(events)).decode()
         if not seen.metadata.labels:  # The fields have changed their manager, but not their values.
-            assert seen.spec == third
+            assert_same(seen.spec, third)
             seen = (await anext(events)).decode()
-        assert seen.spec == fourth
+        assert_same(seen.spec, fourth)
 
 
 async def test_generated_instances_come_back_equal_and_without_a_warning(caplog):
@@ -109,7 +129,8 @@ async def test_a_controller_gets_every_type_and_writes_it_to_the_status():
             await cluster.client.apply(crd_of(cls))
             for value in values:
                 await cluster.client.apply(cls(metadata=ObjectMeta("a"), spec=value))
-                await cluster.wait_for(cls, "a", lambda obj, value=value: obj.status == value)
+                found = await cluster.wait_for(cls, "a", lambda obj, v=value: obj.status == v)
+                assert_same(found.status, value)
 
 
 @pytest.mark.real_time

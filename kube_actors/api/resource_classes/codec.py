@@ -22,7 +22,7 @@ from kube_actors.api.resource_classes.fields import (
     tag_of,
     unwrap,
 )
-from kube_actors.api.resource_classes.scalars import json_type, text_form
+from kube_actors.api.resource_classes.scalars import json_type, plain_base, text_form
 from kube_actors.serialization import Malformed, StrictConverter, shown
 
 SERVER_FIELDS = {"metadata": "object", "apiVersion": "string", "kind": "string"}
@@ -74,7 +74,7 @@ def _map_items(convert: Callable[[Any, Any, str], Any], hint: Any, value: Any, p
     return value
 
 
-def _member(hint: Any, value: Any, path: str) -> Any:
+def union_member(hint: Any, value: Any, path: str) -> Any:
     """Choose a union's member by the value's JSON type and tag. Another type is returned."""
     if not (members := members_of(hint)):
         return hint
@@ -102,7 +102,7 @@ def decode(annotation: Any, value: Any, path: str) -> Any:
     hint, optional, _ = unwrap(annotation)
     if hint in (Any, None) or (optional and value is None):
         return value
-    hint = _member(hint, value, path)
+    hint = union_member(hint, value, path)
     array, pair = array_of(hint), mapping_of(hint)
     if not (array or pair or is_record(hint)):
         return _decode_scalar(hint, value, path)
@@ -158,7 +158,7 @@ def _decode_pydantic(cls: Any, value: Any, path: str) -> Any:
     data, validator = _for_pydantic(cls, value, path), cls.__pydantic_validator__
     text = None
     with suppress(TypeError):  # It has values that pydantic cannot read from our JSON.
-        text = orjson.dumps(data)
+        text = orjson.dumps(data, option=orjson.OPT_PASSTHROUGH_SUBCLASS)
     try:
         if text is None:
             return validator.validate_python(data, strict=False, by_alias=True, by_name=True)
@@ -177,9 +177,11 @@ def _for_pydantic(annotation: Any, value: Any, path: str) -> Any:
         if hint is bytes and hasattr(extra, "encoder"):  # Such as Base64Bytes, which decodes.
             return extra.encoder.encode(decode(hint, value, path))
     with suppress(Malformed):  # A validator of the model may still convert the value.
-        hint = _member(hint, value, path)
+        hint = union_member(hint, value, path)
     if hint in (bytes, timedelta) or (isinstance(hint, type) and attrs.has(hint)):
         return decode(hint, value, path)
+    if plain_base(hint) and not hasattr(hint, "__get_pydantic_core_schema__"):
+        return decode(hint, value, path)  # pydantic only checks that it is an instance.
     if get_origin(hint) is Literal and isinstance(value, str | int):
         return choices_of(hint).get(value, value)
     if not (is_record(hint) and isinstance(value, dict)):
@@ -206,7 +208,7 @@ def _salvage(annotation: Any, value: Any, path: str) -> Any:
     except Exception:  # A user's validator may raise anything.
         hint = unwrap(annotation)[0]
     with suppress(Malformed):
-        hint = _member(hint, value, path)
+        hint = union_member(hint, value, path)
     if not (is_model(hint) and isinstance(value, dict)):
         items, array = _map_items(_salvage, hint, value, path), array_of(hint)
         return tuple(items) if array and array[0] is tuple and isinstance(items, list) else items

@@ -122,4 +122,11 @@ def json_type(hint: Any) -> str:
     if text_form(hint):
         return "string"
     first = classes.pop()
-    return "" if classes else _PLAIN.get(first, "")
+    return "" if classes else _PLAIN.get(first) or _PLAIN.get(plain_base(first), "")
+
+
+def plain_base(hint: Any) -> Any:
+    """Return str, int or float for a subclass of that type which is not an Enum; otherwise None."""
+    if not isinstance(hint, type) or hint in _PLAIN or issubclass(hint, Enum):
+        return None
+    return next((base for base in _PLAIN if issubclass(hint, base)), None)

@@ -32,7 +32,7 @@ from uuid import UUID
 from kube_actors.api.resource_classes.codec import below, decode
 from kube_actors.api.resource_classes.fields import Field, fields_of, is_model, mapping_of, unwrap
 from kube_actors.api.resource_classes.metadata import ObjectMeta
-from kube_actors.api.resource_classes.scalars import text_form
+from kube_actors.api.resource_classes.scalars import plain_base, text_form
 from kube_actors.serialization import Malformed
 
 _log = logging.getLogger(__name__)
@@ -108,6 +108,8 @@ def _checked_scalar(value: Any, path: str) -> Any:
             value.encode()
         except UnicodeEncodeError:
             raise Malformed(path, "the string is not valid Unicode; use a bytes field") from None
+    if plain_base(type(value)):  # The subclass may print itself differently.
+        return str.__str__(value) if isinstance(value, str) else int(value)
     return value
 
 
