@@ -17,7 +17,7 @@ import orjson
 from kube_actors._base.compat_hooks import WritableOldAttribute, accepts_old_keywords
 from kube_actors._base.near_miss import did_you_mean
 from kube_actors.actor import Actor, Blob
-from kube_actors.api import Kind, Kinds, Object, Propagation, UnknownKind
+from kube_actors.api import Kind, Kinds, Object, Propagation, StatusError, UnknownKind
 from kube_actors.api.manifest import dump_json
 from kube_actors.api.resource_classes import (
     Model,
@@ -26,6 +26,7 @@ from kube_actors.api.resource_classes import (
     is_resource,
     resource_name,
     to_object,
+    with_generated_fields,
 )
 from kube_actors.client.discovery import discover
 from kube_actors.client.messages import ApiRequest, ApiResponse
@@ -190,6 +191,30 @@ class Verbs:
         if answer.get("kind") == "CustomResourceDefinition" and "dryRun" not in dict(query):
             self._note_definition(answer)
         return answer
+
+    async def _send_manifest(
+        self,
+        method: str,
+        path: str,
+        body: Any,
+        query: Query = (),
+        content_type: str = "application/json",
+    ) -> Object:
+        """Send an object, and generate its random defaults if the server lacks their class."""
+        try:
+            return await self._send(method, path, body, query, content_type)
+        except StatusError as error:
+            if error.code != 422 or not isinstance(body, dict):
+                raise
+            if (filled := with_generated_fields(body)) == body:
+                raise
+        if method != "POST":
+            try:
+                filled = with_generated_fields(body, await self._get_path(path))
+            except StatusError as error:
+                if error.code != 404:
+                    raise
+        return await self._send(method, path, filled, query, content_type)
 
     async def _get_path(self, path: str, accept: str = "application/json") -> Object:
         answer: Object = await self._call(ApiRequest("GET", path, accept=accept))
@@ -372,7 +397,7 @@ class Verbs:
 
     async def _write(self, method: str, path: str, obj: object, data: Object, query: Query) -> Any:
         if data is obj:
-            return await self._send(method, path, data, query)
+            return await self._send_manifest(method, path, data, query)
         from_object(type(obj), data)  # Raises before an object is stored that cannot be returned.
         query += query_of(fieldManager=INSTANCE_MANAGER)
         stored = await self._send(method, path, data, query)
@@ -491,7 +516,8 @@ class Verbs:
         path = object_path(found, self._place(found, namespace), name, subresource)
         query = query_of(fieldManager=manager, force=force)
         query += _writing(dry_run, "Strict" if type == "apply" else validation)
-        return await self._send("PATCH", path, patch, query, _PATCH_TYPES[type])
+        send = self._send_manifest if type == "apply" else self._send
+        return await send("PATCH", path, patch, query, _PATCH_TYPES[type])
 
     @checked
     async def delete(

@@ -106,6 +106,40 @@ def test_only_a_constant_becomes_a_default_and_a_random_field_is_required(
     assert ("required" in schema) == is_required
 
 
+@pytest.mark.anyio
+@pytest.mark.parametrize("without_class", ["apiserver.objects.rules", "client.verbs"])
+@pytest.mark.parametrize(
+    ("hint", "options", "spec"),
+    [
+        (str, {"default_factory": secrets.token_hex}, {}),
+        (Login, {"default_factory": Login}, {}),
+        (Login | None, {}, {"x": {}}),
+        (list[Login], {}, {"x": [{}, {"password": "given"}]}),
+        (dict[str, Login], {}, {"x": {"ann": {}}}),
+    ],
+)
+async def test_each_manifest_that_omits_a_random_field_gets_its_own_value_and_keeps_it(
+    hint, options, spec, without_class, monkeypatch
+):
+    monkeypatch.setattr(f"kube_actors.{without_class}.with_generated_fields", lambda obj, *_: obj)
+    cls, _ = holder(hint, **options)
+    header = {"apiVersion": "example.com/v1", "kind": cls.__name__, "spec": spec}
+    first, second = (header | {"metadata": {"name": name}} for name in "ab")
+    async with small_cluster() as cluster:
+        client = cluster.client
+        await client.apply([crd_of(cls), first])
+        await client.create(second)
+        stored = await client.get(cls, "a")
+        assert stored.spec != (await client.get(cls, "b")).spec
+        await client.apply(first)
+        version = (await client.get(cls, "a")).metadata.resource_version
+        await client.update(header | {"metadata": {"name": "a", "resourceVersion": version}})
+        found = await client.get(cls, "a")
+        assert (found.spec, found.metadata.generation) == (stored.spec, 1)
+        with pytest.raises(StatusError, match=r"spec\.x"):
+            await client.apply(first | {"spec": {"x": 5}})
+
+
 @pytest.mark.parametrize(
     ("hint", "reason"),
     [

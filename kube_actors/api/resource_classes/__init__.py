@@ -15,6 +15,7 @@ from kube_actors.api.resource_classes.declaration import (
     to_object,
 )
 from kube_actors.api.resource_classes.fields import Model
+from kube_actors.api.resource_classes.generated_fields import with_generated_fields
 from kube_actors.api.resource_classes.metadata import ObjectMeta, OwnerReference
 from kube_actors.api.resource_classes.writing import to_data
 
@@ -31,4 +32,5 @@ __all__ = [
     "resource_name",
     "to_data",
     "to_object",
+    "with_generated_fields",
 ]

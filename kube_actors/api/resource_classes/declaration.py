@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 from kube_actors.api.kinds import Object
 from kube_actors.api.resource_classes.codec import from_invalid_object
 from kube_actors.api.resource_classes.fields import fields_of, is_model
+from kube_actors.api.resource_classes.generated_fields import register
 from kube_actors.api.resource_classes.schema import schema_of
 from kube_actors.api.resource_classes.writing import encode, to_data
 from kube_actors.serialization import Malformed, checked
@@ -73,6 +74,7 @@ def custom_resource(
             },
         }
         setattr(cls, _DEFINITION, encode(definition, ""))
+        register(api_version, cls.__name__, cls)
         return cls
 
     return declare
@@ -85,7 +87,10 @@ def crd_of(cls: type) -> Object:
     Raises:
         TypeError: The class was not declared with ``custom_resource``.
     """
-    return deepcopy(_definition(cls))
+    definition = deepcopy(_definition(cls))
+    spec = definition["spec"]  # Of two classes for one kind, the one whose CRD is applied counts.
+    register(f"{spec['group']}/{spec['versions'][0]['name']}", spec["names"]["kind"], cls)
+    return definition
 
 
 def _definition(cls: type) -> Object:

@@ -144,7 +144,7 @@ def _object_schema(cls: Any, path: str, enclosing: Enclosing) -> Object:
                 if (default := encode(field.default(), where, field.hint)) is not None:
                     schema["default"] = default
         elif not in_status and is_generated(field):
-            required.append(field.key)  # Otherwise each read would make up another value.
+            required.append(field.key)  # The writer generates it; see generated_fields.py.
         properties[field.key] = {**schema, **field.schema}
     # A dataclass without a docstring gets its signature as one.
     documented = cls.__doc__ and not cls.__doc__.startswith(f"{cls.__name__}(")

@@ -2,6 +2,7 @@
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.defaults import apply_defaults
+from kube_actors.api.resource_classes import with_generated_fields
 from kube_actors.api.strategy import normalized, prepare_for_create, prepare_for_update
 from kube_actors.api.validation import validate_create, validate_update
 
@@ -30,6 +31,8 @@ def admitted(kind: Kind, obj: Object, *, uid: str, timestamp: str) -> Object:
     metadata = {**obj["metadata"], "uid": uid, "creationTimestamp": timestamp}
     obj = prepare_for_create(kind, {**obj, "metadata": metadata})
     causes = validate_create(kind, obj)
+    if causes and (filled := with_generated_fields(obj)) != obj:
+        obj, causes = filled, validate_create(kind, filled)
     if causes:
         raise errors.invalid(kind, metadata.get("name", ""), causes)
     return obj
@@ -40,9 +43,12 @@ def updated(kind: Kind, new: Object, old: Object, subresource: str, warnings: li
 
     ``new`` must already have its defaults. Raises ``StatusError`` 422.
     """
-    new = prepare_for_update(kind, new, old, subresource)
+    given, new = new, prepare_for_update(kind, new, old, subresource)
     part = "" if subresource == "scale" else subresource
     causes = validate_update(kind, new, old, part, warnings)
+    if causes and (filled := with_generated_fields(given, old)) != given:
+        new = prepare_for_update(kind, filled, old, subresource)
+        causes = validate_update(kind, new, old, part, [])
     if causes and kind.definition is None and (current := normalized(kind, old)) != old:
         # An earlier release may have stored ``old`` in another form. Normalize both, so that this
         # does not count as a change to an immutable field.
