@@ -65,6 +65,18 @@ def test_a_new_file_hides_no_user_of_a_file_that_is_listed_with_it_later(work, t
         assert (token(files, "work"), token(files, "kube-actors")) == ("theirs", "a")
 
 
+def test_admin_is_an_alias_of_the_user_for_as_long_as_it_hides_no_other_user(work, monkeypatch):
+    path = work.with_name("elsewhere") / "config"
+    for name in "ab":
+        write_kubeconfig(path, ours(name, server="http://virtual.invalid"))
+        tokens = {user["name"]: user["user"]["token"] for user in read(path)["users"]}
+        assert tokens == {"kube-actors-admin": name, "admin": name}
+    assert read(path)["contexts"][0]["context"]["user"] == "kube-actors-admin"
+    monkeypatch.setenv("KUBECONFIG", str(work))
+    write_kubeconfig(path, ours("c", server="http://virtual.invalid"))
+    assert users(path) == ["kube-actors-admin"]
+
+
 @pytest.mark.parametrize("is_first", [True, False])
 def test_two_of_our_clusters_in_listed_files_both_stay_reachable(
     work, token, is_first, monkeypatch
@@ -139,6 +151,12 @@ def test_a_list_of_files_is_not_taken_for_one_file(work, names, monkeypatch):
     assert os.listdir() == ["work"]
 
 
+def test_a_name_that_only_begins_like_an_existing_file_is_one_file_with_a_warning(work):
+    with pytest.warns(RuntimeWarning, match="name of one file"):
+        assert write_kubeconfig(work.with_name(listing("work", "v2")), ours("a")).is_file()
+    assert work.read_text() == WORK
+
+
 def test_absolute_paths_are_a_list_even_if_no_file_exists(work):
     with pytest.raises(OutputError, match="list of kubeconfig files"):
         write_kubeconfig(type(work)(listing(work.with_name("a"), work.with_name("b"))), ours("a"))
@@ -171,7 +189,7 @@ def test_run_starts_its_command_only_on_its_own_cluster(work):
 
     work.with_name(".kube").mkdir()
     (work.with_name(".kube") / "config").write_text(WORK)
-    refused = run(f"--kubeconfig={listing(work, 'other')}")
+    refused = run(f"--kubeconfig={listing(work, work.with_name('other'))}")
     assert (refused.returncode, refused.stdout) == (1, "")
     assert "list of kubeconfig files" in refused.stderr
     assert "Active" in run("--kubeconfig=12:30/config").stdout

@@ -25,13 +25,16 @@ from kube_actors.cluster.kubeconfig.merge import (
     merged,
     restored,
     switched,
+    with_alias,
     with_free_names,
     with_settings,
     without,
+    without_outdated_alias,
     without_renamed_admin,
 )
 from kube_actors.cluster.kubeconfig.other_files import (
     is_listed_with_others,
+    is_user_nearby,
     names_elsewhere,
     reject_list,
 )
@@ -120,12 +123,15 @@ def _add(
     with _locked(path):
         old = _read(path)
         added = with_free_names(kubeconfig, old, _is_stopped, elsewhere, is_default)
+        added = with_alias(
+            added, old, lambda user: user in elsewhere.users or is_user_nearby(path, user)
+        )
         if is_listed(old, added):
             added = with_settings(added, old)
         if yields and is_in_use(old, _is_stopped):
             added = added | {"current-context": ""}
         try:
-            new = merged(old, added)
+            new = without_outdated_alias(merged(old, added), old, added)
         except ValueError as error:
             raise OutputError(errno.EEXIST, str(error), str(path)) from None
         if is_permanent and has_settings(earlier := displaced(old, added)):

@@ -13,7 +13,8 @@ cluster's entries are replaced, or get a number if the user has added settings t
 
 The user is named ``admin`` in the temporary files of ``run`` and pytest. It is also ``admin`` in
 the default file of ``up`` and ``master``, and in a file that already has our ``admin``, unless
-``~/.kube/config`` or a file of ``$KUBECONFIG`` has that name too.
+``~/.kube/config`` or a file of ``$KUBECONFIG`` has that name too. In any other file that has no
+other cluster, ``admin`` is an alias: a copy of the user, to which no context of ours refers.
 """
 
 import base64
@@ -81,6 +82,26 @@ def with_free_names(
     }
 
 
+def with_alias(new: Config, old: Config, is_used_elsewhere: Callable[[str], bool]) -> Config:
+    """Copy our user to the name ``admin``, for ``kubectl --user admin``, if that hides no user."""
+    users, clusters = _entries(new, "users"), _entries(new, "clusters").keys()
+    if list(users) != [f"{_NAME}-{_ADMIN}"]:
+        return new
+    is_free = _ADMIN not in _entries(old, "users") and _entries(old, "clusters").keys() <= clusters
+    contexts = _entries(old, "contexts").values()
+    foreign = {each.get("user") for each in contexts if each.get("cluster") not in clusters}
+    if not (is_free or _has_alias(old, new)) or _ADMIN in foreign or is_used_elsewhere(_ADMIN):
+        return new
+    (credentials,) = users.values()
+    return new | {"users": [*new["users"], {"name": _ADMIN, "user": dict(credentials)}]}
+
+
+def without_outdated_alias(config: Config, old: Config, added: Config) -> Config:
+    """Remove the alias ``admin`` unless ``added`` renews it, or a context uses it."""
+    is_needed = _ADMIN in {*_entries(added, "users"), *_context_users(config)}
+    return _without_admin(config) if _has_alias(old, added) and not is_needed else config
+
+
 def is_listed(config: Config, new: Config) -> bool:
     """Check whether ``config`` has the cluster of ``new``: the same name and authority."""
     clusters = _entries(config, "clusters")
@@ -121,8 +142,11 @@ def restored(config: Config, entries: Config) -> Config:
     names: dict[tuple[str, str], str] = {}
     for key in filter(entries.get, _LISTS):
         noun = key.removesuffix("s")
-        for name, fields in _entries(entries, key).items():
+        for position, (name, fields) in enumerate(_entries(entries, key).items()):
             taken = _entries(result, key).keys()
+            is_alias = key == "users" and name == _ADMIN and name not in _context_users(entries)
+            if is_alias and name in taken:
+                continue
             wanted = name
             if key == "users" and name in taken:  # A restart knows its user by this prefix.
                 (cluster,) = _entries(entries, "clusters")
@@ -134,7 +158,8 @@ def restored(config: Config, entries: Config) -> Config:
                 for field, value in fields.items()
                 if field in _OUR_FIELDS["contexts"] and (field, value) in names
             }
-            result[key] = [{"name": free, noun: fields | renamed}, *(result.get(key) or ())]
+            result[key] = list(result.get(key) or ())
+            result[key].insert(position, {"name": free, noun: fields | renamed})
     return result
 
 
@@ -167,7 +192,7 @@ def without_renamed_admin(config: Config, old: Config, added: Config) -> Config:
     contexts = _entries(old, "contexts")
     former = {contexts[name].get("user") for name in _entries(added, "contexts").keys() & contexts}
     if _ADMIN in former - _context_users(config):
-        return config | {"users": _others(config, {"users": [{"name": _ADMIN}]}, "users")}
+        return _without_admin(config)
     return config
 
 
@@ -245,6 +270,18 @@ def _user_name(
     if user not in taken and is_alone and (prefers_admin or user != _ADMIN):
         return user
     return next(name for name in _numbered(f"{cluster}-{user}") if name not in taken)
+
+
+def _has_alias(old: Config, new: Config) -> bool:
+    """Check whether ``admin`` in ``old`` has the credentials of the user that ``new`` replaces."""
+    users, name = _entries(old, "users"), f"{_NAME}-{_ADMIN}"
+    if name not in _entries(new, "users") or not users.keys() >= {name, _ADMIN}:
+        return False
+    return all(users[name].get(key) == users[_ADMIN].get(key) for key in _OUR_FIELDS["users"])
+
+
+def _without_admin(config: Config) -> Config:
+    return config | {"users": _others(config, {"users": [{"name": _ADMIN}]}, "users")}
 
 
 def _context_users(config: Config) -> set[str]:

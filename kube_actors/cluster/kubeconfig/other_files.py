@@ -3,16 +3,21 @@
 import errno
 import os
 from contextlib import suppress
+from glob import escape, glob
 from pathlib import Path
 
 from kube_actors.cluster.kubeconfig.merge import NamesElsewhere
-from kube_actors.serialization import OutputError
+from kube_actors.serialization import OutputError, warn_caller
+
+_SUFFIXES = ("", ".yaml", ".yml", ".json", ".conf", ".config", ".kubeconfig")
+_BYTES_MAX = 1 << 20
 
 
 def reject_list(path: Path) -> None:
     """Raise OutputError if a path is a list of files, as in ``$KUBECONFIG``.
 
-    Any other name may contain the list's separator, as a time of day does.
+    Any other name may contain the list's separator, as a time of day does. It gets a warning if
+    one of its parts is an existing file, as in ``config:v2`` beside ``config``.
     """
     names = str(path).split(os.pathsep)
     if len(names) == 1:
@@ -20,10 +25,13 @@ def reject_list(path: Path) -> None:
     is_variable = path == Path(os.environ.get("KUBECONFIG", ""))
     has_file = any(os.path.isfile(os.path.expanduser(name)) for name in names)
     has_second_root = any(name.startswith(("/", "~/")) for name in names[1:])
-    if is_variable or has_file or has_second_root:
+    is_all_files = all(os.path.isfile(os.path.expanduser(name)) for name in names if name)
+    if is_variable or is_all_files or has_second_root:
         first = next(filter(None, names), "kubeconfig")
         problem = f"this is a list of kubeconfig files; name a single file, such as {first}"
         raise OutputError(errno.EINVAL, problem, str(path))
+    if has_file:
+        warn_caller(f"{path} is taken as the name of one file, not as a list of kubeconfig files")
 
 
 def is_listed_with_others(path: Path) -> bool:
@@ -54,6 +62,26 @@ def names_elsewhere(path: Path) -> NamesElsewhere:
             if is_merged or not _has_only_our_clusters(set(file.clusters)):
                 users |= {*file.users, *(each.text("user") for each in file.contexts.values())}
     return NamesElsewhere(frozenset(clusters), frozenset(users))
+
+
+def is_user_nearby(path: Path, user: str) -> bool:
+    """Check whether a kubeconfig beside ``path`` or in ``~/.kube`` has this user, and is not ours.
+
+    Those files are the most likely to be listed with ``path`` later.
+    """
+    from kube_actors.kubeconfig import BadKubeconfig, merge_files
+
+    folders = _real_paths([str(path.parent), "~/.kube"])
+    for other in (Path(each) for folder in folders for each in glob(f"{escape(folder)}/*")):
+        with suppress(OSError, BadKubeconfig):
+            is_candidate = other.suffix in _SUFFIXES and other.is_file()
+            if not is_candidate or other.stat().st_size > _BYTES_MAX:
+                continue
+            if other.resolve() != path.resolve() and user.encode() in other.read_bytes():
+                file = merge_files([other])
+                if user in file.users and not _has_only_our_clusters(set(file.clusters)):
+                    return True
+    return False
 
 
 def _has_only_our_clusters(names: set[str]) -> bool:
