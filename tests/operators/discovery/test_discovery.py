@@ -222,6 +222,52 @@ def test_a_printed_command_names_a_copy_of_piped_input(tmp_path, monkeypatch):
     assert Path(output.split()[-1]).read_text() == "kind: Namespace"
 
 
+MANIFEST = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}"
+
+
+@pytest.mark.parametrize(
+    ("option", "name", "text", "is_for_operator"),
+    [
+        *[
+            (option, "conf.yaml", "interval: 5", True)
+            for option in ("--step", "--setup", "--from", "--expect", "--always", "--example")
+        ],
+        ("--stand-ins", "conf.yaml", "interval: 5", True),
+        ("--images", "conf.yaml", "interval: 5", True),
+        ("--values", "conf.toml", "interval = 5", True),
+        ("--step", "conf.yaml", "{apiVersion: config.example.com/v1, kind: Manager}", True),
+        ("--step", "conf.yaml", "token: !env TOKEN", True),
+        ("--setup", "conf/a.yaml", "interval: 5", True),
+        ("--expect", "handlers.py", "import kopf", True),
+        ("--step", "b.yaml", MANIFEST, False),
+        ("--step", "b.yaml", MANIFEST[:-1], False),
+        ("--step", "b.yaml", "steps: [wait 5s]", False),
+        ("--setup", "deploy/b.yaml", MANIFEST, False),
+        ("--from", "chart/Chart.yaml", "name: chart", False),
+        ("--expect", "b.yaml", "cel: 'true'", False),
+        ("--always", "b.py", "def check(objects): ...", False),
+        ("--values", "b.yaml", "replicas: 5", False),
+    ],
+)
+def test_a_file_after_an_options_file_goes_to_the_operator_unless_it_suits_the_option(
+    option, name, text, is_for_operator
+):
+    Path("a.yaml").write_text(MANIFEST)
+    Path(name).parent.mkdir(exist_ok=True)
+    Path(name).write_text(text)
+    word = Path(name).parts[0]
+    _, output = run("--dry-run", "--python", "h.py", option, "a.yaml", word)
+    assert output.endswith(f"{option} a.yaml {'--' if is_for_operator else option} {word}\n")
+    assert (f"{word} is passed to the operator" in output) == is_for_operator
+
+
+def test_a_stray_file_inside_a_glob_does_not_send_the_later_files_to_the_operator():
+    for name, text in (("a.yaml", MANIFEST), ("b.yaml", "interval: 5"), ("c.yaml", MANIFEST)):
+        Path(name).write_text(text)
+    _, output = run("--dry-run", "--python", "h.py", "--step", "a.yaml", "b.yaml", "c.yaml")
+    assert output.endswith("--step a.yaml --step b.yaml --step c.yaml\n")
+
+
 def test_a_second_file_for_an_option_that_takes_one_is_rejected():
     for name in "ab":
         Path(f"{name}.yaml").write_text("{}")
