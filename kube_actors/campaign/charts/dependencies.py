@@ -4,13 +4,13 @@ import json
 import re
 import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
 from kube_actors.campaign.charts.renderers import renderer_output
-from kube_actors.serialization import parse_document, read_document
+from kube_actors.serialization import parse_document, read_document, warn_caller
 
 _LOCAL = "file://"
 _ANY_VERSION = ">=0.0.0-0"
@@ -70,22 +70,25 @@ def _assemble(chart: Path, target: Path, parents: tuple[Path, ...]) -> None:
     for folder in (target, target / "charts"):
         folder.mkdir(exist_ok=True)
         folder.chmod(0o700)  # The original may be read-only.
-    optional = []
+    optional, mismatched = [], []
     for dependency in _missing(chart):
         if str(dependency.get("repository", "")).startswith(_LOCAL):
-            _pack(chart, dependency, target / "charts", (*parents, chart.resolve()))
+            if not _pack(chart, dependency, target / "charts", (*parents, chart.resolve())):
+                mismatched.append(_name(dependency))
             _stop_ignoring_archives(target)
         elif "condition" in dependency or "tags" in dependency:
             optional.append(_name(dependency))
-    if optional:
-        _add_placeholders(chart, target, optional)
+    _add_placeholders(chart, target, optional)
+    if optional or mismatched:
+        _allow_any_version(chart, target, optional + mismatched)
 
 
-def _pack(chart: Path, dependency: dict[str, Any], charts: Path, parents: tuple[Path, ...]) -> None:
+def _pack(chart: Path, dependency: dict[str, Any], charts: Path, parents: tuple[Path, ...]) -> bool:
     """Let Helm pack a local dependency of ``chart`` into the directory ``charts``.
 
     Helm is given a chart that declares only this dependency. Given the whole chart, it would also
-    download the remote dependencies.
+    download the remote dependencies. Returns False, with a warning, if the dependency does not have
+    the declared version.
     """
     name = _name(dependency)
     source = chart / str(dependency["repository"]).removeprefix(_LOCAL)
@@ -95,17 +98,25 @@ def _pack(chart: Path, dependency: dict[str, Any], charts: Path, parents: tuple[
         if _missing(source):
             _assemble(source, Path(scratch, "source"), parents)
             source = Path(scratch, "source")
-        only = {
-            "name": name,
-            "version": dependency.get("version") or _ANY_VERSION,
-            "repository": f"{_LOCAL}{source.resolve()}",
-        }
         parent = Path(scratch, "parent")
         parent.mkdir()
-        _write_json(parent / "Chart.yaml", _metadata("parent") | {"dependencies": [only]})
-        renderer_output(chart, "helm", ["dependency", "update", "--skip-refresh", str(parent)])
-        for archive in parent.glob("charts/*.tgz"):
-            shutil.copyfile(archive, charts / archive.name)
+
+        def pack(version: str) -> None:
+            only = {"name": name, "version": version, "repository": f"{_LOCAL}{source.resolve()}"}
+            _write_json(parent / "Chart.yaml", _metadata("parent") | {"dependencies": [only]})
+            renderer_output(chart, "helm", ["dependency", "update", "--skip-refresh", str(parent)])
+            for archive in parent.glob("charts/*.tgz"):
+                shutil.copyfile(archive, charts / archive.name)
+
+        with suppress(ValueError):  # If the version is not the reason, the next attempt fails too.
+            pack(dependency.get("version") or _ANY_VERSION)
+            return True
+        pack(_ANY_VERSION)
+    warn_caller(
+        f"{chart}: `helm dependency build` would fail, because the dependency {name} does not have "
+        f"the version {dependency.get('version')}"
+    )
+    return False
 
 
 def _stop_ignoring_archives(chart: Path) -> None:
@@ -118,17 +129,17 @@ def _stop_ignoring_archives(chart: Path) -> None:
 
 
 def _add_placeholders(chart: Path, target: Path, names: list[str]) -> None:
-    """Replace each remote dependency by a stub chart, which fails to render if it is enabled.
-
-    The dependency is changed to allow any version, because Helm applies its ``condition`` only to a
-    chart whose version matches.
-    """
+    """Replace each remote dependency by a stub chart, which fails to render if it is enabled."""
     for name in names:
         templates = target / "charts" / name / "templates"
         templates.mkdir(parents=True, exist_ok=True)
         _write_json(templates.parent / "Chart.yaml", _metadata(name))
         problem = f"the dependency {name} is missing: run `helm dependency build {chart}`"
         (templates / "missing.yaml").write_bytes(b"{{ fail %s }}" % json.dumps(problem).encode())
+
+
+def _allow_any_version(chart: Path, target: Path, names: list[str]) -> None:
+    """Drop version constraints: Helm applies ``condition`` and ``alias`` only if they are met."""
     output = renderer_output(chart, "helm", ["show", "chart", str(target)])
     metadata = parse_document(output, chart).value
     for dependency in metadata["dependencies"]:
