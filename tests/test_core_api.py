@@ -192,7 +192,8 @@ async def test_a_cluster_that_does_not_run_says_so(has_run, tmp_path):
             error = await answer(function, valid_arguments(label, function, values))
             if label == "Faults.partition":
                 error = await answer(partial(function, "leader"), {})
-            if not isinstance(error, NotRunning | ActorEnded):
+            is_warning = isinstance(error, RuntimeWarning) and "has stopped" in str(error)
+            if not (is_warning or isinstance(error, NotRunning | ActorEnded)):
                 answered[label.partition(".")[2]] = error
     harmless = {
         *("pod", "kind", "kind_of", "acting_as", "with_timeouts", "logging_warnings"),
@@ -227,8 +228,11 @@ async def test_an_argument_that_a_request_ignores_warns():
             await client.apply(elsewhere, namespace="default")
         await client.apply([elsewhere, CONFIG_MAP], namespace="default")
         with pytest.raises(ValueError, match="would delete all"):
-            await client.delete_collection("clusterroles", "default")
+            await client.delete_collection("clusterroles", "view")
         assert await client.items("clusterroles")
+        with pytest.warns(RuntimeWarning, match="namespace is ignored"):
+            await client.delete_collection("storageclasses", "default")
+        assert not await client.items("storageclasses")
         for call, text in (
             (partial(client.delete_collection, "pv", "a", label_selector="a"), "namespace is"),
             (partial(client.items, "pods", "*"), "no namespace can be called"),
@@ -245,6 +249,22 @@ async def test_an_argument_that_a_request_ignores_warns():
             await client.patch(
                 "cm", "a", CONFIG_MAP, type="apply", manager="m", validation="Ignore"
             )
+
+
+async def test_a_fault_after_the_stop_gets_a_warning():
+    async with simulated() as cluster:
+        faults = cluster.faults
+    for call in (faults.pause, faults.kill):
+        with pytest.warns(RuntimeWarning, match="has stopped"):
+            call("node/node-1")
+
+
+@pytest.mark.parametrize("name", ["restart_backoff_s", "shutdown_grace_s"])
+async def test_a_cluster_runs_with_a_negative_wait_and_warns(name):
+    with pytest.warns(RuntimeWarning, match=f"{name} takes 0 or more"):
+        timings = Timings(**{name: -1})
+    async with Cluster(1, 1, listen=None, timings=timings) as cluster:
+        await cluster.wait_for("node/node-1", "Ready")
 
 
 async def test_odd_values_that_worked_in_a_release_still_do():

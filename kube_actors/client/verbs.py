@@ -568,11 +568,13 @@ class Verbs:
         query = query_of(labelSelector=label_selector, fieldSelector=field_selector)
         options = delete_options(grace_period_s, propagation, None, None)
         if namespace and not found.namespaced:
-            if not query:
-                raise ValueError(
-                    f"{found.plural} are in no namespace, so this would delete all of them: "
-                    "leave out namespace if you mean that"
-                )
+            # A caller who gives an object's name in place of the namespace means only that object.
+            with suppress(StatusError):
+                if not query and await self.get(found, namespace):
+                    raise ValueError(
+                        f"{found.plural} are in no namespace, so this would delete all of them, "
+                        f"not only {namespace!r}: use delete, or leave out namespace"
+                    )
             warn_ignored("namespace", f"{found.plural} are in none")
         path = _collection(found, self._place(found, namespace))
         answer = await self._send("DELETE", path, options, query)

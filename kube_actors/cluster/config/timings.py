@@ -12,10 +12,9 @@ from kube_actors.controllers import (
 from kube_actors.raft import RaftOptions
 from kube_actors.serialization import checked_as, warn_caller
 
-_MAY_BE_ZERO = (
-    *("default_toleration_s", "restart_backoff_s", "restart_backoff_max_s", "node_grace_s"),
-    *("shutdown_grace_s", "endpoint_lag_s"),
-)
+_MAY_BE_ZERO = ("default_toleration_s", "restart_backoff_max_s", "node_grace_s", "endpoint_lag_s")
+_MAY_BE_NEGATIVE = ("restart_backoff_s", "shutdown_grace_s")
+"""Waits that a negative value skips, as 0 does."""
 
 
 @checked_as(InvalidConfig)
@@ -54,7 +53,9 @@ class Timings:
                 continue
             is_number = isinstance(value, int | float) and not isinstance(value, bool)
             check_argument(is_number, name, "a number", value)
-            if name in _MAY_BE_ZERO:
+            if name in _MAY_BE_NEGATIVE and value < 0:
+                warn_caller(f"{name} takes 0 or more, not {value}")
+            elif name in (*_MAY_BE_ZERO, *_MAY_BE_NEGATIVE):
                 check_argument(value >= 0, name, "0 or more", value)
             else:
                 check_argument(value > 0, name, "more than 0", value)

@@ -29,7 +29,6 @@ from kube_actors.cluster.faults.processes import Processes
 from kube_actors.cluster.faults.reach import link_problem, needs_program, no_effect, volume_problem
 from kube_actors.cluster.faults.real_pods import skew_real_pods, warn_of_unreached_pods
 from kube_actors.cluster.faults.real_volumes import RealVolumes
-from kube_actors.cluster.host_loop import NotRunning
 from kube_actors.faults import (
     BUILTIN_FAULTS,
     WORKLOAD_KINDS,
@@ -58,7 +57,7 @@ from kube_actors.faults import (
     select,
 )
 from kube_actors.raft import MAJORITY
-from kube_actors.serialization import Duration, checked, seconds_of
+from kube_actors.serialization import Duration, checked, seconds_of, warn_caller
 
 _log = logging.getLogger(__name__)
 _RECENT_S: Final = 60.0
@@ -154,12 +153,12 @@ class Injector:
             self._check_effect(handle)
 
     def ended(self) -> None:
-        """Refuse further faults. The cluster calls this."""
+        """Warn of further faults, which can affect nothing. The cluster calls this."""
         self._has_ended = True
 
     def _check_running(self) -> None:
         if self._has_ended:
-            raise NotRunning("the cluster has stopped: inject faults inside its `with` block")
+            warn_caller("the cluster has stopped: inject faults inside its `with` block")
 
     @property
     def active(self) -> tuple[FaultHandle, ...]:
