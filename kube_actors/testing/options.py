@@ -61,6 +61,13 @@ def add_other_spellings(parser: pytest.Parser) -> None:
             group.addoption(spelling, dest=f"kube_actors_{name}", **attributes)
 
 
+def copy_to_other_spellings(options: Any) -> None:
+    """Set ``config.option.world_seed`` and so on, unless the suite has an option of that name."""
+    values = vars(options)
+    for spelling, name in _OTHER_SPELLINGS.items():
+        values.setdefault(spelling[2:].replace("-", "_"), values.get(f"kube_actors_{name}"))
+
+
 def without_option_values(paths: list[str], arguments: list[str]) -> list[str]:
     """Remove what pytest takes for a path only because it does not know ``--world-…`` yet."""
     values = {

@@ -22,6 +22,7 @@ from kube_actors.testing.options import (
     SEARCH,
     add_options,
     add_other_spellings,
+    copy_to_other_spellings,
     is_xdist_controller,
     without_option_values,
 )
@@ -77,6 +78,12 @@ def pytest_load_initial_conftests(
     _start_if_enabled(early_config, known)
     yield
     add_other_spellings(parser)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_cmdline_main(config: pytest.Config) -> None:
+    """Complete ``config.option`` before any ``pytest_configure`` reads it."""
+    copy_to_other_spellings(config.option)
 
 
 def pytest_configure(config: pytest.Config) -> None:

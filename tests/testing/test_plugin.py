@@ -27,7 +27,7 @@ def test_misspelt(cluster): ...
 def test_twice(cluster): ...
 
 @pytest.mark.trio
-@pytest.mark.cluster("process")
+@pytest.mark.cluster(masters="process")
 async def test_wrong_type(async_cluster): ...
 
 @pytest.mark.cluster(nodes=2)
@@ -44,6 +44,34 @@ def test_marker_arguments_are_used_or_rejected(tmp_path):
     assert outcome(output) == "1 failed, 3 passed, 3 errors", output
     for problem in ("did you mean nodes?", "given twice", "not 'process'", "cannot change session"):
         assert problem in output
+
+
+LABELLED = """
+import pytest
+
+@pytest.mark.cluster("smoke", nodes=2)
+def test_label(cluster):
+    assert len(cluster.items("nodes")) == 2
+
+@pytest.mark.world("smoke", seeds=2)
+def test_label_of_world(world):
+    assert world.settings.seeds == (0, 1)
+"""
+
+
+@pytest.mark.system
+def test_a_label_in_a_marker_is_ignored_with_a_warning(tmp_path):
+    output = run_suite(tmp_path, {"test_it.py": LABELLED}, command=preloaded_pytest())
+    assert "2 passed" in outcome(output), output
+    assert "the marker cluster ignores 'smoke'" in output
+
+
+def test_options_can_be_read_under_their_world_names(tmp_path):
+    conftest = "def pytest_configure(config): assert config.option.world_seed == 3"
+    test = "def test_it(pytestconfig): assert pytestconfig.getoption('world_place') == 4"
+    files = {"conftest.py": conftest, "test_it.py": test}
+    output = run_suite(tmp_path, files, "--world-seed=3", "--kube-actors-point=4")
+    assert outcome(output) == "1 passed", output
 
 
 UNRELATED = """
