@@ -227,7 +227,7 @@ def test(
       kube-actors test --python main.py --setup setup.yaml --explore
 
     ARGUMENTS, after --, are passed to the operator. A repeatable option that takes a file also
-    takes the files of a glob, as in --step steps/*.yaml.
+    takes the files of a glob, as in --step steps/*.yaml, except trailing files of another type.
 
     Exit codes: 0 no bug found, 1 bug found, 2 set-up error or nothing tested, 130 interrupted.
     """
