@@ -66,13 +66,13 @@ def _suits(option: str, path: Path, first: Path) -> bool:
         return option in _TAKE_DIRECTORIES and any(_suits(option, each, first) for each in files)
     if option in _TAKE_CHARTS and (path.name in _PACKAGE_FILES or has_suffix(path, [".tgz"])):
         return True
-    keys = _keys_in(path)
+    keys, is_mapping = _keys_in(path)
     if path.suffix == ".py":
         return option in _TAKE_CHECKS and "check" in keys
     if option == "--values":
-        return has_suffix(path, _SUFFIXES) or path.suffix == first.suffix
+        return is_mapping or has_suffix(path, _SUFFIXES)
     if option in ("--stand-ins", "--images"):
-        return is_stream(first) or bool(keys & _keys_in(first))
+        return is_stream(first) or bool(keys & _keys_in(first)[0])
     if option in _TAKE_CHECKS:
         return bool(keys & {"kind", "cel"}) or (not keys and has_suffix(path, _SUFFIXES))
     # An operator's own configuration may have an apiVersion and a kind, but has no metadata.
@@ -81,8 +81,8 @@ def _suits(option: str, path: Path, first: Path) -> bool:
     return is_manifest or is_scenario or (not keys and has_suffix(path, _SUFFIXES))
 
 
-def _keys_in(path: Path) -> set[str]:
-    """Return the top-level keys of a YAML or JSON file, or else all words of the file."""
+def _keys_in(path: Path) -> tuple[set[str], bool]:
+    """Return the top-level keys of a YAML or JSON file and True, or else its words and False."""
     from kube_actors.serialization import InputError, parse_documents, read_text
 
     text = ""
@@ -91,8 +91,8 @@ def _keys_in(path: Path) -> set[str]:
         values = [each.value for each in parse_documents(text, allow_duplicates=True)]
         items = [item for each in values for item in (each if isinstance(each, list) else [each])]
         if path.suffix != ".py" and all(isinstance(item, dict) for item in items):
-            return {key for item in items for key in item}
-    return set(re.findall(r"\w+", text))
+            return {key for item in items for key in item}, True
+    return set(re.findall(r"\w+", text)), False
 
 
 def copy_pipes(words: Sequence[str]) -> list[str]:

@@ -246,7 +246,7 @@ MANIFEST = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}"
         ("--from", "chart/Chart.yaml", "name: chart", False),
         ("--expect", "b.yaml", "cel: 'true'", False),
         ("--always", "b.py", "def check(objects): ...", False),
-        ("--values", "b.yaml", "replicas: 5", False),
+        ("--values", "values.prod", "replicas: 5", False),
     ],
 )
 def test_a_file_after_an_options_file_goes_to_the_operator_unless_it_suits_the_option(
