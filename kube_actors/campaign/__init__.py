@@ -27,7 +27,14 @@ if TYPE_CHECKING:
     from kube_actors.campaign.search import Budget, Limit, Round, run_rounds
     from kube_actors.campaign.seeds import parse_seeds
     from kube_actors.campaign.vocabulary import Objects, resource_problem, suggestion
-    from kube_actors.campaign.workers import Channel, Lost, StatefulPool, WorkerPool, run_in_order
+    from kube_actors.campaign.workers import (
+        Channel,
+        Lost,
+        StatefulPool,
+        WorkerPool,
+        keep_result,
+        run_in_order,
+    )
     from kube_actors.delta_debugging import Minimized, minimize
 else:
     __getattr__, __dir__ = lazy_exports(
@@ -60,6 +67,7 @@ else:
                 "Lost",
                 "StatefulPool",
                 "WorkerPool",
+                "keep_result",
                 "run_in_order",
             ],
             "kube_actors.delta_debugging": ["Minimized", "minimize"],
@@ -92,6 +100,7 @@ __all__ = [
     "exemptions_to_data",
     "find_unknown_name",
     "helm_environment",
+    "keep_result",
     "minimize",
     "parse_seeds",
     "prefer_private",

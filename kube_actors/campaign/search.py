@@ -4,12 +4,12 @@ import sys
 from collections.abc import Callable, Generator, Iterable
 from contextlib import closing
 from enum import Enum
-from itertools import takewhile, tee
+from itertools import takewhile
 from typing import Generic, TypeVar
 
 from attrs import define, field, frozen
 
-from kube_actors.campaign.workers import Lost, WorkerPool, run_in_order
+from kube_actors.campaign.workers import Lost, WorkerPool, lost_run, results_in_order
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -71,21 +71,18 @@ class Round(Generic[T]):
     jobs: int = 1
 
 
-def _lost_run(task: object, reason: str) -> Exception:
-    return ChildProcessError(f"a run was lost: {reason}")
-
-
 def run_rounds(
     run: Callable[[T], R] | WorkerPool[T, R],
     rounds: Iterable[Round[T]],
     budget: Budget | None = None,
     *,
-    on_lost: Callable[[T, str], R | Exception] = _lost_run,
+    on_lost: Callable[[T, str], R | Exception] = lost_run,
     ends_round: Callable[[R], bool] = lambda result: False,
 ) -> Generator[tuple[T, R], None, None]:
     """Run batches of tasks, and yield each task with its result, until ``budget`` is spent.
 
-    Close the generator to stop the workers.
+    Close the generator to stop the workers. If the death of a process ends the search at once, the
+    results that exist are yielded before the error is raised, even if earlier tasks have none.
 
     Args:
         run: Makes one run; the results come in the order of the tasks. ``run`` may also be a pool,
@@ -94,7 +91,8 @@ def run_rounds(
             round can depend on those results, but not on the number of workers.
         budget: The limits; none by default.
         on_lost: Given a task whose worker died or hung, and the reason, returns a result in its
-            place or an exception to raise.
+            place or an exception to raise. It is called in that task's turn, so an earlier task can
+            still end the search. By default, the search ends at once with ChildProcessError.
         ends_round: Returns True for a result that makes the rest of its round useless.
     """
     limits, remaining = budget or Budget(), iter(rounds)
@@ -105,7 +103,9 @@ def run_rounds(
     while may_start() and (current := next(remaining, None)):
         tasks = takewhile(may_start, current.tasks)
         results = (
-            run.results(tasks) if isinstance(run, WorkerPool) else _forked(run, tasks, current.jobs)
+            run.results(tasks)
+            if isinstance(run, WorkerPool)
+            else results_in_order(run, tasks, current.jobs, stops_if_lost=on_lost is lost_run)
         )
         with closing(results):
             for task, outcome in results:
@@ -118,12 +118,3 @@ def run_rounds(
                     return
                 if ends_round(result):
                     break
-
-
-def _forked(
-    run: Callable[[T], R], tasks: Iterable[T], jobs: int
-) -> Generator[tuple[T, R | Lost], None, None]:
-    tasks, started = tee(tasks)
-    with closing(run_in_order(run, tasks, jobs=jobs)) as results:
-        for result in results:
-            yield next(started), result

@@ -1,7 +1,8 @@
 """A pool of worker processes that survives a task that crashes or hangs.
 
 A worker runs one task at a time. A task that kills its process or exceeds its time limit yields
-``Lost``, and the remaining tasks continue in a new worker. The pool knows nothing of what it runs.
+``Lost``, and the remaining tasks continue in a new worker. A worker that dies outside a task raises
+``HelperDied``. The pool knows nothing of what it runs.
 """
 
 import gc
@@ -11,7 +12,8 @@ import threading
 import time
 import traceback
 from collections.abc import Callable, Generator, Iterable, Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
+from contextvars import ContextVar
 from functools import partial
 from math import inf
 from multiprocessing import get_all_start_methods, get_context, parent_process
@@ -20,11 +22,15 @@ from typing import Any, Final, Generic, NoReturn, TypeVar
 
 from attrs import define, frozen
 
+from kube_actors.host import HelperDied, describe_exit
+
 T = TypeVar("T")
 R = TypeVar("R")
 
+_WORKER: Final = "a worker process"
 POLL_S: Final = 0.25
 DRAIN_S: Final = 600.0
+_KEEP: Final[ContextVar[Callable[[Any], object] | None]] = ContextVar("keep", default=None)
 
 
 @frozen
@@ -32,6 +38,15 @@ class Lost:
     """Stands in for the result of a task whose worker died, or was killed at the time limit."""
 
     reason: str
+
+
+def keep_result(result: object) -> None:
+    """In a task, name the result that stands if a helper process or a worker dies before its end.
+
+    A task calls this with a failed run before it repeats or shrinks that run.
+    """
+    if keep := _KEEP.get():
+        keep(result)
 
 
 def run_in_order(
@@ -43,20 +58,69 @@ def run_in_order(
     With one job, or on a platform without ``fork``, the tasks run in this process. An exception
     of ``function`` is raised here. Close the generator to stop early: running tasks finish first.
     """
+    with closing(results_in_order(function, tasks, jobs)) as pairs:
+        yield from (result for _, result in pairs)
+
+
+def results_in_order(
+    function: Callable[[T], R], tasks: Iterable[T], jobs: int, *, stops_if_lost: bool = False
+) -> Generator[tuple[T, R | Lost], None, None]:
+    """Yield each task with its result, as ``run_in_order`` does.
+
+    If a task raises HelperDied, or with ``stops_if_lost`` if a worker dies, the other tasks are
+    interrupted. The results that are finished or kept are still yielded, even if earlier ones are
+    missing, and then the error is raised.
+    """
     if jobs == 1 or "fork" not in get_all_start_methods():
-        yield from map(function, tasks)
+        yield from _in_this_process(function, tasks)
         return
     pool: WorkerPool[tuple[int, T], R] = WorkerPool(lambda pair: function(pair[1]), jobs, fork=True)
-    finished: dict[int, R | Lost] = {}
+    finished: dict[int, tuple[T, R | Lost]] = {}
     next_position = 0
     try:
-        for (position, _), result in pool.results(enumerate(tasks)):
-            finished[position] = result
+        for (position, task), result in pool.results(enumerate(tasks)):
+            if stops_if_lost and isinstance(result, Lost):
+                raise lost_run(task, result.reason)
+            finished[position] = task, result
             while next_position in finished:
                 yield finished.pop(next_position)
                 next_position += 1
+    except (HelperDied, ChildProcessError) as error:
+        for (position, task), kept in pool.interrupt():
+            finished.setdefault(position, (task, kept))
+        yield from _before_raising([finished[each] for each in sorted(finished)], error)
     finally:
         pool.close(drain=True)
+
+
+def lost_run(task: object, reason: str) -> Exception:
+    """Return the error that ends a search because the result of ``task`` is ``Lost``."""
+    return ChildProcessError(f"a run was lost: {reason}")
+
+
+def _before_raising(results: Iterable[T], error: Exception) -> Iterator[T]:
+    try:
+        yield from results
+    finally:  # Even if the caller has seen enough, it must not take these results for all.
+        raise error
+
+
+def _in_this_process(function: Callable[[T], R], tasks: Iterable[T]) -> Iterator[tuple[T, R]]:
+    for task in tasks:
+        kept: list[R] = []
+        token = _KEEP.set(kept.append)
+        try:
+            result = function(task)
+        except HelperDied as death:
+            yield from _before_raising([(task, each) for each in kept[-1:]], death)
+        finally:
+            _KEEP.reset(token)
+        yield task, result
+
+
+@frozen
+class _Kept:
+    result: Any
 
 
 @frozen
@@ -72,6 +136,8 @@ class _Worker:
     started: bool = False
     task: Any = None
     task_started_s: float = 0.0
+    repeats: tuple[Any, HelperDied] | None = None
+    """A task under which another worker died, and the error if this worker survives that task."""
 
 
 class WorkerPool(Generic[T, R]):
@@ -85,6 +151,9 @@ class WorkerPool(Generic[T, R]):
         limit_s: Returns the seconds that a task may take.
         clock: Measures those seconds.
         stopped: Polled while waiting; ``results`` ends when it returns True.
+        deterministic: A task that kills its worker does so every time. The task of a dead worker
+            is then repeated, and is ``Lost`` only if the new worker dies too. Otherwise something
+            else killed the first worker, and ``results`` raises HelperDied.
     """
 
     def __init__(
@@ -97,6 +166,7 @@ class WorkerPool(Generic[T, R]):
         limit_s: Callable[[T], float] = lambda task: inf,
         clock: Callable[[], float] = time.monotonic,
         stopped: Callable[[], bool] = lambda: False,
+        deterministic: bool = False,
     ) -> None:
         self._serve: Callable[[Channel[T, R]], None] = partial(_serve_each, function)
         self._jobs = jobs
@@ -105,7 +175,10 @@ class WorkerPool(Generic[T, R]):
         self._limit_s = limit_s
         self._clock = clock
         self._stopped = stopped
+        self._deterministic = deterministic
         self._workers: list[_Worker] = []
+        self._kept: dict[int, tuple[T, R]] = {}
+        """What unfinished tasks gave to ``keep_result``, by the worker's process ID."""
 
     def results(self, tasks: Iterable[T]) -> Generator[tuple[T, R | Lost], None, None]:
         """Yield each task with its result as it finishes. An exception in a task is raised here."""
@@ -121,7 +194,8 @@ class WorkerPool(Generic[T, R]):
                 return
             for worker in busy:
                 task = worker.task
-                if worker.connection in ready:
+                # A child of a dead worker may hold its connection open.
+                if worker.connection in ready or not worker.process.is_alive():
                     result = self._receive(worker)
                 elif task is not None and self._clock() - worker.task_started_s > self._limit_s(
                     task
@@ -129,21 +203,37 @@ class WorkerPool(Generic[T, R]):
                     result = Lost(f"it did not end within {self._limit_s(task):g} seconds")
                 else:
                     continue
+                if isinstance(result, _Kept):
+                    self._kept[worker.process.pid] = task, result.result
+                    continue
                 if isinstance(result, Lost):
-                    _kill(worker)
-                    self._workers[self._workers.index(worker)] = self._start()
+                    if self._replace(worker, task).repeats:
+                        continue
+                elif worker.repeats and task is not None:
+                    raise worker.repeats[1]
                 else:
                     worker.started = True
-                    self._assign(worker, pending)
+                    self._kept.pop(worker.process.pid, None)
+                    self._assign(worker, iter(worker.repeats[:1]) if worker.repeats else pending)
                 if task is not None:
                     yield task, result
+
+    def interrupt(self) -> list[tuple[T, R]]:
+        """Interrupt forked tasks as Ctrl-C does, and return what unfinished tasks have kept."""
+        for worker in self._workers:
+            if worker.task is not None and worker.process.is_alive():
+                os.kill(worker.process.pid, signal.SIGINT)
+        return list(self._kept.values())
 
     def close(self, *, drain: bool = False) -> None:
         """End every worker; with ``drain``, let running tasks finish and clean up first."""
         try:
             for worker in self._workers:
-                if drain and worker.task is not None:
-                    worker.connection.poll(DRAIN_S)
+                deadline_s = time.monotonic() + DRAIN_S
+                while drain and worker.task is not None and time.monotonic() < deadline_s:
+                    if worker.connection.poll(POLL_S) or not worker.process.is_alive():
+                        with suppress(Exception):
+                            self._receive(worker)
         finally:
             while self._workers:
                 _kill(self._workers.pop())
@@ -159,20 +249,34 @@ class WorkerPool(Generic[T, R]):
         child_end.close()
         return _Worker(process, parent_end)
 
+    def _replace(self, lost: _Worker, task: T | None) -> _Worker:
+        """Start a worker in place of one that died or hung, and return it."""
+        code = lost.process.exitcode
+        _kill(lost)
+        worker = self._workers[self._workers.index(lost)] = self._start()
+        if self._deterministic and code is not None and not lost.repeats:
+            worker.repeats = task, HelperDied.of(_WORKER, code)
+        return worker
+
     def _receive(self, worker: _Worker) -> Any:
         """Read a worker's result and mark the worker idle; return ``Lost`` if its process died.
 
-        Raises the task's exception, or RuntimeError if the worker died before it was ready.
+        Raises the task's exception, or HelperDied if the worker died before it was ready.
         """
-        worker.task = None
+        task, worker.task = worker.task, None
         try:
+            if not worker.connection.poll():
+                raise EOFError
             result = worker.connection.recv()
         except (EOFError, OSError):
-            worker.process.join(5)
+            if worker.process.is_alive():
+                worker.process.join(5)
             code = worker.process.exitcode
             if not worker.started:
-                raise RuntimeError(f"a worker died with code {code} before its first run") from None
-            return Lost(f"the process that ran it died with code {code}")
+                raise HelperDied.of(_WORKER, code) from None
+            return Lost(f"the process that ran it {describe_exit(code)}")
+        if isinstance(result, _Kept):
+            worker.task = task
         if isinstance(result, _Raised):
             result.error.add_note(f"In a worker process:\n{result.traceback}")
             raise result.error
@@ -212,7 +316,8 @@ class StatefulPool(WorkerPool[T, R]):
                     while worker.process.is_alive() and time.monotonic() < deadline_s:
                         if worker.connection.poll(POLL_S):
                             worker.connection.recv_bytes()
-                worker.process.join(max(deadline_s - time.monotonic(), 0))
+                if worker.process.is_alive():
+                    worker.process.join(max(deadline_s - time.monotonic(), 0))
         finally:
             super().close()
 
@@ -270,11 +375,17 @@ def _run_worker(
     if not forked:  # A forked task must see Ctrl-C, to stop the programs that it started.
         signal.signal(signal.SIGINT, signal.SIG_IGN)
     threading.Thread(target=_exit_with_parent, daemon=True).start()
-    prepare()
-    gc.freeze()  # Imported objects never become garbage, so do not scan them again.
-    connection.send(None)
+    _KEEP.set(lambda result: connection.send(_Kept(result)))
+    channel: Channel[Any, Any] = Channel(connection)
     with suppress(KeyboardInterrupt):
-        serve(Channel(connection))
+        try:
+            prepare()
+            gc.freeze()  # Imported objects never become garbage, so do not scan them again.
+            connection.send(None)
+            serve(channel)
+        except Exception as error:
+            last_line = traceback.format_exception_only(error)[-1].strip()
+            channel.fail(HelperDied(f"{_WORKER} failed: {last_line}"))
 
 
 def _exit_with_parent() -> None:

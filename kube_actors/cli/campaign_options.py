@@ -3,7 +3,7 @@
 import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -165,6 +165,7 @@ def campaign_options(
                 with (
                     all_to_stderr() if campaign.json else nullcontext(),
                     sigterm_as_interrupt(campaign.interrupt),
+                    _replacing_old_report(campaign.report),
                 ):
                     try:
                         with campaign.until_interrupt():
@@ -181,6 +182,37 @@ def campaign_options(
         return invoke
 
     return decorate
+
+
+@contextmanager
+def _replacing_old_report(directory: Path | None) -> Iterator[None]:
+    """If the block fails before it writes a report, put its error in place of an earlier one."""
+
+    def written_ns() -> int | None:
+        with suppress(OSError):
+            return (directory / "junit.xml").stat().st_mtime_ns if directory else None
+        return None
+
+    before_ns = written_ns()
+    try:
+        yield
+    except (click.Abort, click.exceptions.Exit, BrokenPipeError):
+        raise
+    except Exception as error:
+        if directory and before_ns is not None and written_ns() == before_ns:
+            write_error_report(directory, click.get_current_context().command_path, str(error))
+        raise
+
+
+def write_error_report(directory: Path, title: str, error: str) -> Path | None:
+    """Replace the report in ``directory``, if there is one, by ``error``, and return its page."""
+    from kube_actors.campaign.report import Code, Report, junit
+
+    with suppress(OSError):  # The first error matters more.
+        if (directory / "junit.xml").is_file():
+            report = Report(title, "ended by an error", False, [Code(error, "The error")])
+            return report.write(directory, [junit.Case("all runs", error=error)])
+    return None
 
 
 def _choose_seeds(

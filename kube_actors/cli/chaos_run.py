@@ -98,6 +98,7 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
 
     from kube_actors.api import StatusError, UnknownKind
     from kube_actors.chaos import BrokenClient
+    from kube_actors.host import HelperDied
 
     commands = click.get_current_context().with_resource(closing(Commands(campaign, options)))
     test = _Test(campaign, options, commands)
@@ -108,7 +109,7 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
             test.run(plan)
     except BrokenPipeError:
         raise  # The reader left, as `head` does; click exits quietly.
-    except (ChildProcessError, BrokenClient, SetUpError) as error:
+    except (ChildProcessError, HelperDied, BrokenClient, SetUpError) as error:
         test.error = str(error)
         first, *more = test.error.splitlines()
         echo(*more, err=True)  # An error's message is printed as one line.

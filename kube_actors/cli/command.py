@@ -77,6 +77,13 @@ class Commands(SectionedGroup):
         except click.Abort:
             echo("stopped", err=True)
             sys.exit(130)
+        except RuntimeError as error:
+            from kube_actors.host import HelperDied
+
+            if not isinstance(error, HelperDied):
+                raise
+            echo(f"error: {error}", err=True)
+            sys.exit(2)
         finally:
             gc.set_threshold(threshold)
 

@@ -36,13 +36,15 @@ def server_errors(*kinds: type[Exception], hint: str) -> Iterator[None]:
     """
     from kube_actors.actor import Escalated
     from kube_actors.cluster import DataDirectoryError, InvalidConfig
+    from kube_actors.host import raising_helper_death
     from kube_actors.serialization import OutputError
 
     with_own_advice = (click.ClickException, DataDirectoryError, Escalated, OutputError)
     plain: tuple[type[Exception], ...] = (*with_own_advice, *kinds)
     expected: tuple[type[Exception], ...] = (InvalidConfig, MemoryError, OSError, *plain)
     try:
-        yield
+        with raising_helper_death():
+            yield
     except Exception as error:
         # Not `except*`: early releases of Python 3.11 wrap what it raises in another group.
         group = ExceptionGroup("", [error])

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 import anyio
 from anyio.abc import SocketAttribute
 
-from kube_actors.actor.loop import short_collections
+from kube_actors.actor.loop import HelperWatch, short_collections
 from kube_actors.actor.tcp import listen_tcp
 from kube_actors.apiserver.http import serve
 from kube_actors.cli.errors import server_errors
@@ -30,9 +30,11 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
     """
 
     async def main() -> None:
-        async with until_signal() as tasks:
-            tasks.start_soon(exit_when_out_of_memory)
-            await run()
+        with HelperWatch() as helpers:
+            async with until_signal() as tasks:
+                tasks.start_soon(exit_when_out_of_memory)
+                helpers.interrupt(tasks)
+                await run()
         echo("stopped")
 
     # The TCP network needs ``add_reader``, which Windows' default loop lacks.

@@ -22,7 +22,7 @@ from kube_actors.actor import (
     MemoryNetwork,
     Supervisor,
 )
-from kube_actors.actor.loop import HostClock, run_in_thread_or_inline, serving
+from kube_actors.actor.loop import HelperWatch, HostClock, run_in_thread_or_inline, serving
 from kube_actors.api import with_port
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import serve
@@ -46,8 +46,10 @@ from kube_actors.cluster.readiness import (
 from kube_actors.cluster.running import Memory, Resources, RunningCluster
 from kube_actors.cluster.shutdown import stopping_containers
 from kube_actors.cluster.simulated import (
+    is_simulating,
     serving_embedder,
 )
+from kube_actors.host import tracer_process
 from kube_actors.invariants import Livelock
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.node.images import PythonImage
@@ -84,6 +86,7 @@ async def run_cluster(
     # Heartbeats come in slots; in a rollout many nodes report at the same time.
     at_once = max(len(config.nodes) // HEARTBEAT_SLOTS, min(len(config.nodes), _REPORTING_MAX))
     with (
+        HelperWatch() as helpers,
         _raising_livelock(),
         cluster_directory(config.data_dir) as files,
         ExitStack() as exits,
@@ -92,13 +95,18 @@ async def run_cluster(
         _following_processes(config, memory, files),
     ):
         _record_layout(plan)
+        # On virtual time, waiting for a real descriptor could change the run.
+        if not is_simulating() and (tracer := tracer_process()):
+            helpers.add(tracer)
         listener, host, port = await listen(config.listen)
         async with (
             listener or nullcontext(),
             _opened(plan, files, exits, listener, host, port) as resources,
         ):
             system = resources.system
-            system.ports[resources.embedder.address].library = CheckedLibrary(system.library, loop)
+            embedder = system.ports[resources.embedder.address]
+            embedder.library = CheckedLibrary(system.library, loop)
+            helpers.interrupt(resources.tasks, embedder.abort)
             created(run := RunningCluster(plan, memory, resources))
             exits.callback(run.faults.ended)
             async with _serving(run, listener):

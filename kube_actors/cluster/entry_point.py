@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Final, TypeVar, TypeVarTuple
 import anyio
 import sniffio
 
+from kube_actors.actor.loop import helper_ended
 from kube_actors.cluster.simulated import EPOCH_S, simulating
-from kube_actors.host import skipped_time
+from kube_actors.host import HelperProcess, skipped_time, tracer_process
 from kube_actors.serialization import checked
 
 if TYPE_CHECKING:
@@ -57,7 +58,8 @@ def run(
         Nondeterminism: On virtual time, the program did what cannot follow the run, such as
             starting a second event loop. It is a RuntimeError.
         Livelock: On virtual time, the program keeps running without ever waiting for a timer.
-        RuntimeError: An event loop is running in this thread, as in a notebook.
+        RuntimeError: An event loop is running in this thread, as in a notebook; or a helper
+            process, such as the tracer of skipped time, has died.
         TypeError: ``main`` is not a function, or ``seed`` is not an integer.
         ValueError: The backend is unknown, there is a seed or a check without virtual time, or
             ``skip_idle`` with it.
@@ -82,6 +84,8 @@ def run(
             )
         warn = partial(warnings.warn, category=RuntimeWarning, stacklevel=4)
         with skipped_time(warn) if skip_idle else nullcontext():
+            if tracer := tracer_process():
+                return anyio.run(_while_alive, tracer, lambda: main(*args), backend=backend)
             return anyio.run(main, *args, backend=backend)
     if skip_idle:
         raise ValueError(
@@ -90,6 +94,25 @@ def run(
         )
     run_once = partial(_simulate, lambda: main(*args), seed or 0, backend)
     return _run_twice(run_once, seed or 0) if check else run_once(None)
+
+
+async def _while_alive(tracer: HelperProcess, main: Callable[[], Awaitable[T]]) -> T:
+    """Run ``main``, but cancel it if the tracer dies: its long waits would take real time."""
+
+    async def cancel_at_death() -> None:
+        await helper_ended(tracer)
+        tasks.cancel_scope.cancel()
+
+    error: BaseException | None = None
+    try:
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(cancel_at_death)
+            result = await main()
+            tasks.cancel_scope.cancel()
+            return result
+    except BaseExceptionGroup as group:
+        error = group.exceptions[0]
+    raise error or tracer.death() or RuntimeError("the tracer of skipped time has ended")
 
 
 def _awaitable(main: Callable[[*Args], Awaitable[T]]) -> Callable[[*Args], Awaitable[T]]:

@@ -95,6 +95,11 @@ def serving_embedder(app: "AsgiApp", host: "Callable[[], Host]", tasks: TaskGrou
         listener.close()
 
 
+def is_simulating() -> bool:
+    """Check whether the current task runs inside ``simulating``."""
+    return _RUN.get() is not None
+
+
 def default_runtime() -> RuntimeName:
     """Return the default container runtime: "simulated" on virtual time, otherwise "process"."""
     return "process" if _RUN.get() is None else "simulated"

@@ -7,7 +7,8 @@ project.
 
 The package covers file syncs, file locks, resource limits and the exit codes of child processes. It
 also has the init process of ``kube-actors run``, which redirects a command's connections to pods.
-``features`` finds out what the machine allows.
+``features`` finds out what the machine allows. The death of a ``HelperProcess`` is raised as
+``HelperDied``.
 """
 
 from typing import TYPE_CHECKING
@@ -51,6 +52,12 @@ if TYPE_CHECKING:
         with_default_signals,
     )
     from kube_actors.host.command_init import FORWARDED, exit_code, init_command
+    from kube_actors.host.helper_process import (
+        HelperDied,
+        HelperProcess,
+        describe_exit,
+        raising_helper_death,
+    )
     from kube_actors.host.outside import Child, start_outside
     from kube_actors.host.redirect import redirect_this_thread
     from kube_actors.host.resolver import resolver_files
@@ -69,6 +76,7 @@ if TYPE_CHECKING:
         skipping_obstacle,
         skipping_status,
         start_file_server,
+        tracer_process,
     )
     from kube_actors.host.user_ids import (
         has_other_ids,
@@ -93,6 +101,12 @@ else:
                 "with_default_signals",
             ],
             "kube_actors.host.command_init": ["FORWARDED", "exit_code", "init_command"],
+            "kube_actors.host.helper_process": [
+                "HelperDied",
+                "HelperProcess",
+                "describe_exit",
+                "raising_helper_death",
+            ],
             "kube_actors.host.outside": ["Child", "start_outside"],
             "kube_actors.host.redirect": ["redirect_this_thread"],
             "kube_actors.host.resolver": ["resolver_files"],
@@ -111,6 +125,7 @@ else:
                 "skipping_obstacle",
                 "skipping_status",
                 "start_file_server",
+                "tracer_process",
             ],
             "kube_actors.host.user_ids": [
                 "has_other_ids",
@@ -187,4 +202,9 @@ __all__ = [
     "mapping_command",
     "resolver_files",
     "start_outside",
+    "HelperDied",
+    "HelperProcess",
+    "describe_exit",
+    "raising_helper_death",
+    "tracer_process",
 ]

@@ -3,7 +3,6 @@
 import errno
 import os
 import socket
-import subprocess
 import sys
 import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -14,9 +13,9 @@ from socket import AF_INET, AF_INET6
 
 import anyio
 
-from kube_actors.actor.loop import run_in_thread
+from kube_actors.actor.loop import run_in_thread, watch_helper
 from kube_actors.api import stacked
-from kube_actors.host import blocking_socket_pair, close_on_fork
+from kube_actors.host import HelperProcess, blocking_socket_pair, close_on_fork
 from kube_actors.network.tools import NoNetwork, find_tools, run_tool
 from kube_actors.outbound import HOMES, ROUTES
 
@@ -52,14 +51,9 @@ class ClusterNetwork:
         close_on_fork(self._orders)
         self._orders.settimeout(_ANSWER_S_MAX)
         with theirs:
-            self._holder = subprocess.Popen(
-                _script("holder"),
-                stdin=theirs.fileno(),
-                stdout=subprocess.DEVNULL,
-                cwd="/",
-                env={},
-                start_new_session=True,
-            )
+            helper = self._helper = HelperProcess("the process that holds the network namespaces")
+            self._holder = helper.start(_script("holder"), stdin=theirs.fileno(), cwd="/", env={})
+        watch_helper(helper)
         try:
             rootless, self.number = self._ask("begin"), self.namespace(routes=True)
         except OSError as error:
@@ -74,8 +68,10 @@ class ClusterNetwork:
             ROUTES.pop(ip_network(self.routes.popitem()[0]), None)
         while self._homes:
             HOMES.pop(self._homes.popitem()[1], None)
+        self._helper.dismiss()
         self._holder.kill()
         self._holder.wait()
+        self._helper.close()
         self._orders.close()
 
     def namespace(self, *, routes: bool = False) -> int:

@@ -114,7 +114,8 @@ def run_campaign(
     scenarios. With ``seek_rare``, the same number of runs favours scenarios that reach rare
     coverage points (``Rarity``); each takes seeds from the first on, even beyond the last.
     ``faults``, ``mutant`` and ``protocol`` go to ``Variant.find``. No run starts once ``expired``.
-    Raises UnknownScenario, DependencyError, and ValueError if there is nothing to run.
+    Raises UnknownScenario, DependencyError, and ValueError if there is nothing to run. Raises
+    HelperDied if a worker died, unless its seed kills a second worker too, which is a finding.
     """
     if not scenarios or not seeds:
         raise ValueError("a campaign needs at least one scenario and one seed")
@@ -134,6 +135,7 @@ def run_campaign(
             limit_s=lambda task: task.limit_s + (limit_s if task.run else 0.0),
             clock=clock,
             stopped=is_interrupted,
+            deterministic=True,
         )
         budget = Budget(
             findings=lambda: len(campaign.found),

@@ -1,8 +1,12 @@
 """The pytest plugin's state in one run. It imports the rest of kube_actors only when needed."""
 
 import os
+import signal
+import sys
+import threading
+from collections.abc import Callable
 from contextlib import ExitStack
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -33,6 +37,7 @@ class PluginState:
         self._has_failed = False
         self._started_s = 0.0
         self._time_notes: list[str] | None = None
+        self._death = ""
 
     @classmethod
     def of(cls, config: pytest.Config) -> "PluginState":
@@ -50,12 +55,53 @@ class PluginState:
 
     def skip_idle_time(self) -> None:
         """Put the rest of the run on skipped time, with all the processes that it starts."""
-        from kube_actors.host import skipped_time
+        from kube_actors.host import HelperDied, skipped_time
 
         if self._time_notes is None:
             self._time_notes, stack = [], ExitStack()
-            stack.enter_context(skipped_time(self._time_notes.append))
-            self._config.add_cleanup(stack.close)
+            try:
+                stack.enter_context(skipped_time(self._time_notes.append))
+            except HelperDied as death:
+                pytest.exit(f"kube-actors: {death}", pytest.ExitCode.INTERRUPTED)
+            self._interrupt_if_tracer_dies(stack)
+            self._config.add_cleanup(partial(self._clean_up, stack.close))
+
+    def _clean_up(self, close: Callable[[], object]) -> None:
+        """Call ``close``; exit with 2 if that reveals a death that has not stopped the session."""
+        from kube_actors.host import HelperDied
+
+        try:
+            close()
+        except HelperDied as death:
+            if not self._death:
+                self._death = str(death)
+                sys.stderr.write(f"kube-actors: {death}\n")
+                sys.exit(pytest.ExitCode.INTERRUPTED)
+
+    def _interrupt_if_tracer_dies(self, stack: ExitStack) -> None:
+        """Have the tracer's death raise in the running test, whose waits would take real time."""
+        from kube_actors.host import tracer_process
+
+        if (tracer := tracer_process()) and threading.current_thread() is threading.main_thread():
+            import fcntl
+
+            before = signal.signal(signal.SIGIO, lambda *_: self._stop_if_tracer_died())
+            stack.callback(signal.signal, signal.SIGIO, before)
+            fcntl.fcntl(tracer.lifeline, fcntl.F_SETOWN, os.getpid())
+            fcntl.fcntl(tracer.lifeline, fcntl.F_SETFL, os.O_ASYNC)
+            stack.callback(fcntl.fcntl, tracer.lifeline, fcntl.F_SETFL, 0)
+
+    def _stop_if_tracer_died(self) -> None:
+        from kube_actors.host import tracer_process
+
+        if (tracer := tracer_process()) and (death := tracer.death()):
+            self._stop(death)
+
+    def _stop(self, death: Exception) -> None:
+        """End the session as Ctrl-C does, with the exit code 2 and no result for this test."""
+        if not self._death:
+            self._death = str(death)
+            raise pytest.Session.Interrupted(f"kube-actors: {death}")
 
     def summary(self) -> list[str]:
         """Return what there is to say about the session's cluster and about skipped time."""
@@ -65,7 +111,9 @@ class PluginState:
         return lines + self.time_summary()
 
     def time_summary(self) -> list[str]:
-        """Return how much time this process has skipped, or why it could not."""
+        """Return how much time this process has skipped, or why it could not go on."""
+        if self._death:
+            return [self._death]
         if self._time_notes is None:
             return []
         from kube_actors.host import skipping_status
@@ -87,7 +135,7 @@ class PluginState:
                 self.session = SessionCluster(file, self.guard)
             except (ValueError, OSError) as error:
                 raise pytest.UsageError(f"kube-actors: {error}") from None
-            config.add_cleanup(self.session.close)
+            config.add_cleanup(partial(self._clean_up, self.session.close))
         return self.session
 
     def open_pod_access(self) -> None:
@@ -99,6 +147,8 @@ class PluginState:
 
     def add_section(self, report: pytest.TestReport, started_s: float) -> None:
         """Add the cluster's failures to the report of one phase, if the test has failed."""
+        if report.failed:
+            self._stop_if_tracer_died()
         if report.when == "setup":
             self._started_s, self._has_failed, self.async_report = started_s, False, ""
         self.has_passed = report.when == "call" and not report.failed
@@ -108,6 +158,10 @@ class PluginState:
             try:
                 text = self._describe_failures()
             except Exception as error:  # The test may have stopped the cluster, or mocked anything.
+                from kube_actors.host import HelperDied
+
+                if isinstance(error, HelperDied):
+                    self._stop(error)
                 text = f"The cluster cannot be read: {error!r}"
         if self._has_failed and text:
             report.sections.append((f"Kubernetes cluster at {report.when}", text))
@@ -117,11 +171,16 @@ class PluginState:
         kubeconfig = self._environment.get("KUBE_ACTORS_KUBECONFIG", "")
         if cluster is None and not kubeconfig:
             return ""
+        from kube_actors.actor.loop import check_helpers
         from kube_actors.testing.failure_report import (
             describe_local_failures,
             describe_remote_failures,
         )
 
+        async def checking_helpers() -> None:
+            check_helpers()
+
         if cluster is None:
             return describe_remote_failures(kubeconfig, self._started_s)
+        cluster.run(checking_helpers)
         return cluster.run(describe_local_failures, cluster.cluster.client, self._started_s)

@@ -1,12 +1,22 @@
 """The runner and the shrinker work on tasks and faults of any type."""
 
 import os
+import signal
 from multiprocessing import Event, active_children
 from random import Random
 
 import pytest
 
-from kube_actors.campaign import Lost, StatefulPool, minimize, run_in_order
+from kube_actors.campaign import (
+    Lost,
+    Round,
+    StatefulPool,
+    keep_result,
+    minimize,
+    run_in_order,
+    run_rounds,
+)
+from kube_actors.host import HelperDied
 
 
 def test_results_keep_task_order_and_a_worker_crash_loses_only_its_task() -> None:
@@ -23,6 +33,52 @@ def test_results_keep_task_order_and_a_worker_crash_loses_only_its_task() -> Non
 
     lost = Lost("the process that ran it died with code 7")
     assert list(run_in_order(square, range(5), jobs=2)) == [0, 1, lost, 9, 16]
+
+
+@pytest.mark.linux("forked workers")
+def test_a_dead_worker_is_noticed_although_its_child_holds_its_connection() -> None:
+    reader, writer = os.pipe()
+
+    def die(number: int) -> None:
+        if not os.fork():
+            os.close(writer)
+            os.read(reader, 1)
+        os._exit(7)
+
+    with open(reader), open(writer, "w"):
+        results = list(run_in_order(die, [1], jobs=2))
+    assert results == [Lost("the process that ran it died with code 7")]
+
+
+@pytest.mark.linux("forked workers")
+def test_a_dead_worker_interrupts_the_other_runs_and_finished_results_are_kept() -> None:
+    def run(number: int) -> int:
+        if number == 0:
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            is_waiting.set()
+            signal.pause()
+        if number == 2:
+            is_waiting.wait()
+            os.kill(os.getpid(), signal.SIGKILL)
+        return number
+
+    is_waiting = Event()
+    results = run_rounds(run, [Round(range(3), 2)])
+    assert next(results) == (1, 1)
+    with pytest.raises(ChildProcessError, match="was killed by SIGKILL"):
+        results.close()
+
+
+@pytest.mark.parametrize("jobs", [1, 2])
+def test_a_kept_result_is_yielded_before_the_death_of_a_helper_is_raised(jobs: int) -> None:
+    def run(number: int) -> str:
+        keep_result("not yet repeated")
+        raise HelperDied("the tracer died")
+
+    results = run_rounds(run, [Round([1], jobs)])
+    assert next(results) == (1, "not yet repeated")
+    with pytest.raises(HelperDied):
+        next(results)
 
 
 def test_an_exception_in_a_worker_is_raised_and_no_worker_remains() -> None:

@@ -9,6 +9,7 @@ import pytest
 from kube_actors import chaos
 from kube_actors.chaos.run.clients.copies import Copy
 from kube_actors.chaos.run.logs import Logs
+from kube_actors.host import HelperDied, raising_helper_death
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
@@ -79,15 +80,31 @@ async def read():
     assert "writing a" in [text for _, _, text in logs.lines(0)]
 
 
-async def test_a_client_call_that_hangs_or_exits_its_process_does_not_count_as_acknowledged(load):
-    file = load(f"import os, time\n{READ}def write(v): os._exit(3) if v else time.sleep(600)")
+async def test_a_client_call_that_hangs_times_out_and_the_next_call_gets_a_new_process(load):
+    file = load(f"import time\n{READ}def write(v): time.sleep(600)")
     async with copy_of(file) as copy:
-        assert (
-            await copy.call("write", ["a"], 60)
-        ).reason == "made the client file's process exit with code 3"
         assert await copy.call("read", [], 60) == {"values": []}
         assert (await copy.call("write", [""], 0.01)).reason == "timed out"
         assert await copy.call("read", [], 60) == {"values": []}
+
+
+@pytest.mark.parametrize(
+    ("write", "cause"),
+    [
+        ("print('giving up'); os._exit(3)", "died with code 3; its last output: giving up"),
+        ("os.kill(os.getpid(), 9)", "was killed by SIGKILL"),
+        ("subprocess.Popen(['sleep', '600']); os._exit(0)", "died with code 0"),
+        ("sys.modules['__main__'].json = None", "died with code 1.*AttributeError"),
+    ],
+    ids=["exit", "signal", "a child keeps its output open", "exception in the driver"],
+)
+async def test_the_death_of_a_client_process_is_an_error_instead_of_a_failed_call(
+    write, cause, load
+):
+    file = load(f"import os, subprocess, sys\n{READ}def write(v): {write}")
+    with pytest.raises(HelperDied, match=f"client.py {cause}"), raising_helper_death():
+        async with copy_of(file) as copy:
+            await copy.call("write", ["a"], 60)
 
 
 @pytest.mark.parametrize(

@@ -79,6 +79,7 @@ class Port:
         self.timers = host.timers
         self.time = host.library.time
         self.closed = self.paused = False
+        self.failure: Exception | None = None
         self.malformed = 0
         self.readers: dict[int, StreamReader] = {}
         self.on_arrival: Callable[[], None] | None = None
@@ -135,7 +136,7 @@ class Port:
         frame = encode(message)
         if self.closed:
             await self.maybe_yield(always=True)
-            raise ActorEnded(str(self.address))
+            raise self.failure or ActorEnded(str(self.address))
         request_id = next(self._request_ids)
         call = Call(self, target, request_id, timeout_s)
         self._calls[request_id] = call
@@ -145,14 +146,14 @@ class Port:
         try:
             if call.slot.done():
                 await self.maybe_yield(always=True)
-            response: Envelope | ActorError = await call.slot
+            response: Envelope | Exception = await call.slot
         finally:
             if self._calls.pop(request_id, None) is not None:
                 call.cancel()
                 self.send(Envelope(CANCEL, self.address, target, request_id))
             # The call stays in the timer heap for a while and must not keep the reply alive.
             del call.slot
-        if isinstance(response, ActorError):
+        if isinstance(response, Exception):
             raise response
         result = decode(response.frame)
         if response.kind == FAIL:
@@ -344,6 +345,19 @@ class Port:
             else:
                 reader.keep_alive()
         return self._requests.keep_alive(silent_since_s) or has_readers
+
+    def abort(self, failure: Exception) -> None:
+        """Close the port, and make its open and later calls and streams raise ``failure``.
+
+        This is for a port whose callers are not cancelled with it, such as an embedding program.
+        """
+        self.failure, calls = failure, list(self._calls.values())
+        self.close()
+        for call in calls:
+            if not call.slot.done():
+                call.slot.set_result(failure)
+        for reader in self.readers.values():
+            reader.break_off(failure)
 
     def close(self) -> None:
         """Close the port: stop all traffic and notify the peers of open calls and streams."""

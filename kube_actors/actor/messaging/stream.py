@@ -33,6 +33,8 @@ from kube_actors.actor.messaging.wire import decode, encode
 class Opener(Sender, Protocol):
     """The interface through which a stream's reader registers with its actor's ``Port``."""
 
+    failure: Exception | None
+
     def open_stream(self, reader: "StreamReader") -> int:
         """Register ``reader`` for a new stream and return the stream's number."""
 
@@ -54,7 +56,7 @@ class StreamReader:
         self._credit = credit
         self._wait_queue = port.library.parking()
         self._flow: ReceiveWindow[Frame] = ReceiveWindow(credit)
-        self._error: ActorError | None = None
+        self._error: Exception | None = None
         self._end_error: ActorError | None = None
         self._reported_unknown = False
         self._reported_unknown_before = False
@@ -65,7 +67,7 @@ class StreamReader:
     async def __aenter__(self) -> "StreamReader":
         self.number = self._port.open_stream(self)
         if self._port.closed:
-            self._error = ActorEnded(str(self._port.address))
+            self._error = self._port.failure or ActorEnded(str(self._port.address))
         self._send(STREAM, self._credit, self._request_frame)
         if self._port.network.lossy:
             self._schedule_probe(RETRANSMIT_S)
@@ -149,7 +151,7 @@ class StreamReader:
             self._end_error = error
             self.accept_keepalive(self._flow.last)
 
-    def break_off(self, error: ActorError) -> None:
+    def break_off(self, error: Exception) -> None:
         """Make the iteration raise ``error``, after it has yielded the items already received."""
         if not self._ended:
             self._error = error

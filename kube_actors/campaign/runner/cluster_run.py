@@ -10,12 +10,13 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import define
 
-from kube_actors.actor.loop import unwrap_single
+from kube_actors.actor.loop import check_helpers, unwrap_single
 from kube_actors.campaign.logs import captured_logs
 from kube_actors.campaign.runner.fork_server import ForkServer
 from kube_actors.cluster import Cluster, run
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import Entry, Evidence, Schedule, UnknownTarget, UnsupportedFault
+from kube_actors.host import HelperDied, raising_helper_death
 
 R = TypeVar("R")
 P = TypeVar("P")
@@ -131,18 +132,23 @@ class ClusterRun(ABC, Generic[R]):
         return anyio.current_time() - self._began_s
 
     def execute(self) -> R:
-        """Execute the run. An exception from a phase is raised without an ExceptionGroup."""
+        """Execute the run. An exception from a phase is raised without an ExceptionGroup.
+
+        Raises HelperDied if a helper process died, since the run then says nothing about the user's
+        software.
+        """
         outcomes: list[R] = []
 
         async def main() -> None:
             async with self.make_cluster() as self.cluster:
                 await self._run_phases()
+                check_helpers()
                 outcomes.append(self.outcome())
                 if self._server:
                     self._server.reply(outcomes[0])
 
         try:
-            with captured_logs(self.logged):
+            with captured_logs(self.logged), raising_helper_death():
                 self.drive(main)
         except ExceptionGroup as group:
             raise unwrap_single(group) from None
@@ -208,9 +214,10 @@ class ClusterRun(ABC, Generic[R]):
     def serve(self, server: ForkServer) -> NoReturn:
         """Execute the run in a fork server, which copies it at its checkpoints; then exit."""
         self._server = server
+        passed_on: tuple[type[Exception], ...] = (HelperDied, *self.input_errors)
         try:
             server.reply(self.execute())
-        except self.input_errors as error:
+        except passed_on as error:
             server.reply(error)
         finally:
             server.exit()
@@ -231,6 +238,7 @@ class ClusterRun(ABC, Generic[R]):
                 with self.observing():
                     await self.disturb()
                     await self.recover()
+                check_helpers()  # ``go_on`` may hand the outcome over.
                 if not await self.go_on():
                     break
             self.stop()

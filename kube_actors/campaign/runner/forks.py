@@ -73,7 +73,7 @@ class Forks(Generic[R]):
         In the fork, the call of ``checkpoint`` returns ``request``.
 
         The request and the outcome are pickled. Returns None if no fork gave an outcome. Raises
-        the run's ``input_errors``.
+        the run's ``input_errors``, and HelperDied.
         """
         for point in sorted(self._controls.keys() - self._failed, reverse=True):
             if point <= latest:

@@ -7,7 +7,7 @@ from typing import Final
 
 from attrs import evolve
 
-from kube_actors.campaign import minimize, repeat
+from kube_actors.campaign import keep_result, minimize, repeat
 from kube_actors.chaos.judge import judge_run, reads_left_s
 from kube_actors.chaos.plan import Experiment, Plan
 from kube_actors.chaos.record import Record
@@ -32,6 +32,7 @@ class Interrupted(KeyboardInterrupt):
 
 @contextmanager
 def _keeping(result: Result) -> Iterator[None]:
+    keep_result(result)
     try:
         yield
     except KeyboardInterrupt:

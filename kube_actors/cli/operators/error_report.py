@@ -1,11 +1,12 @@
 """Replaces an earlier command's report when ``kube-actors test`` ends with an error."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
 import click
 
+from kube_actors.cli.campaign_options import write_error_report
 from kube_actors.cli.output import echo
 
 OUTDATED_REPORT = "kube_actors.outdated_report"
@@ -32,13 +33,6 @@ def reporting_errors(ctx: click.Context) -> Iterator[None]:
 
 
 def _overwrite(ctx: click.Context, error: str) -> None:
-    from kube_actors.campaign.report import Code, Report, junit
-
     directory = ctx.meta.get(OUTDATED_REPORT)
-    with suppress(OSError):  # The first error matters more.
-        if directory and Path(directory, "junit.xml").is_file():
-            report = Report(
-                "kube-actors test", "ended by an error", False, [Code(error, "The error")]
-            )
-            page = report.write(Path(directory), [junit.Case("all runs", error=error)])
-            echo(f"report: {page}", err=True)
+    if directory and (page := write_error_report(Path(directory), "kube-actors test", error)):
+        echo(f"report: {page}", err=True)

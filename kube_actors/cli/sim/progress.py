@@ -18,9 +18,11 @@ class Progress:
         self.replay = replay
         self.begun_s = time.monotonic()
         self.bar = ProgressBar(total, "seeds")
+        self.latest: selftest.Campaign | None = None
 
     def ran(self, campaign: "selftest.Campaign", run: "selftest.Run") -> None:
         """Print a run's findings, and the progress if it is due."""
+        self.latest = campaign
         if run.findings:
             self.bar.clear()
             print_findings(run)

@@ -82,6 +82,8 @@ def run(
 
     A run depends only on its scenario and seed, even when --seek-rare chose it.
     """
+    from kube_actors.host import HelperDied
+
     import_modules(modules)
     faults, mutant = campaign.faults, campaign.mutant or ""
     variants = {
@@ -91,29 +93,38 @@ def run(
         selftest.replay_command, modules=modules, mutant=mutant, faults=faults, protocol=protocol
     )
     progress = Progress(len(campaign.seeds) * len(variants), replay, findings_max)
-    done = selftest.run_campaign(
-        list(variants),
-        campaign.seeds,
-        clock=time.monotonic,
-        jobs=campaign.jobs or 1,
-        limit_s=limit_s,
-        findings_max=findings_max,
-        shrink_s=shrink_s,
-        seek_rare=seek_rare,
-        modules=modules,
-        on_run=progress.ran,
-        on_shrunk=progress.shrunk,
-        faults=faults,
-        mutant=mutant,
-        expired=campaign.expired,
-        protocol=protocol,
-    )
-    done.interrupted = campaign.interrupted = campaign.interrupted or done.interrupted
+    death = None
+    try:
+        done = selftest.run_campaign(
+            list(variants),
+            campaign.seeds,
+            clock=time.monotonic,
+            jobs=campaign.jobs or 1,
+            limit_s=limit_s,
+            findings_max=findings_max,
+            shrink_s=shrink_s,
+            seek_rare=seek_rare,
+            modules=modules,
+            on_run=progress.ran,
+            on_shrunk=progress.shrunk,
+            faults=faults,
+            mutant=mutant,
+            expired=campaign.expired,
+            protocol=protocol,
+        )
+    except HelperDied as error:
+        if progress.latest is None:
+            raise
+        done, death = progress.latest, error
+    campaign.interrupted = campaign.interrupted or done.interrupted
+    done.interrupted = campaign.interrupted or death is not None
     progress.end(done)
     if campaign.report is not None:
         command = "kube-actors " + shlex.join(sys.argv[1:])
         write_pages(campaign.report, done, command, variants, replay)
     passed, found = not (done.found or done.interrupted), findings_of(done, replay)
     campaign.finish(done.evidence, found, passed=passed, runs=done.seeds, coverage=done.events)
+    if death:
+        raise death
     if not passed:
         sys.exit(FOUND_EXIT)

@@ -20,6 +20,7 @@ from kube_actors.host.time_skipping.session import (
     skipping_obstacle,
     skipping_status,
     start_file_server,
+    tracer_process,
 )
 from kube_actors.host.time_skipping.vdso import ShiftedClocks, can_shift_now, shifting_obstacle
 
@@ -39,4 +40,5 @@ __all__ = [
     "skipping_obstacle",
     "skipping_status",
     "start_file_server",
+    "tracer_process",
 ]

@@ -16,17 +16,27 @@ class FileServers:
 
     def __init__(self) -> None:
         self._sources: dict[int, bytes] = {}
+        self._lifelines: dict[int, int] = {}
 
-    def start(self, argv: list[str], source: str, stdin: int) -> None:
-        """Start the FUSE server for the mounts of ``source``, and close ``stdin`` in the tracer."""
-        with suppress(OSError):
-            pid = os.posix_spawn(argv[0], argv, {}, file_actions=[(os.POSIX_SPAWN_DUP2, stdin, 0)])
-            self._sources[pid] = source.encode()
+    def start(self, argv: list[str], source: str, *streams: int) -> None:
+        """Start the FUSE server for the mounts of ``source``, with its three standard streams."""
+        stdin, stdout, stderr = streams
+        actions = [(os.POSIX_SPAWN_DUP2, stream, number) for number, stream in enumerate(streams)]
+        try:
+            pid = os.posix_spawn(argv[0], argv, {}, file_actions=actions)
+            self._sources[pid], self._lifelines[pid] = source.encode(), stdout
+        except OSError as error:
+            os.write(stderr, str(error).encode())
+            os.close(stdout)
         os.close(stdin)
+        os.close(stderr)
 
-    def forget(self, pid: int) -> None:
-        """Stop tracking a FUSE server that has exited; any other process is ignored."""
-        self._sources.pop(pid, None)
+    def ended(self, pid: int, status: int) -> None:
+        """Pass a failed FUSE server's exit code to its ``HelperProcess``; ignore other PIDs."""
+        if self._sources.pop(pid, None) is not None:
+            with suppress(OSError), open(self._lifelines.pop(pid), "wb") as lifeline:
+                if status:
+                    lifeline.write(b"%d" % os.waitstatus_to_exitcode(status))
 
     def synced(self, thread: int, descriptor: int | None) -> None:
         """Notify FUSE servers of a sync, with SIGURG.

@@ -2,7 +2,6 @@
 
 import ctypes
 import json
-import math
 import os
 import socket
 import subprocess
@@ -16,6 +15,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from kube_actors.host.forking import close_on_fork
+from kube_actors.host.helper_process import HelperProcess
 from kube_actors.host.time_skipping.vdso import ShiftedClocks, shifting_obstacle
 
 _SET_PTRACER: Final = 0x59616D61
@@ -64,7 +64,7 @@ def _helper(module: str, argument: str = "") -> list[str]:
 class Session:
     """A running tracer that makes the clock jump whenever this process and its descendants wait.
 
-    Raises OSError.
+    Raises OSError, and HelperDied if the tracer dies as it starts.
     """
 
     def __init__(self) -> None:
@@ -73,18 +73,19 @@ class Session:
         self._pid, self._asking = os.getpid(), threading.Lock()
         with theirs:
             theirs.settimeout(None)
-            self._tracer = subprocess.Popen(
+            self.helper = HelperProcess("the tracer of skipped time")
+            self._tracer = self.helper.start(
                 _helper("tracer", str(theirs.fileno())),
                 stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,
                 pass_fds=[theirs.fileno()],
-                start_new_session=True,
             )
         # Yama may let a process trace only its descendants, so allow the tracer explicitly.
         ctypes.CDLL(None).prctl(_SET_PTRACER, ctypes.c_long(self._tracer.pid))
         try:
-            if (obstacle := self._ask("start")) != "":
-                raise OSError(obstacle or "the tracer has failed")
+            if (obstacle := self._ask("start")) is None:
+                raise self.helper.death(wait=True) or OSError("the tracer has failed")
+            if obstacle:
+                raise OSError(obstacle)
         except BaseException:
             self._end_tracer()
             raise
@@ -109,7 +110,7 @@ class Session:
 
     def status(self) -> Status:
         """Ask the tracer how much time has been skipped, and what has prevented clock jumps."""
-        return Status(*(self._ask("status") or (0.0, 0, {"the tracer has failed": math.inf})))
+        return Status(*(self._ask("status") or (0.0, 0, {})))
 
     def close(self) -> None:
         """Stop skipping idle time: kill the traced descendants, and restore the machine's clock."""
@@ -119,7 +120,8 @@ class Session:
                 clocks.skip_to(0)
 
     def _end_tracer(self) -> None:
-        with self._channel:
+        with self._channel, closing(self.helper):
+            self.helper.dismiss()
             self.tell("stop")
             self._tracer.wait()
 
@@ -134,6 +136,12 @@ def _current() -> Session | None:
 def is_skipping() -> bool:
     """Check whether this process is inside ``skipped_time``."""
     return _current() is not None
+
+
+def tracer_process() -> HelperProcess | None:
+    """Return the tracer of the current ``skipped_time`` block, or None outside such a block."""
+    session = _current()
+    return session.helper if session else None
 
 
 def _is_traced() -> bool:
@@ -177,6 +185,9 @@ def skipped_time(warn: Callable[[str], object], *, relaxed: bool = False) -> Ite
     time. A nested block has no effect of its own. Where time cannot be skipped, ``warn`` gets the
     reason and the block runs in real time. With ``relaxed``, the tracer polls busy threads less
     often, so a wait that begins between two polls may end 40 ms late instead of 8 ms.
+
+    If the tracer dies, the kernel kills the descendants. The block then raises HelperDied in place
+    of its result or error.
     """
     with ExitStack() as stack:
         if not (is_skipping() or (obstacle := skipping_obstacle())):
@@ -189,7 +200,17 @@ def skipped_time(warn: Callable[[str], object], *, relaxed: bool = False) -> Ite
                 obstacle = str(error)
         if not is_skipping():
             warn(f"idle time cannot be skipped, so this runs in real time: {obstacle}")
-        yield
+        try:
+            yield
+        except Exception:
+            _raise_tracer_death()
+            raise
+        _raise_tracer_death()
+
+
+def _raise_tracer_death() -> None:
+    if (tracer := tracer_process()) and (death := tracer.death()):
+        raise death from None
 
 
 def _tell(*request: object) -> None:
@@ -245,20 +266,17 @@ def file_server_obstacle() -> str:
     )
 
 
-def start_file_server(
-    argv: Sequence[str], source: str, stdin: int
-) -> "subprocess.Popen[bytes] | None":
+def start_file_server(helper: HelperProcess, argv: Sequence[str], source: str, stdin: int) -> None:
     """Start the server of a FUSE file system. Raises OSError.
 
-    Returns the server's process, or None inside ``skipped_time``, where the tracer starts the
-    server. In that case the server gets SIGURG when a program has synced a whole mount of
-    ``source``.
+    Inside ``skipped_time``, the tracer starts the server, and sends it SIGURG when a program has
+    synced a whole mount of ``source``.
     """
     if session := _current():
-        session.tell("serve files", list(argv), source, descriptors=[stdin])
-        return None
-    output = subprocess.DEVNULL
-    return subprocess.Popen(argv, stdin=stdin, stdout=output, env={}, start_new_session=True)
+        session.tell("serve files", list(argv), source, descriptors=[stdin, *helper.outputs])
+        helper.started()
+    else:
+        helper.start(list(argv), stdin=stdin, env={})
 
 
 @contextmanager

@@ -99,6 +99,7 @@ class Tree:
 
     def _handle(self, number: int, status: int) -> None:
         if not os.WIFSTOPPED(status):
+            self.file_servers.ended(number, status)
             self._remove(number)
             return
         event, signalled = status >> 16, os.WSTOPSIG(status)
@@ -275,7 +276,6 @@ class Tree:
 
     def _remove(self, number: int) -> None:
         self._leak_checks.forget(number)
-        self.file_servers.forget(number)
         if process := self.processes.pop(number, None):
             self._drop_threads(process)
             del self.threads[number]

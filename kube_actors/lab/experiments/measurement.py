@@ -84,7 +84,9 @@ def compare(
     with closing(runs):
         for point in points:
             measured = {}
-            for (_, seed), result in islice(runs, len(run_seeds)):
+            # After a worker's death, results of later points may come in place of the missing ones.
+            own = (run for run in runs if run[0][0] == len(rows))
+            for (_, seed), result in islice(own, len(run_seeds)):
                 measured[seed] = result
                 on_run(len(rows) * len(run_seeds) + len(measured), len(points) * len(run_seeds))
             rows.append(_row(experiment, point, measured))

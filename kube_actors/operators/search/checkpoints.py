@@ -17,8 +17,9 @@ from tempfile import mkdtemp
 
 import anyio
 
+from kube_actors.actor.loop import watch_helper
 from kube_actors.campaign import runner
-from kube_actors.host import is_skipping, skipped_time
+from kube_actors.host import is_skipping, skipped_time, tracer_process
 from kube_actors.operators.judge import Expectations, Mask
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
 from kube_actors.operators.record import NOISE, NamespacesDenied, Record, State, Timing
@@ -145,6 +146,7 @@ class _CommandRun(OperatorRun):
         self._loop.continue_in_fork()
         observer.set_elapsed(ready_s)
         self._skipping.enter_context(skipped_time(observer.note, relaxed=True))
+        watch_helper(tracer_process())
         if not self.resume():
             self._server.exit()
 

@@ -212,17 +212,6 @@ def test_fault_outlasts_a_restart_of_the_node(site: Site):
     assert "No space left" in site.exec("db", "echo > /data/a")
 
 
-def test_restarted_container_gets_a_new_server_if_the_old_server_has_died(site: Site):
-    pod = claim(site)
-    site.running("db", SLEEP, MOUNT, f"{VOLUME}, restartPolicy: Always")
-    site.exec("db", "echo kept > /data/a")
-    server_processes(site)[0].kill()
-    site.comes(lambda: "not connected" in site.exec("db", "cat /data/a"), True)
-    inject(site, faults.ContainerExit(pod))
-    await_restart(site)
-    assert site.exec("db", "cat /data/a") == "kept"
-
-
 def await_restart(site: Site) -> None:
     def has_restarted(pod):
         status = pod["status"]["containerStatuses"][0]

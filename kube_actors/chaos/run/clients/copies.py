@@ -21,11 +21,13 @@ from kube_actors.chaos.plan import (
 from kube_actors.chaos.record import TIMED_OUT, Rejection
 from kube_actors.chaos.run.logs import Logs
 from kube_actors.cluster import Cluster
-from kube_actors.host import resolver_files
+from kube_actors.host import HelperDied, resolver_files
 
 START_S: Final = 60.0
 """The timeout of a process's first call, which also imports the user's libraries."""
 _STACK_S: Final = 1.0
+_EXIT_S: Final = 1.0
+"""How long a process that has closed its output gets to exit, so that its exit code is known."""
 _REPLY_BYTES_MAX: Final = 64 << 20
 _EXCERPT_CHARACTERS: Final = 200
 _DRIVER: Final = str(Path(__file__).with_name("driver.py"))
@@ -39,6 +41,8 @@ class Copy:
     """A process that runs the user's ``--client`` file.
 
     If a call hangs, the process is replaced, because the call might otherwise continue later.
+    If the process ends in any other way, ``tasks`` raises HelperDied: the calls that it misses
+    would otherwise count against the application.
     """
 
     def __init__(
@@ -55,7 +59,7 @@ class Copy:
         signatures = SIGNATURES.get(workload.partition("/")[0], ()) if workload else SET_SIGNATURES
         self._command.append(json.dumps([file.settings, signatures, not workload]))
         self._process: Process | None = None
-        self._has_started = False
+        self._has_started = self._is_dismissed = False
 
     async def call(
         self,
@@ -82,25 +86,30 @@ class Copy:
                 line = await self._replies.receive_until(b"\n", _REPLY_BYTES_MAX)
                 self._has_started = True
                 return self._outcome(json.loads(line))
+            self._dismiss(process)
             late = f"{function}() had not returned after {timeout_s:g} s"
             reply = Rejection(TIMED_OUT, late, await self._stack(process))
         except anyio.DelimiterNotFound:
             problem = f"{function}() returned more than the limit of 64 MiB"
             raise BrokenClient(f"{self._file.path}: {problem}") from None
         except (anyio.IncompleteRead, anyio.BrokenResourceError, anyio.ClosedResourceError):
+            await _await_exit(process)
+            self._scope.cancel()
             await self._ended.wait()
-            last = " | ".join(self._logs.last_lines(self._name))
-            reply = Rejection(
-                f"made the client file's process exit with code {process.returncode}", last
-            )
+            return Rejection("lost the client file's process")
         await self.end()
         return reply
 
     async def end(self) -> None:
         """Kill the process that runs the ``--client`` file. The next call starts a new process."""
         if self._process:
+            self._dismiss(self._process)
             self._scope.cancel()
             await self._ended.wait()
+
+    def _dismiss(self, process: Process) -> None:
+        """Note that the process is being ended on purpose, unless it has died already."""
+        self._is_dismissed |= process.returncode is None
 
     async def _stack(self, process: Process) -> str:
         with anyio.move_on_after(_STACK_S), suppress(ProcessLookupError, ValueError):
@@ -129,12 +138,13 @@ class Copy:
         process = await anyio.open_process(self._command, env=env, start_new_session=True)
         assert process.stdout is not None
         assert process.stderr is not None
-        self._process, self._ended = process, anyio.Event()
+        self._process, self._ended, self._is_dismissed = process, anyio.Event(), False
         self._replies = BufferedByteReceiveStream(process.stdout)
         try:
             with anyio.CancelScope() as self._scope:
                 task_status.started(process)
                 await self._logs.follow(self._name, self._name, process.stderr)
+                await _await_exit(process)
         finally:
             with suppress(ProcessLookupError, PermissionError):
                 os.killpg(process.pid, signal.SIGKILL)
@@ -142,6 +152,14 @@ class Copy:
                 await process.aclose()
             self._process = None
             self._ended.set()
+        if not self._is_dismissed:
+            name = f"the process of the client file {self._file.path}"
+            raise HelperDied.of(name, process.returncode, *self._logs.last_lines(self._name)[-1:])
+
+
+async def _await_exit(process: Process) -> None:
+    with anyio.move_on_after(_EXIT_S):
+        await process.wait()
 
 
 MakeCopy = Callable[[str], Copy]

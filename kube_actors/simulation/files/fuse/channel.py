@@ -25,14 +25,18 @@ _LENGTH_BYTES: Final = 8
 
 
 def server_command(directory: Path, capacity_bytes: int) -> list[str]:
-    """Return the command that serves ``directory``. Its standard input must be the connection."""
+    """Return the command that serves ``directory``. Its standard input must be the connection.
+
+    At an orderly end, it writes its exit code, 0, to its standard output.
+    """
     places = {_PACKAGE.rsplit(".", up)[0]: str(Path(__file__).parents[up]) for up in range(4)}
     # Empty packages take the place of ours, whose imports would slow the start.
     script = (
         f"import sys\nfor name, place in {places!r}.items():\n"
         "    sys.modules[name] = type(sys)(name)\n"
         "    sys.modules[name].__path__ = [place]\n"
-        f"from {_PACKAGE}.server import main\nmain(sys.argv[1], int(sys.argv[2]))"
+        f"from {_PACKAGE}.server import main\nmain(sys.argv[1], int(sys.argv[2]))\n"
+        "open(1, 'wb', 0).write(b'0')"
     )
     return [sys.executable, "-I", "-S", "-c", script, str(directory), str(capacity_bytes)]
 

@@ -4,14 +4,15 @@ import os
 import signal
 import socket
 from collections.abc import Callable, Collection
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
 import anyio
 
-from kube_actors.actor.loop import run_in_thread
+from kube_actors.actor.loop import run_in_thread, watch_helper
 from kube_actors.host import (
+    HelperProcess,
     blocking_socket_pair,
     close_on_fork,
     delayed_by_fault,
@@ -45,10 +46,12 @@ class FuseVolume:
         try:
             with theirs:
                 command = server_command(place, size_bytes)
-                self._server = start_file_server(command, self._source, theirs.fileno())
+                self._server = HelperProcess(f"the FUSE server of the volume {place.name}")
+                start_file_server(self._server, command, self._source, theirs.fileno())
         except OSError:
             ours.close()
             raise
+        watch_helper(self._server)
         self._launcher_life = 0
         self._faults: VolumeFaults | None = None
         self._is_answering = False
@@ -109,13 +112,12 @@ class FuseVolume:
         self._answering.cancel()
         if self._is_answering:
             anyio.notify_closing(connection)
-        with connection, real_time_only():
+        with connection, closing(self._server), real_time_only():
             connection.shutdown(socket.SHUT_WR)
             while message := self._channel.receive():
                 if message[0] == "lost":
                     lost.append(Undone(*message[1:]))
-            if self._server is not None:
-                self._server.wait()
+            self._server.death(wait=True)  # The cluster's watch raises it.
         return lost
 
     # Faults
