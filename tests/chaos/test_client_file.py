@@ -88,15 +88,23 @@ async def test_a_client_call_that_hangs_times_out_and_the_next_call_gets_a_new_p
         assert await copy.call("read", [], 60) == {"values": []}
 
 
+@pytest.mark.parametrize("before", ["pass", "subprocess.Popen(['sleep', '600'])"])
+async def test_a_client_call_that_exits_its_own_process_fails_alone(before, load):
+    file = load(f"import os, subprocess\n{READ}def write(v): {before}; os._exit(3)")
+    async with copy_of(file) as copy:
+        rejection = await copy.call("write", ["a"], 60)
+        assert rejection.reason == "made the client file's process exit with code 3"
+        assert await copy.call("read", [], 60) == {"values": []}
+
+
 @pytest.mark.parametrize(
     ("write", "cause"),
     [
-        ("print('giving up'); os._exit(3)", "died with code 3; its last output: giving up"),
-        ("os.kill(os.getpid(), 9)", "was killed by SIGKILL"),
-        ("subprocess.Popen(['sleep', '600']); os._exit(0)", "died with code 0"),
-        ("sys.modules['__main__'].json = None", "died with code 1.*AttributeError"),
+        ("print('busy'); os.kill(os.getpid(), 9)", "was killed by SIGKILL; its last output: busy"),
+        ("subprocess.Popen(['sleep', '600']); os.kill(os.getpid(), 9)", "was killed by SIGKILL"),
+        ("sys.modules['__main__'].json = None", "died with code 70.*AttributeError"),
     ],
-    ids=["exit", "signal", "a child keeps its output open", "exception in the driver"],
+    ids=["signal", "a child keeps its output open", "exception in the driver"],
 )
 async def test_the_death_of_a_client_process_is_an_error_instead_of_a_failed_call(
     write, cause, load

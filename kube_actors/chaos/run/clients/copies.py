@@ -28,6 +28,7 @@ START_S: Final = 60.0
 _STACK_S: Final = 1.0
 _EXIT_S: Final = 1.0
 """How long a process that has closed its output gets to exit, so that its exit code is known."""
+_DRIVER_FAILED: Final = 70  # EX_SOFTWARE
 _REPLY_BYTES_MAX: Final = 64 << 20
 _EXCERPT_CHARACTERS: Final = 200
 _DRIVER: Final = str(Path(__file__).with_name("driver.py"))
@@ -41,8 +42,9 @@ class Copy:
     """A process that runs the user's ``--client`` file.
 
     If a call hangs, the process is replaced, because the call might otherwise continue later.
-    If the process ends in any other way, ``tasks`` raises HelperDied: the calls that it misses
-    would otherwise count against the application.
+    If the file itself exits the process, that call fails. If a signal or an error in the driver
+    ends the process, ``tasks`` raises HelperDied: the calls that it misses would otherwise count
+    against the application.
     """
 
     def __init__(
@@ -96,7 +98,9 @@ class Copy:
             await _await_exit(process)
             self._scope.cancel()
             await self._ended.wait()
-            return Rejection("lost the client file's process")
+            last = " | ".join(self._logs.last_lines(self._name))
+            reason = f"made the client file's process exit with code {process.returncode}"
+            return Rejection(reason, last)
         await self.end()
         return reply
 
@@ -152,9 +156,10 @@ class Copy:
                 await process.aclose()
             self._process = None
             self._ended.set()
-        if not self._is_dismissed:
+        code = process.returncode
+        if not self._is_dismissed and (code is None or code < 0 or code == _DRIVER_FAILED):
             name = f"the process of the client file {self._file.path}"
-            raise HelperDied.of(name, process.returncode, *self._logs.last_lines(self._name)[-1:])
+            raise HelperDied.of(name, code, *self._logs.last_lines(self._name)[-1:])
 
 
 async def _await_exit(process: Process) -> None:

@@ -2,7 +2,8 @@
 
 It imports nothing of this project. Each line of standard input is a call, ``[function, arguments,
 reload, address]``, and gets one line of JSON in reply. What the file prints goes to standard error.
-At SIGUSR1, it replies with the stack of a call that hangs.
+At SIGUSR1, it replies with the stack of a call that hangs. If it fails itself, it exits with
+``EX_SOFTWARE``.
 """
 
 from __future__ import annotations
@@ -232,4 +233,8 @@ def main(path: str, interface: str) -> None:
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    try:
+        main(*sys.argv[1:])
+    except Exception:
+        traceback.print_exc()
+        os._exit(os.EX_SOFTWARE)
