@@ -1,7 +1,8 @@
 """Builds a cluster from the options that ``up`` and ``run`` share, and from ``--config``."""
 
 from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack
+from contextlib import AbstractAsyncContextManager, AsyncExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -35,7 +36,7 @@ from kube_actors.cluster import (
     stored_node_count,
     sweep_scratch,
 )
-from kube_actors.cluster.kind_replacement import machine_runtime
+from kube_actors.cluster.kind_replacement import machine_runtime, require_isolation
 from kube_actors.serialization import InputError, expand_home
 
 
@@ -66,8 +67,11 @@ class ClusterOptions:
         """Check whether a flag or the cluster file sets this option."""
         return name in self._given
 
-    def cluster(self) -> Cluster:
-        """Read every file that the options name, and return the cluster, not yet started."""
+    def cluster(self, **overrides: Any) -> Cluster:
+        """Read every file that the options name, and return the cluster, not yet started.
+
+        ``overrides`` are arguments of ``Cluster``, which take precedence over the options.
+        """
         options = self._values
         listen, engine = listen_of(options), options["store"] and store_engine(options)
         if listen and engine:
@@ -78,10 +82,12 @@ class ClusterOptions:
             raise click.UsageError(
                 "--scheduler-config needs the scheduler, which is switched off: add --scheduler"
             )
-        self._manifests = [_read_manifest(path) for path in options["manifests"]]
+        # Standard input can be read only once.
+        self._manifests = self._manifests or [*map(_read_manifest, options["manifests"])]
         sweep_scratch()
         self._adopt_stored_size()
-        return Cluster(
+        with_options = partial(
+            Cluster,
             masters=options["masters"],
             nodes=self._nodes(),
             seed=options.get("seed"),
@@ -107,6 +113,13 @@ class ClusterOptions:
             protocol=protocol_of(options),
             local_images=options["local_images"],
         )
+        return with_options(**overrides)
+
+    def check_isolation(self, cluster: Cluster) -> None:
+        """Raise InvalidConfig if pods would run without namespaces, unless the user has asked."""
+        if not self.is_given("isolation"):
+            remedy = "pass --isolation none to run pods without namespaces, or --runtime simulated"
+            require_isolation(cluster.config, remedy)
 
     def controllers(self) -> list[str]:
         """Split the values of ``--controllers``. An empty one runs none, as in Kubernetes."""
@@ -140,7 +153,7 @@ class ClusterOptions:
 
         From now on, images that cannot start are reported on standard error.
         """
-        await stack.enter_async_context(reporting_images(cluster, self["images"], _say))
+        await stack.enter_async_context(self.reporting_images(cluster))
         lines: list[str] = []
         if listen := listen_of(self._values):
             serving = serve_cluster(cluster, listen, directory / "etcd")
@@ -150,6 +163,10 @@ class ClusterOptions:
 
             lines.append(await stack.enter_async_context(serve_dashboard(cluster.dashboard)))
         return lines
+
+    def reporting_images(self, cluster: Cluster) -> AbstractAsyncContextManager[None]:
+        """During the block, report on standard error how images arrive, and which cannot start."""
+        return reporting_images(cluster, self["images"], _say)
 
     async def apply_manifests(self, cluster: Cluster, report: Callable[[str], None]) -> None:
         """Apply the files of ``-f``, and report each object."""

@@ -27,7 +27,6 @@ from kube_actors.cluster.kind_replacement import (
     command_environment,
     describe_cluster,
     prepare_for_tests,
-    require_isolation,
     temporary_kubeconfig,
     write_temporary_kubeconfig,
 )
@@ -127,9 +126,7 @@ class _Run:
 
     async def _run_in_cluster(self, cluster: Cluster, kubeconfig: Path) -> None:
         options = self._options
-        if not options.is_given("isolation"):
-            remedy = "pass --isolation none to run pods without namespaces, or --runtime simulated"
-            require_isolation(cluster.config, remedy)
+        options.check_isolation(cluster)
         if named := options["kubeconfig"]:
             check_kubeconfig(named)
         async with cluster, AsyncExitStack() as stack:

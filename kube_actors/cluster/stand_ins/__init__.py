@@ -7,6 +7,7 @@ Stand-ins need a POSIX system.
 """
 
 from kube_actors.cluster.stand_ins.envtest import Envtest
+from kube_actors.cluster.stand_ins.kind import Kind
 from kube_actors.cluster.stand_ins.server import Tool, serving
 
-__all__ = ["Envtest", "Tool", "serving"]
+__all__ = ["Envtest", "Kind", "Tool", "serving"]

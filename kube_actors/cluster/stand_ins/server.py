@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Final, Protocol
 
 import anyio
-from anyio.abc import ByteStream, Listener
+from anyio.abc import ByteStream, Listener, TaskGroup
 from anyio.streams.buffered import BufferedByteReceiveStream
 
 from kube_actors.cluster.config import InvalidConfig
@@ -39,6 +39,8 @@ class Invocation:
         directory: The working directory, against which relative paths are resolved.
         environment: The process's environment variables.
         stop_requested: Set when the process gets SIGTERM or SIGINT, or is killed.
+        background: For tasks that outlive the process. They are cancelled after the command.
+        report: Tells the user of the command something, once for each distinct text.
     """
 
     def __init__(
@@ -47,8 +49,11 @@ class Invocation:
         arguments: Sequence[str],
         directory: Path,
         environment: Mapping[str, str],
+        background: TaskGroup,
+        report: Callable[[str], None],
     ) -> None:
         self.arguments, self.directory, self.environment = arguments, directory, environment
+        self.background, self.report = background, report
         self.stop_requested = anyio.Event()
         self._stream = stream
         self._input, self._input_arrived = "", anyio.Event()
@@ -127,7 +132,7 @@ async def serving(
             report(text)
 
     async with await _listen(address) as listener, anyio.create_task_group() as tasks:
-        tasks.start_soon(listener.serve, partial(_serve, tool, report_once))
+        tasks.start_soon(listener.serve, partial(_serve, tool, tasks, report_once))
         merged = {**os.environ, **client_environment(kubeconfig), **tool.environment(scripts)}
         merged.pop(OWN_KUBECONFIG)  # The pytest plugin must not expect a cluster there.
         yield {name: value for name, value in merged.items() if value is not None}
@@ -159,14 +164,16 @@ async def _receive(messages: BufferedByteReceiveStream) -> Any:
     return json.loads(await messages.receive_until(b"\n", _MESSAGE_BYTES_MAX))
 
 
-async def _serve(tool: Tool, report: Callable[[str], None], stream: ByteStream) -> None:
+async def _serve(
+    tool: Tool, background: TaskGroup, report: Callable[[str], None], stream: ByteStream
+) -> None:
     async with stream, anyio.create_task_group() as tasks:
         messages = BufferedByteReceiveStream(stream)
         try:
             name, arguments, directory, environment = await _receive(messages)
         except _DISCONNECTED:
             return
-        invocation = Invocation(stream, arguments, Path(directory), environment)
+        invocation = Invocation(stream, arguments, Path(directory), environment, background, report)
         tasks.start_soon(invocation._listen, messages)
         try:
             code = await tool.programs[name](invocation)

@@ -1,0 +1,10 @@
+"""A stand-in for the ``kind`` command, whose clusters run in this process.
+
+It sees only the clusters that it has created, and never writes to the user's kubeconfig. Each
+command, flag and field of a configuration is honoured, harmless and ignored, or refused by name.
+All clusters share the machine's image store, and end when the stand-in is no longer served.
+"""
+
+from kube_actors.cluster.stand_ins.kind.commands import Kind
+
+__all__ = ["Kind"]

@@ -1,0 +1,255 @@
+"""The commands of the stand-in for kind, and the clusters that they create."""
+
+import os
+import re
+import tempfile
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, ExitStack
+from pathlib import Path
+from typing import Any, Final
+
+import anyio
+
+from kube_actors.api import StatusError
+from kube_actors.api.manifest import dump_yaml
+from kube_actors.cluster.addresses import NoFreeBlock
+from kube_actors.cluster.cluster import Cluster
+from kube_actors.cluster.config import InvalidConfig, NodeSpec
+from kube_actors.cluster.readiness import NotReady
+from kube_actors.cluster.stand_ins.kind.command_line import (
+    COMMANDS,
+    CommandLine,
+    Failed,
+    read_command_line,
+)
+from kube_actors.cluster.stand_ins.kind.config import DEFAULT_CONFIG, KindConfig, read_config
+from kube_actors.cluster.stand_ins.kind.contents import (
+    add_component_pods,
+    export_logs,
+    mark_control_plane,
+)
+from kube_actors.cluster.stand_ins.kind.images import load_archive, load_from_engine
+from kube_actors.cluster.stand_ins.kind.kubeconfigs import kubeconfig_of, kubeconfig_path, listed_in
+from kube_actors.cluster.stand_ins.server import Invocation, Program, Refused
+from kube_actors.node.images import ARCHITECTURE, IMAGE_RUNTIMES
+from kube_actors.serialization import (
+    InputError,
+    Malformed,
+    parse_document,
+    parse_duration,
+    read_document,
+)
+
+_VERSION: Final = "0.33.0"
+"""The release of kind whose command line is imitated."""
+_START_ERRORS: Final = (Failed, InvalidConfig, NoFreeBlock, NotReady, OSError, StatusError)
+
+StartCluster = Callable[[dict[str, Any]], AbstractAsyncContextManager[Cluster]]
+"""Runs a cluster with these arguments of ``Cluster``, and with its own for the others."""
+
+
+class _Entry:
+    """A cluster from the beginning of its creation until it has stopped."""
+
+    def __init__(self) -> None:
+        self.cluster: Cluster | None = None
+        self.problem = "it was interrupted or deleted"
+        self.scope, self.kubeconfigs = anyio.CancelScope(), ExitStack()
+        self.settled, self.stopped = anyio.Event(), anyio.Event()
+
+
+class _Call:
+    """One start of ``kind``, with its parsed command line."""
+
+    def __init__(self, invocation: Invocation, line: CommandLine) -> None:
+        self.invocation, self.operands, self.flags = invocation, line.operands, line.flags
+        self.given_name = line.flags.get("name", invocation.environment.get("KIND_CLUSTER_NAME"))
+        self.name = self.given_name or "kind"
+
+    async def log(self, text: str) -> None:
+        if "quiet" not in self.flags:
+            await self.invocation.print(text, err=True)
+
+    def kubeconfig(self) -> Path:
+        return kubeconfig_path(self.flags.get("kubeconfig", ""), self.invocation)
+
+    async def config(self) -> KindConfig:
+        try:
+            if (file := self.flags.get("config")) in ("-", "/dev/stdin"):
+                return read_config(parse_document(await self.invocation.read_input(), "<stdin>"))
+            if file and file.startswith("/dev/fd/"):  # It would be a descriptor of this process.
+                raise Refused(f"--config cannot read {file}: pipe the file into --config -")
+            if file:
+                return read_config(read_document(self.invocation.directory / file))
+        except InputError as error:
+            raise Refused(f"--config: {error}") from None
+        return DEFAULT_CONFIG
+
+
+class Kind:
+    """The ``kind`` command. A cluster has ``nodes``, unless its configuration lists others."""
+
+    def __init__(self, start: StartCluster, nodes: Sequence[NodeSpec]) -> None:
+        self._start, self._nodes = start, nodes
+        self._entries: dict[str, _Entry] = {}
+        self._was_used = False
+
+    @property
+    def programs(self) -> Mapping[str, Program]:
+        """The stand-ins, by the name of the program that each replaces."""
+        return {"kind": self._run}
+
+    def environment(self, scripts: Path) -> dict[str, str | None]:
+        """Return the variables that lead a command to the ``kind`` in ``scripts``."""
+        return {
+            "PATH": f"{scripts}{os.pathsep}{os.environ.get('PATH', os.defpath)}",
+            # It overrides a Makefile's `KIND ?= bin/kind`. Makefiles do not quote it.
+            "KIND": "kind" if " " in str(scripts) else str(scripts / "kind"),
+        }
+
+    def closing_notes(self) -> list[str]:
+        """Return a warning if the command never asked the stand-in for a cluster."""
+        if self._was_used:
+            return []
+        return [
+            "warning: the command created no cluster of kube_actors. If it starts kind by a path "
+            "such as bin/kind, or as a Go library, it has used the real kind: let it run the "
+            "`kind` in $PATH, or $KIND"
+        ]
+
+    async def _run(self, invocation: Invocation) -> int:
+        line = read_command_line(invocation.arguments)
+        try:
+            if output := await self._execute(line.command, _Call(invocation, line)):
+                await invocation.print(output)
+        except (Failed, OSError) as error:
+            await invocation.print(f"ERROR: {error}", err=True)
+            return 1
+        return 0
+
+    async def _execute(self, command: str, call: _Call) -> str | None:
+        """Run a command, and return its standard output."""
+        match command:
+            case "create cluster":
+                await self._create(call)
+            case "delete cluster":
+                await self._delete([call.name], call)
+            case "delete clusters":
+                if not (call.operands or "all" in call.flags):
+                    raise Failed("name the clusters to delete, or pass --all")
+                await self._delete([*self._entries] if "all" in call.flags else call.operands, call)
+            case "get clusters":
+                if not self._entries:
+                    await call.log("No kind clusters found.")
+                return "\n".join(sorted(self._entries))
+            case "get kubeconfig":
+                return dump_yaml(kubeconfig_of(self._cluster(call.name), call.name)).rstrip()
+            case "export kubeconfig":
+                self._export_kubeconfig(call.name, call.kubeconfig())
+                await call.log(f'Set kubectl context to "kind-{call.name}"')
+            case "export logs":
+                cluster = self._cluster(call.name)
+                (name,) = call.operands or [tempfile.mkdtemp(prefix="kind-logs-")]
+                await export_logs(cluster, call.invocation.directory / name)
+                return name
+            case "load docker-image" | "load image-archive":
+                await self._load(call, is_archive=command == "load image-archive")
+            case "version" if "quiet" in call.flags:
+                return _VERSION
+            case "version":
+                return f"kind v{_VERSION} kube-actors {os.uname().sysname.lower()}/{ARCHITECTURE}"
+            case "--version":
+                return f"kind version {_VERSION}"
+            case _:
+                lines = (f"  kind {name} {usage}".rstrip() for name, (usage, _) in COMMANDS.items())
+                return "\n".join(("A stand-in of kube_actors, which supports:", *lines))
+        return None
+
+    def _cluster(self, name: str) -> Cluster:
+        if not (name in self._entries and (cluster := self._entries[name].cluster)):
+            raise Failed(f'no cluster named "{name}" is running: see `kind get clusters`')
+        return cluster
+
+    def _export_kubeconfig(self, name: str, path: Path) -> None:
+        entries = kubeconfig_of(self._cluster(name), name)
+        self._entries[name].kubeconfigs.enter_context(listed_in(path, entries))
+
+    async def _create(self, call: _Call) -> None:
+        self._was_used = True
+        config, path, invocation = await call.config(), call.kubeconfig(), call.invocation
+        name = call.given_name or config.name or call.name
+        try:
+            # The cluster is always ready when the command returns, so the value has no effect.
+            if (wait := call.flags.get("wait", "0")) != "0":
+                parse_duration(wait)
+        except Malformed:
+            raise Refused(f"--wait takes a duration such as 30s or 5m, not {wait!r}") from None
+        if not re.fullmatch(r"[a-z0-9.-]+", name):
+            raise Failed(f"{name!r} is not a valid cluster name: use only a-z, 0-9, '.' and '-'")
+        for image in filter(None, (call.flags.get("image"), *(n.image for n in config.nodes))):
+            invocation.report(
+                f"the node image {image} is ignored, and so is its Kubernetes version"
+            )
+        if name in self._entries:
+            raise Failed(f'node(s) already exist for a cluster with the name "{name}"')
+        entry = self._entries[name] = _Entry()
+        invocation.background.start_soon(self._run_cluster, name, config, path, entry)
+        await call.log(f'Creating cluster "{name}" ...')
+
+        async def stop_if_interrupted() -> None:
+            await invocation.stop_requested.wait()
+            entry.scope.cancel()
+
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(stop_if_interrupted)
+            await entry.settled.wait()
+            tasks.cancel_scope.cancel()
+        if entry.scope.cancel_called or entry.stopped.is_set():
+            await entry.stopped.wait()
+            raise Failed(f'failed to create cluster "{name}": {entry.problem}')
+        await call.log(f'Set kubectl context to "kind-{name}"')
+
+    async def _run_cluster(self, name: str, config: KindConfig, path: Path, entry: _Entry) -> None:
+        try:
+            with entry.scope, entry.kubeconfigs:
+                async with self._start(config.arguments(name, self._nodes)) as cluster:
+                    await mark_control_plane(cluster, config)
+                    await add_component_pods(cluster)
+                    entry.cluster = cluster
+                    self._export_kubeconfig(name, path)
+                    entry.settled.set()
+                    await anyio.sleep_forever()
+        except Exception as error:
+            expected, others = ExceptionGroup("", [error]).split(_START_ERRORS)
+            if others or entry.settled.is_set():
+                raise
+            cause: object = expected
+            while isinstance(cause, ExceptionGroup):
+                cause = cause.exceptions[0]
+            entry.problem = str(cause)
+        finally:
+            del self._entries[name]
+            entry.settled.set()
+            entry.stopped.set()
+
+    async def _delete(self, names: Sequence[str], call: _Call) -> None:
+        for name in names:
+            await call.log(f'Deleting cluster "{name}" ...')
+            if entry := self._entries.get(name):
+                entry.cluster = None
+                entry.scope.cancel()
+                await entry.stopped.wait()
+
+    async def _load(self, call: _Call, *, is_archive: bool) -> None:
+        nodes = {node.name: node.runtime for node in self._cluster(call.name).config.nodes}
+        for name in filter(None, call.flags.get("nodes", "").split(",")):
+            if name not in nodes:
+                raise Failed(f'unknown node: "{name}"; the nodes are {", ".join(nodes)}')
+        if "cri" in nodes.values():
+            raise Refused("`kind load` cannot load into a CRI runtime: pass --runtime oci")
+        for operand in call.operands:
+            if {*nodes.values()}.isdisjoint(IMAGE_RUNTIMES):
+                call.invocation.report(f"{operand} is not loaded: only --runtime oci runs images")
+            else:
+                await (load_archive if is_archive else load_from_engine)(operand, call.invocation)
+                await call.log(f'Loaded "{operand}" on all nodes.')

@@ -1,0 +1,86 @@
+"""The API objects that suites expect in a new kind cluster, and the export of its pods' logs."""
+
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from kube_actors.actor.loop import run_in_thread
+from kube_actors.api import StatusError, container_statuses
+from kube_actors.cluster.cluster import Cluster
+from kube_actors.cluster.stand_ins.kind.config import KindConfig
+
+_CONTROL_PLANE: Final = "node-role.kubernetes.io/control-plane"
+_COMPONENTS: Final = {
+    "component": ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"),
+    "k8s-app": ("kindnet", "kube-dns", "kube-proxy"),
+}
+"""The labels of the pods for which e2e-framework waits."""
+_PLACEHOLDER: Final = "placeholder"
+
+
+async def mark_control_plane(cluster: Cluster, config: KindConfig) -> None:
+    """Label the control-plane nodes. As with kind, taint them if the file lists several nodes."""
+    nodes = cluster.config.nodes
+    for node, role in zip(nodes, config.roles(len(nodes)), strict=True):
+        if role == "control-plane":
+            patch = {"metadata": {"labels": {_CONTROL_PLANE: ""}}}
+            taint = {"spec": {"taints": [{"key": _CONTROL_PLANE, "effect": "NoSchedule"}]}}
+            await cluster.client.patch(
+                "nodes", node.name, patch | taint if config.nodes[1:] else patch
+            )
+
+
+async def add_component_pods(cluster: Cluster) -> None:
+    """Add a ready pod to kube-system for each component that is a pod in a kind cluster.
+
+    No scheduler binds these pods, so they need no image and no process, and keep their status.
+    """
+    client, account = cluster.client, {"name": _PLACEHOLDER, "namespace": "kube-system"}
+    await client.create({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": account})
+    spec = {
+        "schedulerName": _PLACEHOLDER,
+        "serviceAccountName": _PLACEHOLDER,
+        "containers": [{"name": _PLACEHOLDER, "image": _PLACEHOLDER}],
+    }
+    container = {"name": _PLACEHOLDER, "ready": True, "restartCount": 0, "state": {"running": {}}}
+    status = {
+        "phase": "Running",
+        "conditions": [{"type": "Ready", "status": "True"}],
+        "containerStatuses": [{**container, "image": _PLACEHOLDER, "imageID": ""}],
+    }
+    for key, components in _COMPONENTS.items():
+        for component in components:
+            name = f"{component}-{_PLACEHOLDER}"
+            metadata = {"name": name, "namespace": "kube-system", "labels": {key: component}}
+            await client.create(
+                {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+            )
+            await client.patch(
+                "pods", name, {"status": status}, "kube-system", subresource="status"
+            )
+
+
+async def export_logs(cluster: Cluster, directory: Path) -> None:
+    """Write the logs of each container's last two runs where kind puts them. Raises OSError."""
+    files = {}
+    for pod in await cluster.client.items("pods"):
+        if not (node := pod["spec"].get("nodeName")):
+            continue
+        metadata = pod["metadata"]
+        folder = directory / node / "pods" / "{namespace}_{name}_{uid}".format_map(metadata)
+        for name, status in container_statuses(pod).items():
+            last = status["restartCount"]
+            for run in range(max(last - 1, 0), last + 1):
+                with suppress(StatusError):  # The container has not started, or the pod is gone.
+                    files[folder / name / f"{run}.log"] = await cluster.client.logs(
+                        metadata["namespace"], metadata["name"], container=name, previous=run < last
+                    )
+    await run_in_thread(partial(_write, directory, files))
+
+
+def _write(directory: Path, files: dict[Path, str]) -> None:
+    directory.mkdir(parents=True, exist_ok=True)
+    for path, text in files.items():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text, encoding="utf-8")
