@@ -1,0 +1,200 @@
+"""The stand-in for kind, started as kubebuilder's Makefile and e2e-framework start kind."""
+
+import os
+import socket
+import subprocess
+import sys
+from contextlib import asynccontextmanager
+
+import anyio
+import pytest
+
+from kube_actors.cluster import Cluster, NodeSpec
+from kube_actors.cluster.stand_ins import Kind, serving
+from kube_actors.node.images import ImageStore
+from kube_actors.serialization import parse_document, read_document
+from tests.docker.engine import docker_engine
+from tests.node.real.archives import busybox, layout, saved
+from tests.support.programs import KUBECTL
+
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+
+HEADER = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
+CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
+
+
+class Suite:
+    """Runs ``kind``, and keeps the clusters that are running, and the reports."""
+
+    def __init__(self, directory):
+        self.directory, self.clusters, self.reports, self.variables = directory, [], [], {}
+        self.has_started, self.hangs = anyio.Event(), False
+        self.tool = Kind(self._start, [NodeSpec("simulated")])
+
+    @asynccontextmanager
+    async def _start(self, arguments):
+        async with Cluster(**{"masters": 1, "dns": False} | arguments) as cluster:
+            self.clusters.append(cluster)
+            self.has_started.set()
+            try:
+                if self.hangs:
+                    await anyio.sleep_forever()
+                yield cluster
+            finally:
+                self.clusters.remove(cluster)
+
+    async def kind(self, text, code=0, stdin=None, **variables):
+        """Return the standard output, or the standard error of a command that must fail."""
+        options = {"env": self.variables | variables, "cwd": self.directory, "input": stdin}
+        done = await anyio.run_process(f"kind {text}", check=False, **options)
+        assert done.returncode == code, done.stderr
+        assert not (done.stderr and "-q" in text.split())
+        return (done.stderr if code else done.stdout).decode()
+
+    def contexts(self, file="kubeconfig"):
+        contexts = read_document(self.directory / file).value.get("contexts", ())
+        return sorted(each["name"] for each in contexts)
+
+
+@asynccontextmanager
+async def suite_in(directory):
+    suite = Suite(directory)
+    async with serving(suite.tool, directory / "kubeconfig", suite.reports.append) as variables:
+        suite.variables = variables
+        yield suite
+
+
+@pytest.mark.both_loops
+async def test_clusters_are_created_listed_and_deleted_by_name(tmp_path):
+    async with suite_in(tmp_path) as suite:
+        await suite.kind("create cluster -q --name b --wait 5m", KIND_CLUSTER_NAME="unused")
+        await suite.kind("create cluster --kubeconfig own", KIND_CLUSTER_NAME="a")
+        assert "already exist" in await suite.kind("create cluster --name a", 1)
+        assert await suite.kind("get clusters") == "a\nb\n"
+        assert (suite.contexts(), suite.contexts("own")) == (["kind-b"], ["kind-a"])
+        printed = parse_document(await suite.kind("get kubeconfig --name b")).value
+        assert printed["current-context"] == "kind-b"
+        assert printed["clusters"][0]["cluster"]["server"] == suite.clusters[0].url
+        await suite.kind("export kubeconfig --name a")
+        assert suite.contexts() == ["kind-a", "kind-b"]
+        await suite.kind("delete cluster --name a")
+        await suite.kind("delete cluster --name a")
+        assert (suite.contexts(), suite.contexts("own"), len(suite.clusters)) == (["kind-b"], [], 1)
+        assert 'no cluster named "a"' in await suite.kind("get kubeconfig --name a", 1)
+    assert (suite.clusters, suite.contexts(), suite.tool.closing_notes()) == ([], [], [])
+
+
+async def test_a_configured_cluster_has_the_nodes_and_pods_that_suites_expect(tmp_path):
+    config = f"{HEADER}name: e2e\nnodes: [{{role: control-plane}}, {{role: worker}}]"
+    async with suite_in(tmp_path) as suite:
+        await suite.kind("create cluster --config - --image node:v1", stdin=config.encode())
+        (cluster,) = suite.clusters
+        first, worker = await cluster.client.items("nodes")
+        assert CONTROL_PLANE in first["metadata"]["labels"].keys() - worker["metadata"]["labels"]
+        assert first["spec"]["taints"] == [{"key": CONTROL_PLANE, "effect": "NoSchedule"}]
+        pods = await cluster.client.items("pods", "kube-system")
+        assert [pod["status"]["phase"] for pod in pods] == ["Running"] * 7
+        assert {"component": "etcd"} in [pod["metadata"]["labels"] for pod in pods]
+
+        await cluster.wait_for("serviceaccount/default", "create")
+        spec = {"containers": [{"name": "main", "image": "app"}]}
+        web = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}, "spec": spec}
+        await cluster.client.create(web)
+        await cluster.wait_for("pod/web", "condition=Ready")
+        assert await suite.kind("export logs out --name e2e") == "out\n"
+        assert list(tmp_path.glob("out/e2e-worker/pods/default_web_*/main/0.log"))
+
+        assert "unknown node" in await suite.kind("load docker-image app -n e2e --nodes x", 1)
+        await suite.kind("load docker-image app -n e2e --nodes e2e-worker")
+        assert "node:v1 is ignored" in suite.reports[0]
+        assert "app is not loaded" in suite.reports[1]
+        await suite.kind("delete clusters --all")
+        assert suite.clusters == []
+
+
+@pytest.mark.parametrize("ending", ["terminate", "kill", "delete"])
+async def test_an_interrupted_creation_leaves_no_cluster(tmp_path, ending):
+    async with suite_in(tmp_path) as suite:
+        suite.hangs, command = True, [suite.variables["KIND"], "create", "cluster"]
+        async with await anyio.open_process(command, env=suite.variables) as process:
+            await suite.has_started.wait()
+            if ending != "delete":
+                getattr(process, ending)()
+                await process.wait()
+            if ending != "terminate":  # A killed process cannot wait for the cluster's end.
+                await suite.kind("delete cluster")
+        assert process.returncode != 0
+        assert (await suite.kind("get clusters"), suite.clusters, suite.contexts()) == ("", [], [])
+
+
+async def test_a_creation_that_fails_says_why_and_frees_the_name(tmp_path):
+    async with suite_in(tmp_path) as suite:
+        with socket.create_server(("127.0.0.1", 0)) as taken:
+            port = taken.getsockname()[1]
+            (tmp_path / "kind.yaml").write_text(f"{HEADER}networking: {{apiServerPort: {port}}}")
+            assert f":{port}" in await suite.kind("create cluster --config kind.yaml", 1)
+        assert "not a valid cluster name" in await suite.kind("create cluster --name A", 1)
+        assert "--wait takes a duration" in await suite.kind("create cluster --wait 5", 1)
+        assert await suite.kind("get clusters") == ""
+
+
+async def test_the_kubeconfig_of_the_user_is_never_written(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "mine"))
+    async with suite_in(tmp_path) as suite:
+        for flags in ("", "--kubeconfig mine", "--kubeconfig .kube/config"):
+            refusal = await suite.kind(f"create cluster {flags}", 1, KUBECONFIG="")
+            assert "is your own kubeconfig" in refusal
+    assert not {"mine", ".kube"} & {*os.listdir(tmp_path)}
+
+
+def run_as_kind(*arguments, **options):
+    command = [sys.executable, "-m", "kube_actors", "run", "--as", "kind", *arguments]
+    return subprocess.run(command, capture_output=True, text=True, check=False, **options)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("option", "named"),
+    [("--data-dir=kept", "--data-dir"), ("--nodes=0", "--nodes"), ("--config=file", "dataDir")],
+)
+def test_run_rejects_an_option_that_cannot_apply_to_each_cluster(tmp_path, option, named):
+    (tmp_path / "file").write_text("dataDir: kept")
+    done = run_as_kind(option, "--", "true", cwd=tmp_path)
+    assert done.returncode == 2
+    assert named in done.stderr
+
+
+@pytest.mark.system
+def test_run_warns_if_the_command_created_no_cluster():
+    done = run_as_kind("--runtime=simulated", "--", "sh", "-c", "$KIND version")
+    assert done.stdout.startswith("kind v0.")
+    assert "created no cluster" in done.stderr
+
+
+@pytest.mark.system("dockerd", "runc", "busybox", "kubectl")
+def test_loaded_images_run_without_a_pull_even_after_docker_has_lost_them(tmp_path):
+    if os.geteuid():
+        pytest.skip("only root can start dockerd")
+    (tmp_path / "root.tar").write_bytes(busybox())
+    saved(tmp_path / "saved.tar", layout("docker.io/library/archive:1", busybox()))
+    script = f"""
+        kind create cluster
+        kind load docker-image absent:1 && exit 1
+        kind load docker-image engine:1
+        kind load image-archive saved.tar
+        docker rmi engine:1 >&2
+        for name in engine archive; do
+          {KUBECTL} run $name --image $name:1 --image-pull-policy Never --restart Never \\
+            -- /bin/echo from $name >&2
+          {KUBECTL} wait pod/$name --for jsonpath={{.status.phase}}=Succeeded --timeout 1m >&2
+          {KUBECTL} logs $name
+        done
+    """
+    with docker_engine() as engine, engine.entering_network():
+        engine.docker("import", tmp_path / "root.tar", "engine:1")
+        env = os.environ | engine.env | {"KUBE_ACTORS_IMAGES": str(tmp_path / "store")}
+        done = run_as_kind("--runtime=oci", "--", "sh", "-ec", script, cwd=tmp_path, env=env)
+    assert done.stdout == "from engine\nfrom archive\n", done.stderr
+    assert '"absent:1" not present locally' in done.stderr
+    assert ImageStore(tmp_path / "store").lookup("engine:1").origin.source == "engine"
