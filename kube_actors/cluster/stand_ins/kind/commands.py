@@ -42,6 +42,7 @@ from kube_actors.serialization import (
 
 _VERSION: Final = "0.33.0"
 """The release of kind whose command line is imitated."""
+_YEAR_S: Final = 365 * 24 * 3600
 _START_ERRORS: Final = (Failed, InvalidConfig, NoFreeBlock, NotReady, OSError, StatusError)
 
 StartCluster = Callable[[dict[str, Any]], AbstractAsyncContextManager[Cluster]]
@@ -101,10 +102,14 @@ class Kind:
 
     def environment(self, scripts: Path) -> dict[str, str | None]:
         """Return the variables that lead a command to the ``kind`` in ``scripts``."""
+        script = scripts / "kind"
+        # With a rule `$(KIND): bin`, make would install the real kind over an older script.
+        future_s = script.stat().st_mtime + _YEAR_S
+        os.utime(script, (future_s, future_s))
         return {
             "PATH": f"{scripts}{os.pathsep}{os.environ.get('PATH', os.defpath)}",
             # It overrides a Makefile's `KIND ?= bin/kind`. Makefiles do not quote it.
-            "KIND": "kind" if " " in str(scripts) else str(scripts / "kind"),
+            "KIND": "kind" if " " in str(scripts) else str(script),
         }
 
     def closing_notes(self) -> list[str]:

@@ -20,6 +20,7 @@ from tests.support.programs import KUBECTL
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
 HEADER = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
+NO_IMAGES = "#!/bin/sh\necho 'image not known' >&2; exit 125"
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 
 
@@ -148,6 +149,11 @@ async def test_the_kubeconfig_of_the_user_is_never_written(tmp_path, monkeypatch
     assert not {"mine", ".kube"} & {*os.listdir(tmp_path)}
 
 
+async def test_the_script_is_newer_than_a_directory_that_make_creates_later(tmp_path):
+    async with suite_in(tmp_path) as suite:
+        await suite.kind('version && mkdir tools && [ "$KIND" -nt tools ]')
+
+
 def run_as_kind(*arguments, **options):
     command = [sys.executable, "-m", "kube_actors", "run", "--as", "kind", *arguments]
     return subprocess.run(command, capture_output=True, text=True, check=False, **options)
@@ -192,6 +198,9 @@ def test_loaded_images_run_without_a_pull_even_after_docker_has_lost_them(tmp_pa
         done
     """
     with docker_engine() as engine, engine.entering_network():
+        # If Podman did not answer, a copy would be kept for that reason alone.
+        (podman := engine.directory / "bin/podman").write_text(NO_IMAGES)
+        podman.chmod(0o755)
         engine.docker("import", tmp_path / "root.tar", "engine:1")
         env = os.environ | engine.env | {"KUBE_ACTORS_IMAGES": str(tmp_path / "store")}
         done = run_as_kind("--runtime=oci", "--", "sh", "-ec", script, cwd=tmp_path, env=env)
