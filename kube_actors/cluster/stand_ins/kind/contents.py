@@ -9,6 +9,7 @@ from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import StatusError, container_statuses
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.stand_ins.kind.config import KindConfig
+from kube_actors.serialization import ANY_FILE, write_output
 
 _CONTROL_PLANE: Final = "node-role.kubernetes.io/control-plane"
 _COMPONENTS: Final = {
@@ -83,4 +84,4 @@ def _write(directory: Path, files: dict[Path, str]) -> None:
     directory.mkdir(parents=True, exist_ok=True)
     for path, text in files.items():
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(text, encoding="utf-8")
+        write_output(path, text, ANY_FILE)
