@@ -198,6 +198,8 @@ RAW_WRITERS = {
     "cli/operators/file_options.py": {"write_private"},
     "cluster/assembly.py": {"remove_tree"},
     "cluster/kind_replacement/environment.py": {"write_private"},
+    "cluster/stand_ins/envtest.py": {"symlink_to", "unlink"},
+    "cluster/stand_ins/server.py": {"write_bytes"},
     "kubeconfig/credentials.py": {"write_private"},
     "campaign/charts/dependencies.py": {"copyfile", "copytree", "unlink", "write_bytes"},
     "campaign/charts/values_files.py": {"remove_tree", "write_private"},

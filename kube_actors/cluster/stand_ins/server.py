@@ -3,6 +3,7 @@
 import json
 import os
 import shlex
+import socket
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -11,7 +12,7 @@ from pathlib import Path
 from typing import Any, Final, Protocol
 
 import anyio
-from anyio.abc import ByteStream, Listener, TaskGroup
+from anyio.abc import ByteStream, SocketListener, TaskGroup
 from anyio.streams.buffered import BufferedByteReceiveStream
 
 from kube_actors.cluster.config import InvalidConfig
@@ -150,12 +151,16 @@ def _write_script(path: Path, address: Path) -> None:
         )
 
 
-async def _listen(address: Path) -> Listener[Any]:
-    if len(os.fsencode(address)) <= _SOCKET_PATH_MAX or sys.platform != "linux":
-        return await anyio.create_unix_listener(address)
+async def _listen(address: Path) -> SocketListener:
+    is_too_long = len(os.fsencode(address)) > _SOCKET_PATH_MAX and sys.platform == "linux"
     directory = os.open(address.parent, os.O_RDONLY)
     try:
-        return await anyio.create_unix_listener(f"/proc/self/fd/{directory}/{address.name}")
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(
+                f"/proc/self/fd/{directory}/{address.name}" if is_too_long else str(address)
+            )
+            listener.listen()
+            return await SocketListener.from_socket(listener.detach())
     finally:
         os.close(directory)
 
