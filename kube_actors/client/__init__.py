@@ -44,6 +44,7 @@ from kube_actors.client.messages import (
     WatchEvent,
 )
 from kube_actors.client.pod_handle import PodHandle
+from kube_actors.client.rate_limiter import RateLimitedTransport
 from kube_actors.client.servers import ServerList
 from kube_actors.client.streaming import (
     OpenSession,
@@ -66,6 +67,7 @@ from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS
 from kube_actors.client.work_queue import WorkQueue
 
 __all__ = [
+    "RateLimitedTransport",
     "APPLY_MANAGER",
     "STORED",
     "AddressAssigned",

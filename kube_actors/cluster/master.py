@@ -330,6 +330,8 @@ def _children(plan: MasterPlan, machine: Machine, load_balancer: ApiLoadBalancer
             election=timings.election,
             node_grace_s=timings.node_grace_s,
             node_monitor_s=timings.node_monitor_s,
+            kinds=plan.api.kinds,
+            paced=timings.paced_controllers,
             dual_stack=plan.api.dual_stack,
             ipv6_alone=":" in plan.api.service_cidr,
             lazy_leases=plan.api.lazy_leases,

@@ -6,6 +6,7 @@ from typing import Any, Protocol
 from attrs import field
 
 from kube_actors._base.frozen import frozen
+from kube_actors.api import BUILTIN, Kinds
 from kube_actors.client import ElectionTimes, LazyLeases
 
 USER = "system:kube-controller-manager"
@@ -70,6 +71,8 @@ class ControllersConfig:
     key (None without one); ``sign_token`` signs tokens stored in Secrets. ``node_monitor_s`` is the
     resync period for unhealthy nodes. ``patience_s`` is the expectations timeout: the longest a key
     waits for the cache to show its writes. ``only`` names the controllers to run, empty for all.
+    ``paced`` applies each controller's rate limit, and slows the garbage collector down.
+    ``kinds`` are the built-in kinds that the API servers serve.
     """
 
     master: int
@@ -88,6 +91,8 @@ class ControllersConfig:
     dual_stack: bool = False
     ipv6_alone: bool = False
     lazy_leases: LazyLeases | None = None
+    paced: bool = False
+    kinds: Kinds = BUILTIN
 
     def __attrs_post_init__(self) -> None:
         if not self.apiservers:

@@ -376,4 +376,60 @@ GARBAGE_COLLECTOR: Controller[GraphState] = Controller(
     workers=16,
     custom=_watch,
     tracks_deletions=True,
+    qps=40,  # kube-controller-manager doubles the rate for it, but not the burst.
 )
+
+
+def paced_collector(collector: Controller[GraphState]) -> Controller[GraphState]:
+    """Return a variant of ``collector`` that is as late with its deletions as Kubernetes' own.
+
+    An operator that recreates the dependents of an owner in foreground deletion can keep that
+    owner from ever being removed on Kubernetes. A faster collector outruns such an operator.
+    """
+
+    def reconcile_after_reads(state: GraphState, round_: Round) -> tuple[Effect, ...]:
+        effects, node = collector.reconcile(state, round_), state.node
+        assert isinstance(effects, tuple)
+        if effects or node.in_foreground:
+            # Kubernetes reads the object, and then each of its owners. Preconditions make the
+            # results unnecessary here, but the reads take time and count against the rate limit.
+            owners = (each.question for each in state.owners if not (node.deleting or each.deleted))
+            round_.need(Look(node.kind, node.namespace, node.name), *filter(None, owners))
+        return effects
+
+    return evolve(
+        collector,
+        reconcile=reconcile_after_reads,
+        watches=tuple(evolve(watch, keys=_paced_keys) for watch in collector.watches),
+        custom=lambda kind: evolve(_watch(kind), keys=_paced_keys),
+    )
+
+
+def _paced_keys(view: View, old: GraphNode | None, new: GraphNode | None) -> list[Key]:
+    """Like ``keys``, but a dependent that is created during a foreground deletion has to wait.
+
+    Kubernetes looks for such dependents only when it examines their owner again, which it does
+    when the owner loses another dependent (``processDeletingDependentsItem``).
+    """
+    if old is None:
+        assert new is not None
+        # The initial list has dependents that a former leader should have deleted already.
+        is_created = view.has_synced(new.kind) and new.owners and not new.deleting
+        if is_created and all(_will_be_examined(view, new, owner) for owner in new.owners):
+            return []
+        return keys(view, old, new)
+    woken = keys(view, old, new)
+    for reference in old.owners:
+        is_lost = new is None or new.uid != old.uid or reference not in new.owners
+        owner = _owner_of(view, old, reference).node if is_lost else None
+        if owner is not None and owner.in_foreground:
+            woken += [each.key for each in _dependents(view, owner.uid) if not each.deleting]
+    return woken
+
+
+def _will_be_examined(view: View, node: GraphNode, reference: OwnerReference) -> bool:
+    """Check whether an owner is in foreground deletion, and waits for a terminating dependent."""
+    owner = _owner_of(view, node, reference).node
+    if owner is None or not owner.in_foreground:
+        return False
+    return any(each.deleting and _blocks(each, owner.uid) for each in _dependents(view, owner.uid))

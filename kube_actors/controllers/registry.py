@@ -21,7 +21,7 @@ from kube_actors.controllers.definitions import (
     STORAGE_MIGRATION,
 )
 from kube_actors.controllers.devices import DEVICE_CLAIMS, DEVICE_RESERVATIONS
-from kube_actors.controllers.garbage import GARBAGE_COLLECTOR
+from kube_actors.controllers.garbage import GARBAGE_COLLECTOR, paced_collector
 from kube_actors.controllers.loop import Controller
 from kube_actors.controllers.namespaces import (
     NAMESPACE,
@@ -116,7 +116,7 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
         node_ipam(config.dual_stack, config.ipv6_alone),
         NODE_TTL,
         STORAGE_MIGRATION,
-        GARBAGE_COLLECTOR,
+        paced_collector(GARBAGE_COLLECTOR) if config.paced else GARBAGE_COLLECTOR,
     )
     if not config.only:
         return everything

@@ -45,10 +45,12 @@ class Timings:
     endpoint_lag_s: float = 0.5
     lazy_leases: bool = False
     """Leave the built-in components' Lease renewals unwritten while nobody could tell."""
+    paced_controllers: bool = False
+    """Run the built-in controllers no faster than kube-controller-manager runs its own."""
 
     def __attrs_post_init__(self) -> None:
         for name, value in attrs.asdict(self).items():
-            if name == "lazy_leases":
+            if name in ("lazy_leases", "paced_controllers"):
                 check_argument(isinstance(value, bool), name, "True or False", value)
                 continue
             is_number = isinstance(value, int | float) and not isinstance(value, bool)

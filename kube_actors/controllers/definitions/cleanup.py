@@ -103,6 +103,7 @@ def _let_go(
 DEFINITION_CLEANUP: Controller[Whole] = Controller(
     name="crd-finalizer",
     account="customresourcedefinition-controller",
+    qps=None,  # In Kubernetes it is a part of kube-apiserver.
     watches=(Watch(KIND, definition_record, own_key),),
     gather=gather,
     reconcile=reconcile,

@@ -50,6 +50,7 @@ def _changes(old: Object, new: Object) -> Object:
 DEFINITION_NAMING: Controller[list[Whole]] = Controller(
     name="crd-naming",
     account="customresourcedefinition-controller",
+    qps=None,  # In Kubernetes it is a part of kube-apiserver.
     watches=(Watch(KIND, definition_record, group_keys, {"group": _groups}),),
     gather=gather,
     reconcile=reconcile,

@@ -46,6 +46,9 @@ class View(Protocol):
         The answer can change as CRDs are created and deleted.
         """
 
+    def has_synced(self, kind: str) -> bool:
+        """Check whether the controller watches a group resource, and has its initial list."""
+
     def indexed(self, kind: str, index: str, value: str) -> Sequence[Any]:
         """Return the cached objects of a kind that an informer index lists under ``value``.
 
@@ -203,6 +206,8 @@ class Controller(Generic[S]):
     - ``source`` is the source of its Events, by default ``<name>-controller``.
     - ``tracks_deletions`` keeps the UIDs of deleted objects for ``View.was_deleted``.
     - ``on_failure`` is called when a key fails, unless its last attempt failed in the same way.
+    - ``qps`` and ``burst`` limit its requests, except those of its informers, if the controllers
+      are paced. The defaults are those of ``--kube-api-qps`` and ``--kube-api-burst``.
     """
 
     name: str
@@ -217,6 +222,8 @@ class Controller(Generic[S]):
     source: str = ""
     tracks_deletions: bool = False
     on_failure: Callable[[Key, Failure], None] | None = None
+    qps: float | None = 20
+    burst: int = 30
 
     def decide(self, state: S, round_: Round) -> tuple[Effect, ...] | Awaitable[tuple[Effect, ...]]:
         """Return the effects of ``reconcile``, or the API server reads that it needs first."""

@@ -111,6 +111,10 @@ class InformerView:
         """Check whether the view has an informer for ``kind``."""
         return kind in self._informers
 
+    def has_synced(self, kind: str) -> bool:
+        """Check whether the view has an informer for ``kind`` whose initial list is complete."""
+        return kind in self._informers and self._informers[kind].synced
+
     def watches(self, resource: str) -> bool:
         """Check whether the controller has an informer for a group resource.
 

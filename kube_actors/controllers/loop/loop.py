@@ -14,8 +14,8 @@ from attrs import evolve
 
 from kube_actors.actor import Actor, Clock, Metrics
 from kube_actors.actor.loop import TimeSlice
-from kube_actors.api import Kind, Object
-from kube_actors.client import Client, EventRecorder, Informer, WorkQueue
+from kube_actors.api import BUILTIN, Kind, Object
+from kube_actors.client import Client, EventRecorder, Informer, RateLimitedTransport, WorkQueue
 from kube_actors.controllers.config import (
     ACCOUNT_GROUPS,
     ACCOUNT_PREFIX,
@@ -206,10 +206,20 @@ async def run_controller(
     actor: Actor, controller: Controller[Any], config: ControllersConfig, metrics: Metrics
 ) -> None:
     """Run one controller until cancelled, reporting its work queue to ``metrics``."""
+    # An informer for a kind that is not served would never sync, and hold up all the others.
+    hidden = {kind.group_resource for kind in BUILTIN.all()}
+    hidden -= {kind.group_resource for kind in config.kinds.all()}
+    watches = tuple(watch for watch in controller.watches if resource_of(watch.kind) not in hidden)
+    controller = evolve(controller, watches=watches)
     watcher = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
     client = watcher
     if controller.account:
         client = watcher.acting_as(ACCOUNT_PREFIX + controller.account, ACCOUNT_GROUPS)
+    if config.paced and controller.qps is not None:
+        transport = RateLimitedTransport(
+            client.transport, controller.qps, controller.burst, metrics
+        )
+        client = Client(actor, config.apiservers, transport=transport)
     await run_loop(controller, watcher, client, metrics, config.patience_s)
 
 

@@ -183,6 +183,8 @@ def gather(view: View, key: str) -> Object | None:
 NAMESPACE: Controller[Object] = Controller(
     name="namespace",
     account="namespace-controller",
+    qps=400,  # As in kube-controller-manager, because it has to list every kind.
+    burst=3000,
     watches=(Watch("namespaces", whole, _keys, updated=True),),
     gather=gather,
     reconcile=reconcile,

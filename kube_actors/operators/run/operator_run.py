@@ -224,11 +224,12 @@ class OperatorRun(ClusterRun[Record]):
         if test.runtime:
             options |= {"runtime": test.runtime, "local_images": test.image_policy}
             options |= {"pod_network": pod_network_of(test)}
+        timings = single_master if test.masters == 1 else Timings()
         return Cluster(
             test.masters,
             test.nodes,
             images=test.images,
-            timings=single_master if test.masters == 1 else Timings(),
+            timings=evolve(timings, paced_controllers=True),
             ready_timeout_s=START_S * operator.pace,
             **options,
         )
