@@ -91,6 +91,8 @@ class ApiServerConfig:
     token_issuers: tuple[TokenIssuer, ...] = ()
     admission_plugins: tuple[str, ...] = ()
     disabled_admission_plugins: frozenset[str] = frozenset()
+    feature_gates: frozenset[str] = frozenset({"ClusterTrustBundleProjection"})
+    """The gates whose fields are kept, although Kubernetes has them off by default."""
     admission_functions: tuple[AdmissionFunction, ...] = ()
     coroutine_pods: CoroutinePods | None = None
     dual_stack: bool = False

@@ -197,12 +197,12 @@ async def _serve(
     )
     if audit is not None:
         await audit.received(user)
+    access = attributes(target, request.query)
     wanted = request.credentials.impersonate
     if wanted is not None:
-        user = impersonate(partial(server.authorizer.check, user), wanted)
+        user = impersonate(server.authorizer, user, wanted, access)
         if audit is not None:
             audit.acts_as(user)
-    access = attributes(target, request.query)
     await _authorize(server, user, access, audit)
     if bring is not None:
         with waited:

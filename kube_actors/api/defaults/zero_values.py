@@ -1,16 +1,15 @@
 """Go zero values: adds the non-pointer fields that Go's types always serialize.
 
 Clients rely on them: the official Python client rejects a ReplicaSet's status without ``replicas``.
-The same pass rounds resource quantities up to thousandths and drops fields whose feature gate is
-off in 1.36, both as kube-apiserver does. It walks only the parts of an object that can need a
-change.
+The same pass rounds resource quantities up to thousandths, as kube-apiserver does. It walks only
+the parts of an object that can need a change.
 """
 
 from collections.abc import Callable
 from functools import cache
 from typing import Any
 
-from kube_actors.api.copy_on_write import Tree, dropped
+from kube_actors.api.copy_on_write import Tree
 from kube_actors.api.data import Zeros, definitions, zeros
 from kube_actors.api.quantities import Quantity, amount_of
 from kube_actors.api.sharing import remembered
@@ -18,17 +17,6 @@ from kube_actors.api.sharing import remembered
 _Hold = Callable[[Any], Any]
 
 _CORE = "io.k8s.api.core.v1."
-_GATED = {
-    f"{_CORE}Lifecycle": ("stopSignal",),
-    f"{_CORE}NodeSpec": ("configSource",),
-    f"{_CORE}NodeStatus": ("config",),
-    f"{_CORE}PodSpec": ("schedulingGroup",),
-    f"{_CORE}PodStatus": ("nodeAllocatableResourceClaimStatuses",),
-    "io.k8s.api.coordination.v1.LeaseSpec": ("strategy", "preferredHolder"),
-    "io.k8s.api.resource.v1.Device": ("nodeAllocatableResourceMappings",),
-    "io.k8s.api.resource.v1.DeviceAttribute": ("bools", "ints", "strings", "versions"),
-    "io.k8s.api.storage.v1.CSIDriverSpec": ("preventPodSchedulingIfMissing",),
-}
 _NULL_IF_EMPTY = {
     f"{_CORE}LimitRangeSpec": ("limits",),
     "io.k8s.api.autoscaling.v2.HorizontalPodAutoscalerStatus": ("currentMetrics",),
@@ -47,8 +35,8 @@ _MILLI = 10**6
 def held(definition: str, tree: Tree) -> Tree:
     """Add the zero-valued fields that Go would always serialize to a JSON object.
 
-    ``definition`` is the name of the object's schema. Quantities are also rounded, and fields
-    behind disabled feature gates are dropped. The object itself is returned if nothing changes.
+    ``definition`` is the name of the object's schema. Quantities are also rounded. The object
+    itself is returned if nothing changes.
     """
     hold = _struct(definition) if definition in definitions() else None
     return hold(tree) if hold else tree
@@ -62,7 +50,7 @@ def _struct(name: str) -> _Hold | None:
     present = {key: _zero(each) for key, each in fields.items() if key in go.always | go.written}
     present = {key: zero for key, zero in present.items() if zero is not None}
     inner = {key: hold for key, each in fields.items() if (hold := _field(each, name))}
-    gated, needed = _GATED.get(name, ()), present.keys()
+    needed = present.keys()
     nulls = _NULL_IF_EMPTY.get(name, ())
 
     def hold_struct(tree: Tree) -> Tree:
@@ -78,9 +66,9 @@ def _struct(name: str) -> _Hold | None:
         for key, hold in inner.items():
             if tree.get(key) is not None and (new := hold(tree[key])) is not tree[key]:
                 tree = {**tree, key: new}
-        return dropped(tree, *gated) if gated else tree
+        return tree
 
-    return hold_struct if present or inner or gated or nulls else None
+    return hold_struct if present or inner or nulls else None
 
 
 def _zero(schema: Tree) -> Any:

@@ -4,6 +4,7 @@ Generation, status and the fields that an update may not touch are set here for 
 upstream does. Pure: time and identity are arguments.
 """
 
+from kube_actors.api.strategy.feature_gates import apply_feature_gates
 from kube_actors.api.strategy.normal_form import normalized
 from kube_actors.api.strategy.preparation import (
     LOCALLY_AVAILABLE,
@@ -15,6 +16,7 @@ from kube_actors.api.strategy.preparation import (
 
 __all__ = [
     "LOCALLY_AVAILABLE",
+    "apply_feature_gates",
     "normalized",
     "counts_generation",
     "graceful_deletion_s",

@@ -36,6 +36,10 @@ def csi_driver(obj: Tree) -> Causes:
     yield from once(spec.get("tokenRequests"), "spec.tokenRequests", "audience")
     for request, here in each_at(spec, "tokenRequests", "spec"):
         yield from token_lifetime(request, here)
+    in_secrets = spec.get("serviceAccountTokenInSecrets")
+    if in_secrets is not None and not spec.get("tokenRequests"):
+        detail = "serviceAccountTokenInSecrets is set but no tokenRequests are specified"
+        yield Cause.invalid("spec.serviceAccountTokenInSecrets", in_secrets, detail)
     period_s = spec.get("nodeAllocatableUpdatePeriodSeconds", 10)
     if period_s < 10:
         detail = "must be greater than or equal to 10 seconds"

@@ -38,7 +38,7 @@ _SEGMENT: NameRules = (names.path_segment, names.path_segment_prefix)
 _ADDRESS: NameRules = (names.ip_address, names.ip_address)
 _RULES: dict[tuple[str, str], NameRules] = {
     ("", "Namespace"): _dns(names.dns1123_label),
-    ("", "Service"): _dns(names.dns1035_label),
+    ("", "Service"): _dns(names.dns1123_label),
     ("apiregistration.k8s.io", "APIService"): _SEGMENT,
     ("apps", "StatefulSet"): _dns(names.dns1123_label),
     ("certificates.k8s.io", "CertificateSigningRequest"): _SEGMENT,

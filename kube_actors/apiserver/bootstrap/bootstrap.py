@@ -148,7 +148,8 @@ def _absent(
 ) -> Iterator[tuple[bytes, bytes]]:
     for obj in objects:
         kind = server.kinds.by_kind(obj["apiVersion"], obj["kind"])
-        assert kind is not None, obj["kind"]
+        if kind is None:
+            continue  # A beta API that is switched off.
         namespace, name = obj["metadata"].get("namespace", ""), obj["metadata"]["name"]
         if server.cached(kind).get(namespace, name) is None:
             stored = created(kind, obj, uid=server.uid(), timestamp=timestamp)

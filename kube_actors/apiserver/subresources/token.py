@@ -45,7 +45,13 @@ async def request_token(call: Call) -> ApiServerResponse:
     await validate_body(call, body)
     check_request(call.namespace, call.name, body.get("metadata") or {}, expires_s)
     await server.read_index.wait()
-    entry = call.entry(call.name)
+    uid = call.entry(call.name).decode()["metadata"]["uid"]
+    if (given := (body.get("metadata") or {}).get("uid")) and given != uid:
+        detail = (
+            f"the UID in the token request ({given}) does not match the UID of the service "
+            f"account ({uid})"
+        )
+        raise errors.conflict(errors.Resource(_KIND.group, _KIND.kind), call.name, detail)
     account = (call.namespace, call.name)
     restrict_token(call.user, server.cache, account, spec, partial(_may_ask, call))
     wanted = tuple(spec.get("audiences") or audiences(server.config))
@@ -54,7 +60,7 @@ async def request_token(call: Call) -> ApiServerResponse:
         audiences=wanted,
         namespace=call.namespace,
         name=call.name,
-        uid=entry.decode()["metadata"]["uid"],
+        uid=uid,
         now_s=server.clock.now(),
         expires_s=expires_s,
         token_id=server.uid(),

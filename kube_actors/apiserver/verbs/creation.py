@@ -10,6 +10,7 @@ from functools import partial
 from kube_actors.actor import Blob
 from kube_actors.api import Object, errors
 from kube_actors.api.apply import Writer, created
+from kube_actors.api.strategy import apply_feature_gates
 from kube_actors.api.validation import warnings_on_write
 from kube_actors.apiserver.admission import changeable, lacks_default
 from kube_actors.apiserver.auth import Attributes
@@ -158,6 +159,7 @@ async def _prepared(call: Call, obj: Object) -> Object:
         name = generate_name(metadata["generateName"], server.random)
         obj = {**obj, "metadata": {**metadata, "name": name}}
     escalation.check(call, obj)
+    obj = apply_feature_gates(call.kind, obj, None, server.config.feature_gates)
     timestamp = server.clock.timestamp()
     uid = server.uid()
     made = await call.aside(partial(rules.admitted, call.kind, obj, uid=uid, timestamp=timestamp))

@@ -11,6 +11,7 @@ from kube_actors.api import Cause, Object, errors
 from kube_actors.api.apply import Convert, Writer, is_same, updated
 from kube_actors.api.manifest import MalformedManifest, decode_json_body, nested_deeper
 from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
+from kube_actors.api.strategy import apply_feature_gates
 from kube_actors.api.validation import warnings_on_write
 from kube_actors.apiserver.admission import restrict_signing, restrict_update
 from kube_actors.apiserver.call import Call
@@ -108,6 +109,7 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
     if version != given["metadata"].get("resourceVersion"):
         check_version(call.kind, version, old, needed=False)
     escalation.check(call, new, old)
+    new = apply_feature_gates(call.kind, new, old, call.server.config.feature_gates)
     valid = partial(rules.updated, call.kind, new, old, subresource, call.warnings)
     new = await call.aside(valid, stored)
     restrict_signing(partial(escalation.may_use_signer, call), call.kind, subresource, new, old)

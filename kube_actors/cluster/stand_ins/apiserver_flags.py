@@ -16,13 +16,13 @@ from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Address
-from kube_actors.api import BUILTIN
 from kube_actors.api.schedules import duration_s
 from kube_actors.apiserver import ApiServerConfig, StaticToken
 from kube_actors.apiserver.admission import OPTIONAL_PLUGINS
 from kube_actors.apiserver.audit import AuditFlags
 from kube_actors.apiserver.auth import KeyPair, load_key
 from kube_actors.apiserver.oidc import load_issuers
+from kube_actors.cluster.stand_ins.feature_gates import read_feature_gates, read_runtime_config
 from kube_actors.cluster.stand_ins.go_flags import parse_bool, split_flags
 from kube_actors.cluster.stand_ins.server import Refused
 
@@ -143,8 +143,8 @@ def read_apiserver_flags(arguments: Sequence[str], directory: Path) -> ApiServer
                 settings |= read(flags)
                 ApiServerConfig(stores=(Address("store/1"),), **settings)  # Validates the value.
     certificate, etcd_servers = _certificate(flags), tuple(flags.items("etcd-servers"))
-    _check_feature_gates(flags.items("feature-gates"))
-    _check_runtime_config(flags.items("runtime-config"))
+    settings["feature_gates"] = gates = read_feature_gates(flags.items("feature-gates"))
+    settings["kinds"] = read_runtime_config(flags.items("runtime-config"), gates)
     _check_rest(flags.flags)
     return ApiServerFlags(f"{host}:{port}", certificate, authority, etcd_servers, settings)
 
@@ -220,11 +220,8 @@ def _audit(flags: _Unread) -> dict[str, Any]:
     flags.text("audit-log-mode")  # Every mode writes the same events.
     if policy is None or log is None:
         return {}
-    return {
-        "audit": AuditFlags(
-            policy, Path("/dev/stdout") if log.name == "-" else log, **limits
-        ).open()
-    }
+    log = Path("/dev/stdout") if log.name == "-" else log
+    return {"audit": AuditFlags(policy_file=policy, log_path=log, **limits).open()}
 
 
 _SETTINGS: Final[dict[str, Callable[[_Unread], dict[str, Any]]]] = {
@@ -244,24 +241,6 @@ _SETTINGS: Final[dict[str, Callable[[_Unread], dict[str, Any]]]] = {
     "audit-log-path": _audit,
 }
 """For each optional flag, the function that reads it and returns fields of ``ApiServerConfig``."""
-
-
-def _check_feature_gates(assignments: Sequence[str]) -> None:
-    for assignment in assignments:
-        raise Refused(f"--feature-gates: {assignment} is not supported")
-
-
-def _check_runtime_config(assignments: Sequence[str]) -> None:
-    """Refuse to serve an API version that is not implemented, or to hide one that is."""
-    served = {kind.api_version for kind in BUILTIN.all()}
-    served |= {f"{kind.api_version}/{kind.plural}" for kind in BUILTIN.all()} | {"api/v1", "api/ga"}
-    for assignment in assignments:
-        name, _, value = assignment.partition("=")
-        is_wanted = parse_bool(f"--runtime-config: {name}", value or "true")
-        if is_wanted and name not in served and name not in ("api/all", "api/beta", "api/alpha"):
-            raise Refused(f"--runtime-config: {name} is not implemented")
-        if not is_wanted and (name in served or name in ("api/all", "api/beta")):
-            raise Refused(f"--runtime-config: {name} cannot be switched off")
 
 
 def _check_rest(flags: Mapping[str, Sequence[str]]) -> None:

@@ -30,6 +30,12 @@ def read(suite, line):
         ("--service-cluster-ip-range=172.30.0.1/16", "service_cidr", "172.30.0.0/16"),
         ("--service-node-port-range 20000-20100", "node_port_range", (20000, 20100)),
         ("--anonymous-auth=false", "anonymous", False),
+        ("", "feature_gates", set()),
+        (
+            "--feature-gates=MaxUnavailableStatefulSet=true,ImageVolume=true",
+            "feature_gates",
+            {"MaxUnavailableStatefulSet"},
+        ),
         ("--event-ttl=2m", "event_ttl_s", 120),
         ("--enable-admission-plugins=PodNodeSelector", "admission_plugins", ("PodNodeSelector",)),
         (
@@ -56,10 +62,37 @@ def test_an_honoured_flag_configures_the_api_server(suite, line, field, value):
         "--v=2 --profiling --etcd-prefix /other",
         "--advertise-address=127.0.0.1 --insecure-port=0 ",
         "--runtime-config=batch/v1=true,api/all=true,batch/v2alpha1=false",
+        "--runtime-config=api/beta=false,api/alpha=true",
+        "--feature-gates=WatchList=true,HPAScaleToZero=false,kube:NodeSwap=false",
+        "--feature-gates=ClusterTrustBundle=true --feature-gates=ClusterTrustBundle=false",
     ],
 )
 def test_a_harmless_flag_changes_nothing(suite, line):
-    assert read(suite, line) == read(suite, "")
+    flags, plain = read(suite, line), read(suite, "")
+    assert flags.settings.pop("kinds").all() == plain.settings.pop("kinds").all()
+    assert flags == plain
+
+
+@pytest.mark.parametrize(
+    ("gate", "versions", "served"),
+    [
+        ("ClusterTrustBundle", "", ""),
+        ("NodeSwap", "api/all=true", ""),
+        ("ClusterTrustBundle", "certificates.k8s.io/v1beta1", "ClusterTrustBundle"),
+        ("StorageVersionMigrator", "api/beta=true", "StorageVersionMigration"),
+        ("StorageVersionMigrator", "storagemigration.k8s.io/v1beta1=false,api/all=true", ""),
+    ],
+)
+def test_a_beta_kind_needs_its_gate_and_its_api_version(suite, gate, versions, served):
+    flags = read(suite, f"--feature-gates={gate}=true --runtime-config={versions}")
+    beta = [kind.kind for kind in flags.settings["kinds"].all() if "beta" in kind.version]
+    assert beta == served.split()
+
+
+def test_the_audit_flags_open_a_log(suite):
+    policy = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}"
+    (suite.directory / "policy.yaml").write_text(policy)
+    assert read(suite, "--audit-policy-file=policy.yaml --audit-log-path=log").settings["audit"]
 
 
 @pytest.mark.parametrize(
@@ -74,6 +107,12 @@ def test_a_harmless_flag_changes_nothing(suite, line):
         ("--disable-admission-plugins=PodSecurity", "PodSecurity"),
         ("--disable-admission-plugins=LimitRanger", "LimitRanger"),
         ("--feature-gates=NoSuchGate=true", "NoSuchGate"),
+        ("--feature-gates=WatchList=false", "WatchList=false"),
+        ("--feature-gates=HPAScaleToZero=true", "HPAScaleToZero=true"),
+        ("--feature-gates=DRADeviceTaints=true", "DRADeviceTaints"),
+        ("--feature-gates=NodeSwap", "NodeSwap"),
+        ("--feature-gates=ClusterTrustBundleProjection=true", "needs ClusterTrustBundle"),
+        ("--runtime-config=api/all=false", "api/all"),
         ("--runtime-config=batch/v2alpha1", "batch/v2alpha1"),
         ("--runtime-config=batch/v1=false", "batch/v1"),
         ("--service-cluster-ip-range=10.0.0.0/24,fd00::/112", "--service-cluster-ip-range"),

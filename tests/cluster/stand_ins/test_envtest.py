@@ -74,6 +74,9 @@ async def admitted(client):
     seen["claim"] = claim["spec"], claim["metadata"]["finalizers"]
     service = await create(client, f"{CORE}/services", "web", spec={"ports": [{"port": 80}]})
     seen["service range"] = service["spec"]["clusterIP"].rpartition(".")[0]
+    groups = (await client.get("/apis")).json()["groups"]
+    versions = (each["groupVersion"] for group in groups for each in group["versions"])
+    seen["beta versions"] = [version for version in versions if "beta" in version]
     networking = "/apis/networking.k8s.io/v1"
     metadata = {
         "name": "edge",
@@ -108,6 +111,7 @@ async def test_pods_get_no_token_and_claims_get_no_class(tmp_path):
     assert "volumes" not in seen["plain"][0]
     assert seen["runner"][0]["serviceAccountName"] == "absent"
     assert "storageClassName" not in seen["claim"][0]
+    assert seen["beta versions"] == []
     assert (seen["serviceaccounts"], seen["ingress class"]) == ([], "edge")
 
 

@@ -149,10 +149,12 @@ def going(world, kind="pods"):
         ("Parallel", 2, ("db-0",), ["db-0", "db-3"]),
         ("Parallel", 1, ("db-0",), ["db-0"]),
         ("OrderedReady", 2, ("db-0",), []),
+        ("Parallel", None, ("db-0",), ["db-3"]),
+        ("Parallel", None, ("db-0", "db-1", "db-2", "db-3"), ["db-3"]),
     ],
 )
 def test_an_update_makes_no_more_pods_unavailable_than_it_may(policy, most, ill, replaced):
-    strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": most}}
+    strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": most} if most else {}}
     world = World(statefulset(replicas=4, podManagementPolicy=policy, updateStrategy=strategy))
     settle(world)
     for name in ill:

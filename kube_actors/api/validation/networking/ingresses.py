@@ -117,7 +117,7 @@ def _parameters(reference: Tree, path: str) -> Causes:
 
 def _backend_service(service: Tree, path: str) -> Causes:
     name, chosen = service.get("name"), service.get("port") or {}
-    yield from named(name, f"{path}.service.name", names.dns1035_label, required=True)
+    yield from named(name, f"{path}.service.name", names.dns1123_label, required=True)
     if chosen.get("name") and chosen.get("number"):
         yield Cause.invalid(path, "", "cannot set both port name & port number")
     elif chosen.get("name"):

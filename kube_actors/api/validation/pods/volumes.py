@@ -23,7 +23,6 @@ _HOST_PATH_TYPES = (
     "FileOrCreate",
     "Socket",
 )
-_OFF = "{} are not supported here, nor by Kubernetes 1.36 unless their feature gate is set"
 # The required fields of each volume source. If several are set, the first listed is validated.
 _REQUIRED: dict[str, tuple[str, ...]] = {
     "emptyDir": (),
@@ -208,8 +207,6 @@ def _projection(kind: str, source: Tree, path: str, volume_path: str) -> Causes:
         case "clusterTrustBundle":
             yield from bundle_projection(source, path)
             yield from local_path(source["path"], f"{path}.path")
-        case "podCertificate":
-            yield Cause.forbidden(path, _OFF.format("PodCertificateRequests"))
 
 
 def token_lifetime(asking: Tree, path: str) -> Causes:

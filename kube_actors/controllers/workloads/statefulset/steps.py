@@ -2,7 +2,7 @@
 
 With ``OrderedReady`` each pod waits until all before it are available, and pods are deleted in
 reverse order; ``Parallel`` does not wait. Scaling happens before updating. An update replaces pods
-from the highest ordinal down to the partition, up to ``maxUnavailable`` at once
+from the highest ordinal down to the partition, one at a time or up to ``maxUnavailable`` at once
 (pkg/controller/statefulset/stateful_set_control.go).
 """
 
@@ -74,6 +74,8 @@ def _update(plan: Plan, by_ordinal: Mapping[int, PodRecord]) -> list[Effect]:
     """
     if plan.rolling is None:
         return []
+    if "maxUnavailable" not in plan.rolling:
+        return _update_next(plan, by_ordinal)
     everyone = [by_ordinal.get(ordinal) for ordinal in range(plan.first, plan.end)]
     budget = plan.unavailable_max - sum(1 for pod in everyone if not plan.well(pod))
     old = [
@@ -87,3 +89,17 @@ def _update(plan: Plan, by_ordinal: Mapping[int, PodRecord]) -> list[Effect]:
     ill = [] if plan.ordered else [pod for pod in old if not plan.well(pod)]
     serving = [pod for pod in old if pod not in ill]
     return [deletion(plan, pod) for pod in (*ill, *serving[: max(0, budget)])]
+
+
+def _update_next(plan: Plan, by_ordinal: Mapping[int, PodRecord]) -> list[Effect]:
+    """Delete the highest outdated pod, once all pods above it are available.
+
+    This is Kubernetes' rule while the gate MaxUnavailableStatefulSet is off, even for ``Parallel``.
+    """
+    for ordinal in range(plan.end - 1, plan.partition - 1, -1):
+        pod = by_ordinal.get(ordinal)
+        if pod is not None and pod.active and revision_of(pod) != plan.update:
+            return [deletion(plan, pod)]
+        if not plan.well(pod):
+            break
+    return []
