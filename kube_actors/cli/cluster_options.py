@@ -108,7 +108,7 @@ class ClusterOptions:
             allow_host_ports=options["allow_host_ports"],
             dns=options["dns"],
             check_references=options.get("check_references", False),
-            timings=Timings.quick() if options["quick"] else Timings(),
+            timings=self.timings(),
             raft=parse_assignments("--raft", options["raft"]) or None,
             protocol=protocol_of(options),
             local_images=options["local_images"],
@@ -120,6 +120,10 @@ class ClusterOptions:
         if not self.is_given("isolation"):
             remedy = "pass --isolation none to run pods without namespaces, or --runtime simulated"
             require_isolation(cluster.config, remedy)
+
+    def timings(self) -> Timings:
+        """Return the timings that ``--quick`` chooses."""
+        return Timings.quick() if self["quick"] else Timings()
 
     def controllers(self) -> list[str]:
         """Split the values of ``--controllers``. An empty one runs none, as in Kubernetes."""

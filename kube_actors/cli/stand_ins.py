@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any, Final
 
 import click
+from attrs import evolve
 
 from kube_actors.cli.cluster_options import ClusterOptions
 from kube_actors.cli.errors import as_usage_error
@@ -56,7 +57,10 @@ def _kind(options: ClusterOptions) -> Kind:
 async def _running_cluster(
     options: ClusterOptions, arguments: dict[str, Any]
 ) -> AsyncIterator[Cluster]:
-    async with options.cluster(**arguments) as cluster, options.reporting_images(cluster):
+    cluster = options.cluster(
+        timings=evolve(options.timings(), paced_controllers=True), **arguments
+    )
+    async with cluster, options.reporting_images(cluster):
         for line in filter(None, (describe_cluster(cluster), cluster.wiring.address_note)):
             echo(f"kube-actors: {line}", err=True)
         await wait_for_defaults(cluster)
