@@ -12,6 +12,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any, Final
 
+import attrs
 from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1
 
 from kube_actors._base.frozen import frozen
@@ -86,9 +87,9 @@ class ApiServerFlags:
 
     listen: str
     certificate: KeyPair
-    client_authority_pem: bytes | None
+    client_authority_pem: bytes | None = attrs.field(repr=False)
     etcd_servers: tuple[str, ...]
-    settings: Mapping[str, Any]
+    settings: Mapping[str, Any] = attrs.field(repr=False)
 
 
 class _Unread:

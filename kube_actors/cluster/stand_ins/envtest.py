@@ -39,7 +39,7 @@ _NOT_THE_API: Final = (
 class _Etcd:
     """A running stand-in for etcd. ``snapshot`` has what its last API server stored."""
 
-    snapshot: bytes | None = None
+    snapshot: bytes | None = attrs.field(default=None, repr=False)
     is_in_use: bool = False
 
 
