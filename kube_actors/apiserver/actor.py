@@ -13,6 +13,7 @@ import anyio
 
 from kube_actors.actor import Actor, Clock, Metrics
 from kube_actors.api import Kind, errors
+from kube_actors.apiserver.admission.webhooks import AdmissionWebhooks
 from kube_actors.apiserver.aggregation import ApiServices, Forwarder
 from kube_actors.apiserver.audit import AuditWriter
 from kube_actors.apiserver.auth import (
@@ -135,8 +136,9 @@ def build_server(actor: Actor, config: ApiServerConfig, store: Store | None) -> 
         clock=actor.clock,
         random=actor.random,
         uid=actor.uid,
-        authorizer=NodeAuthorizer(cache),
+        authorizer=NodeAuthorizer(cache, has_node_rules=config.authorizes_nodes),
         tokens=Tokens(config, signer, cache, tuple(map(id_tokens, config.token_issuers))),
+        admission_webhooks=AdmissionWebhooks.without(config.disabled_admission_plugins),
         metrics=metrics,
         requests=RequestCounts(metrics),
         api_services=ApiServices(cache),

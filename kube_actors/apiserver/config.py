@@ -119,7 +119,17 @@ class ApiServerConfig:
     compacts: bool = True
     read_timeout_s: float = attrs.field(default=5.0, validator=gt(0.0))
     bootstrap: bool = True
-    default_storage_class: bool = True
+    standalone: bool = False
+    """Leave to controllers and add-ons what is otherwise done in advance, as kube-apiserver does.
+
+    That is the default StorageClass, the rules of the aggregated ClusterRoles, and the assumption
+    that the ServiceAccount ``default`` exists.
+    """
+    authorizes_nodes: bool = True
+    """Whether the Node authorizer runs before RBAC."""
+    bootstrap_tokens: bool = True
+    api_audiences: tuple[str, ...] = ()
+    """The audiences of the tokens that the API accepts; by default those of a kind cluster."""
     node_of: Callable[[Address], str] | None = None
     audit: AuditConfig | None = None
     relocates: bool = False

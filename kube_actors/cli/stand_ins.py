@@ -72,7 +72,8 @@ def _reject_options_except(*names: str, reason: str) -> None:
     context = click.get_current_context()
     for option in context.command.params:
         if option.name and option.name not in (*_OF_EVERY_TOOL, *names) and is_given(option.name):
-            flags = "/".join((option.opts[-1], *option.secondary_opts))
+            name = next(each for each in option.opts if each.startswith("--"))
+            flags = "/".join((name, *option.secondary_opts))
             raise click.UsageError(
                 f"omit {flags}: it cannot be used with --as {context.params['tool']}, "
                 f"because {reason}"

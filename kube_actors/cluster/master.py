@@ -336,7 +336,10 @@ def _children(plan: MasterPlan, machine: Machine, load_balancer: ApiLoadBalancer
             ipv6_alone=":" in plan.api.service_cidr,
             lazy_leases=plan.api.lazy_leases,
         )
-        await run_controllers(actor, config, plan.controllers)
+        if plan.api.standalone and plan.controllers == ("-*",):
+            await serve_metrics(actor, Metrics({}))  # No controller manager holds its Lease.
+        else:
+            await run_controllers(actor, config, plan.controllers)
 
     return [
         *([] if plan.engine else [Child(f"store/{number}", store, restart=Restart.TRANSIENT)]),

@@ -66,7 +66,7 @@ def _account(admission: Admission, name: str, pod: Object) -> Object:
     entry = admission.cache.resource("", "serviceaccounts").get(admission.namespace, name)
     if entry is not None:
         return entry.decode()
-    if name == DEFAULT:
+    if name == DEFAULT and not admission.config.standalone:
         # A controller creates the default account; do not reject a pod that gets there first.
         return {}
     text = f'service account {admission.namespace}/{name}: serviceaccount "{name}" not found'

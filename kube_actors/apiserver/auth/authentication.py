@@ -26,7 +26,7 @@ _API_AUDIENCE = "https://kubernetes.default.svc"
 
 def audiences(config: ApiServerConfig) -> tuple[str, ...]:
     """Return the audiences whose tokens this API accepts."""
-    return (config.issuer, _API_AUDIENCE)
+    return config.api_audiences or (config.issuer, _API_AUDIENCE)
 
 
 @frozen
@@ -89,7 +89,9 @@ class Tokens:
 
     async def _owner(self, token: str, now_s: float) -> User | None:
         """Return the user of a static, bootstrap or OIDC token, or None."""
-        owner = self._static_owner(token) or bootstrap_user(token, self.cache, now_s)
+        owner = self._static_owner(token)
+        if owner is None and self.config.bootstrap_tokens:
+            owner = bootstrap_user(token, self.cache, now_s)
         for issuer in () if owner is not None else self.others:
             found = await issuer.owner_of(token, now_s)
             if found is not None:

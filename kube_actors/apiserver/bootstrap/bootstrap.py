@@ -135,7 +135,7 @@ def _missing(server: Server) -> Iterator[tuple[bytes, bytes]]:
     """Yield the key and value of every missing default object."""
     timestamp = server.clock.timestamp()
     there = _access_entries(server)
-    for template in policy_templates():
+    for template in policy_templates(aggregated=not server.config.standalone):
         if template.key not in there:
             yield template.key, template.value(server.uid(), timestamp)
     yield from missing_flow_control(server)
@@ -208,7 +208,7 @@ async def _complete_policy(server: Server) -> bool:
     """Reconcile the default roles and bindings; return whether another pass is needed."""
     gone = False
     there = _access_entries(server)
-    for template in policy_templates():
+    for template in policy_templates(aggregated=not server.config.standalone):
         entry = there.get(template.key)
         if entry is None or template.is_untouched(entry.value):
             continue

@@ -20,7 +20,7 @@ def initial_objects(config: ApiServerConfig) -> list[Object]:
     the objects that publish the cluster's CAs and the ``kubernetes`` Service are included.
     """
     found = [*_namespaces(), *_priority_classes()]
-    if config.default_storage_class:
+    if not config.standalone:
         found.append(_storage_class())
     found.append(_service_cidr(config))
     found += trust_objects(config)

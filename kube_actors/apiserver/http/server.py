@@ -132,13 +132,14 @@ async def serve(
     limits: Limits | None = None,
     drain: Drain | None = None,
     grace_s: float = 5.0,
+    http2: bool = True,
 ) -> None:
     """Serve ``app`` on every connection ``listener`` accepts, until cancelled or drained.
 
-    This sets the ALPN protocols on ``tls``.
+    This sets the ALPN protocols on ``tls``: with ``http2``, also HTTP/2 if its extra is installed.
     """
     draining = drain or Drain()
-    handle = connection_handler(app, tls=tls, limits=limits, drain=draining)
+    handle = connection_handler(app, tls=tls, limits=limits, drain=draining, http2=http2)
     async with anyio.create_task_group() as connections, anyio.create_task_group() as accepting:
         accepting.start_soon(tcp_listening.serve, listener, handle, connections, _trouble)
         await draining.wait_begun()
@@ -154,10 +155,11 @@ def connection_handler(
     tls: ssl.SSLContext | None = None,
     limits: Limits | None = None,
     drain: Drain | None = None,
+    http2: bool = True,
 ) -> Callable[[AnyByteStream], Coroutine[Any, Any, None]]:
     """Return the function with which ``serve`` serves and closes each accepted connection."""
     if tls is not None:
-        tls.set_alpn_protocols(["h2", "http/1.1"] if find_spec("h2") else ["http/1.1"])
+        tls.set_alpn_protocols(["h2", "http/1.1"] if http2 and find_spec("h2") else ["http/1.1"])
     chosen, draining = limits or Limits(), drain or Drain()
     streams = anyio.Semaphore(chosen.connections_max)
 

@@ -40,25 +40,23 @@ IGNORED: Final = (
     *("permit-address-sharing", "permit-port-sharing"),
     # How nodes and pods, which envtest lacks, would reach the server and be reached by it.
     *("advertise-address", "external-hostname", "endpoint-reconciler-type", "kubelet-*"),
-    # The signing key verifies the server's own tokens, and bootstrap tokens are always accepted.
-    *("service-account-key-file", "enable-bootstrap-token-auth"),
+    # The signing key verifies the server's own tokens.
+    "service-account-key-file",
 )
 """Patterns of the flags whose effect no client of an empty control plane can observe."""
 
 _FIXED: Final = {
-    "allow-privileged": ("true",),
-    "authorization-mode": ("RBAC", "Node,RBAC", "RBAC,Node"),
-    "enable-garbage-collector": ("true",),
-    "insecure-port": ("0",),
-    "service-account-lookup": ("true",),
-    "audit-log-format": ("json",),
+    "enable-garbage-collector": "true",
+    "insecure-port": "0",
+    "service-account-lookup": "true",
+    "audit-log-format": "json",
 }
-"""The flags that can only have the values that describe this API server."""
+"""The flags that can have only the value that describes this API server."""
 _ALWAYS_ENABLED: Final = frozenset(
     {
         *("CertificateApproval", "CertificateSigning", "ClusterTrustBundleAttest", "PodSecurity"),
-        *("MutatingAdmissionPolicy", "MutatingAdmissionWebhook", "ResourceQuota", "LimitRanger"),
-        *("ValidatingAdmissionPolicy", "ValidatingAdmissionWebhook", "NodeRestriction"),
+        *("MutatingAdmissionPolicy", "ResourceQuota", "LimitRanger"),
+        *("ValidatingAdmissionPolicy", "NodeRestriction"),
         *("NamespaceLifecycle", "PodTopologyLabels"),
     }
 )
@@ -67,7 +65,7 @@ _OFF_BY_DEFAULT: Final = frozenset(
         *("AlwaysDeny", "AlwaysPullImages", "DenyServiceExternalIPs", "EventRateLimit"),
         *("ExtendedResourceToleration", "ImagePolicyWebhook", "LimitPodHardAntiAffinityTopology"),
         *("NamespaceAutoProvision", "NamespaceExists", "OwnerReferencesPermissionEnforcement"),
-        *("PodNodeSelector", "PodTolerationRestriction", "AlwaysAdmit", "NodeRestriction"),
+        *("PodNodeSelector", "PodTolerationRestriction", "AlwaysAdmit"),
     }
 )
 """The admission plugins that kube-apiserver runs only on request, so disabling them is harmless."""
@@ -132,7 +130,7 @@ def read_apiserver_flags(arguments: Sequence[str], directory: Path) -> ApiServer
     host, port = flags.text("bind-address", "127.0.0.1"), flags.text("secure-port", "6443")
     if not port.isdecimal() or not 0 < int(port) < 65536:
         raise Refused(f"--secure-port takes a port from 1 to 65535, not {port!r}")
-    settings: dict[str, Any] = {"advertise_port": int(port), **_admission(flags)}
+    settings: dict[str, Any] = {"advertise_port": int(port), **_admission(flags), **_access(flags)}
     with _reading("client-ca-file"):
         authority = path.read_bytes() if (path := flags.path("client-ca-file")) else None
         if authority is not None:
@@ -174,6 +172,24 @@ def _admission(flags: _Unread) -> dict[str, Any]:
         if name not in OPTIONAL_PLUGINS | _OFF_BY_DEFAULT:
             raise Refused(f"--disable-admission-plugins: {name} cannot be disabled")
     return {"admission_plugins": tuple(enabled), "disabled_admission_plugins": frozenset(disabled)}
+
+
+def _access(flags: _Unread) -> dict[str, Any]:
+    """Read the flags whose absence has an effect too, because a suite can remove envtest's own."""
+    if not parse_bool("--allow-privileged", flags.text("allow-privileged", "false")):
+        raise Refused("only --allow-privileged=true is supported")
+    if {*(modes := flags.items("authorization-mode"))} - {"Node"} != {"RBAC"}:
+        raise Refused("only --authorization-mode=RBAC is supported, with or without Node")
+    issuers = flags.flags.pop("service-account-issuer", [])
+    if not issuers:
+        raise Refused("it needs --service-account-issuer")
+    bootstrap_tokens = flags.text("enable-bootstrap-token-auth", "false")
+    return {
+        "authorizes_nodes": "Node" in modes,
+        "issuer": issuers[0],
+        "api_audiences": tuple(flags.items("api-audiences") or issuers),
+        "bootstrap_tokens": parse_bool("--enable-bootstrap-token-auth", bootstrap_tokens),
+    }
 
 
 def _service_range(flags: _Unread) -> dict[str, Any]:
@@ -228,9 +244,6 @@ def _audit(flags: _Unread) -> dict[str, Any]:
 _SETTINGS: Final[dict[str, Callable[[_Unread], dict[str, Any]]]] = {
     "service-cluster-ip-range": _service_range,
     "service-node-port-range": _node_ports,
-    "service-account-issuer": lambda flags: {
-        "issuer": flags.flags.pop("service-account-issuer")[0]
-    },
     "service-account-signing-key-file": _signing_key,
     "token-auth-file": _static_tokens,
     "authentication-config": _token_issuers,
@@ -246,8 +259,7 @@ _SETTINGS: Final[dict[str, Callable[[_Unread], dict[str, Any]]]] = {
 
 def _check_rest(flags: Mapping[str, Sequence[str]]) -> None:
     for name, values in flags.items():
-        value = ",".join(values) if name == "authorization-mode" else values[-1]
-        if name in _FIXED and value not in _FIXED[name]:
-            raise Refused(f"--{name}={value} is not supported, only {_FIXED[name][0]}")
+        if name in _FIXED and values[-1] != _FIXED[name]:
+            raise Refused(f"only --{name}={_FIXED[name]} is supported")
         if name not in _FIXED and not any(fnmatchcase(name, pattern) for pattern in IGNORED):
             raise Refused(f"--{name} is not supported")

@@ -29,6 +29,11 @@ from kube_actors.cluster.stand_ins.server import Invocation, Program, Refused
 
 _HELP: Final = "A stand-in of kube_actors; see `kube-actors run --help`."
 """envtest passes some flags only if the help lists them, and the stand-ins need none of those."""
+_EVENT_TURNS: Final = 3
+"""The iterations of the event loop in which a committed write reaches the watches' sockets.
+
+With more, a cached read would miss a write less often than under envtest, and hide that race.
+"""
 _NOT_THE_API: Final = (
     "this etcd is a stand-in of kube_actors, and responds only to /health; the objects of its API "
     "server are not stored here"
@@ -123,7 +128,7 @@ class Envtest:
         etcd.is_in_use = True
         try:
             async with self._control_plane(flags, etcd.snapshot) as cluster:
-                async with _serving(cluster.app, flags.listen, tls):
+                async with _serving(_events_first(cluster.app), flags.listen, tls):
                     await invocation.stop_requested.wait()
                 etcd.snapshot = await cluster.snapshot()
         finally:
@@ -141,8 +146,7 @@ class Envtest:
             timings=Timings(paced_controllers=True),
             snapshot=snapshot,
         )
-        # On Kubernetes, the default StorageClass comes from an add-on.
-        settings = {**flags.settings, "default_storage_class": False, "unenforced": {}}
+        settings = {**flags.settings, "standalone": True, "unenforced": {}}
         cluster._plan = attrs.evolve(cluster._plan, api_settings=settings)
         return cluster
 
@@ -154,9 +158,29 @@ async def _serving(app: Any, address: str, tls: ssl.SSLContext | None) -> AsyncI
     except (OSError, ValueError) as error:
         raise Refused(getattr(error, "strerror", None) or f"cannot listen on {address}") from None
     async with listener, anyio.create_task_group() as tasks:
-        tasks.start_soon(partial(serve, app, listener, tls=tls))
+        # HTTP/1.1 is faster here, and a suite's races do not depend on an installed extra.
+        tasks.start_soon(partial(serve, app, listener, tls=tls, http2=False))
         yield
         tasks.cancel_scope.cancel()
+
+
+def _events_first(app: Any) -> Any:
+    """Wrap the API, so that the response to a write does not overtake the write's watch events.
+
+    kube-apiserver sends both at about the same time. Many suites read from a controller's cache
+    right after a write, and would nearly always fail if the response came first.
+    """
+
+    async def wrapped(scope: Any, receive: Any, send: Any) -> None:
+        async def send_later(message: Any) -> None:
+            if message["type"] == "http.response.start":
+                for _ in range(_EVENT_TURNS):
+                    await anyio.lowlevel.checkpoint()
+            await send(message)
+
+        await app(scope, receive, send if scope.get("method", "GET") == "GET" else send_later)
+
+    return wrapped
 
 
 async def _health(scope: Any, _: Any, send: Any) -> None:

@@ -106,6 +106,7 @@ def test_the_audit_flags_open_a_log(suite):
         ("--enable-admission-plugins=ServiceAccount", "ServiceAccount"),
         ("--disable-admission-plugins=PodSecurity", "PodSecurity"),
         ("--disable-admission-plugins=LimitRanger", "LimitRanger"),
+        ("--disable-admission-plugins=NodeRestriction", "NodeRestriction"),
         ("--feature-gates=NoSuchGate=true", "NoSuchGate"),
         ("--feature-gates=WatchList=false", "WatchList=false"),
         ("--feature-gates=HPAScaleToZero=true", "HPAScaleToZero=true"),
@@ -131,6 +132,13 @@ def test_the_audit_flags_open_a_log(suite):
 def test_any_other_flag_is_refused_by_name(suite, line, named):
     with pytest.raises(Refused, match=re.escape(named)):
         read(suite, line)
+
+
+@pytest.mark.parametrize("flag", ["--allow-privileged", "--authorization-mode"])
+def test_removing_a_flag_whose_default_is_not_implemented_is_refused(suite, flag):
+    kept = [each for each in suite.flags() if not each.startswith(flag)]
+    with pytest.raises(Refused, match=flag):
+        read_apiserver_flags(kept, suite.directory)
 
 
 @pytest.mark.system("kube-apiserver")

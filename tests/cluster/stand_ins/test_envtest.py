@@ -9,7 +9,9 @@ import anyio
 import httpx
 import pytest
 
+from kube_actors import Cluster
 from kube_actors.cluster.stand_ins import Envtest, serving
+from kube_actors.cluster.stand_ins.envtest import _events_first
 from tests.cluster.stand_ins.environment import Environment
 from tests.support.polling import NotYet, eventually
 from tests.support.programs import ETCD, find_program
@@ -55,6 +57,44 @@ async def names(client, path):
     return [item["metadata"]["name"] for item in (await client.get(path)).json()["items"]]
 
 
+async def access(client):
+    """Return which credentials and permissions a control plane accepts."""
+
+    async def review(group, resource, **spec):
+        response = await client.post(f"/apis/{group}.k8s.io/v1/{resource}", json={"spec": spec})
+        return response.json()["status"]
+
+    async def is_authenticated(token):
+        return (await review("authentication", "tokenreviews", token=token)).get("authenticated")
+
+    seen = {}
+    view = await client.get("/apis/rbac.authorization.k8s.io/v1/clusterroles/view")
+    seen["view has rules"] = bool(view.json().get("rules"))
+    node = {"user": "system:node:a", "groups": ["system:nodes"]}
+    wanted = {"verb": "list", "resource": "services"}
+    status = await review(
+        "authorization", "subjectaccessreviews", **node, resourceAttributes=wanted
+    )
+    seen["node"] = status["allowed"]
+    system = "/api/v1/namespaces/kube-system"
+    await create(client, f"{system}/serviceaccounts", "robot")
+    for name, audiences in (("own", []), ("of kind", ["https://kubernetes.default.svc"])):
+        request = {"spec": {"audiences": audiences}}
+        response = await client.post(f"{system}/serviceaccounts/robot/token", json=request)
+        seen[f"audience {name}"] = await is_authenticated(response.json()["status"]["token"])
+    data = {
+        "token-id": "abcdef",
+        "token-secret": "0" * 16,
+        "usage-bootstrap-authentication": "true",
+    }
+    secret = {"type": "bootstrap.kubernetes.io/token", "stringData": data}
+    await create(client, f"{system}/secrets", "bootstrap-token-abcdef", **secret)
+    seen["bootstrap token"] = await is_authenticated(f"abcdef.{'0' * 16}")
+    lease = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager"
+    seen["controller manager"] = (await client.get(lease)).is_success
+    return {name for name, is_true in seen.items() if is_true}
+
+
 async def admitted(client):
     """Return what a control plane makes of the objects that depend on admission and add-ons."""
 
@@ -64,8 +104,15 @@ async def admitted(client):
 
     await eventually(default_objects)
     seen = {}
-    for path in ("serviceaccounts", "namespaces/default/configmaps", "services", "nodes", "pods"):
+    for path in (
+        "namespaces/default/serviceaccounts",
+        "namespaces/default/configmaps",
+        "services",
+        "nodes",
+        "pods",
+    ):
         seen[path] = await names(client, f"/api/v1/{path}")
+    seen["access"] = await access(client)
     seen["classes"] = await names(client, "/apis/storage.k8s.io/v1/storageclasses")
     for name, spec in (("plain", {}), ("runner", {"serviceAccountName": "absent"})):
         pod = await create(client, f"{CORE}/pods", name, spec={"containers": CONTAINERS, **spec})
@@ -112,7 +159,76 @@ async def test_pods_get_no_token_and_claims_get_no_class(tmp_path):
     assert seen["runner"][0]["serviceAccountName"] == "absent"
     assert "storageClassName" not in seen["claim"][0]
     assert seen["beta versions"] == []
-    assert (seen["serviceaccounts"], seen["ingress class"]) == ([], "edge")
+    assert seen["access"] == {"audience own"}
+    assert (seen["namespaces/default/serviceaccounts"], seen["ingress class"]) == ([], "edge")
+
+
+async def test_flags_grant_the_access_that_envtest_withholds_by_default(tmp_path):
+    flags = ("--authorization-mode=Node", "--enable-bootstrap-token-auth")
+    flags += ("--api-audiences=https://kubernetes.default.svc",)
+    async with stand_ins(tmp_path) as served, served.environment().running(*flags) as client:
+        seen = await access(client)
+    assert seen == {"node", "bootstrap token", "audience own", "audience of kind"}
+
+
+async def test_with_its_plugin_a_pod_needs_the_default_service_account(tmp_path):
+    async with stand_ins(tmp_path) as served:
+        environment = served.environment()
+        kept = [flag for flag in environment.flags() if "ServiceAccount" not in flag]
+        environment.flags = lambda: kept
+        async with environment.running() as client:
+            pod = {"metadata": {"name": "web"}, "spec": {"containers": CONTAINERS}}
+            assert (await client.post(f"{CORE}/pods", json=pod)).status_code == 403
+
+
+@pytest.mark.parametrize("phase", ["Mutating", "Validating"])
+async def test_a_disabled_webhook_plugin_calls_no_webhook(tmp_path, phase):
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"]}
+    hook = {"name": "absent.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None"}
+    hook["clientConfig"] = {"service": {"namespace": "default", "name": "absent"}}
+    flag = f"--disable-admission-plugins={phase}AdmissionWebhook"
+    async with stand_ins(tmp_path) as served, served.environment().running(flag) as client:
+        for each, resource in (("mutating", "configmaps"), ("validating", "secrets")):
+            path = f"/apis/admissionregistration.k8s.io/v1/{each}webhookconfigurations"
+            hooks = [{**hook, "rules": [{**rule, "resources": [resource]}]}]
+            await create(client, path, "absent", webhooks=hooks)
+            await names(client, path)
+            response = await client.post(f"{CORE}/{resource}", json={"metadata": {"name": "a"}})
+            assert response.status_code == (201 if each == phase.lower() else 500)
+
+
+async def test_the_response_to_a_write_does_not_overtake_its_watch_event():
+    order, watching, finished = [], anyio.Event(), anyio.Event()
+
+    async def request(app, method, query, body, send):
+        token = f"Bearer {cluster.keys.admin_token}".encode()
+        scope = {"type": "http", "method": method, "path": CONFIG_MAPS, "query_string": query}
+        messages = [{"type": "http.request", "body": body}]
+
+        async def receive():
+            return messages.pop() if messages else await anyio.sleep_forever()
+
+        await app(scope | {"headers": [(b"authorization", token)]}, receive, send)
+
+    async def note_event(message):
+        watching.set()
+        if b"ADDED" in message.get("body", b""):
+            order.append("event")
+            finished.set()
+
+    async def note_response(message):
+        if message["type"] == "http.response.body":
+            order.append("response")
+
+    cluster = Cluster(1, 0, listen=None, dns=False, scheduler=False, controllers=["-*"])
+    async with cluster, anyio.create_task_group() as tasks:
+        app = _events_first(cluster.app)
+        tasks.start_soon(request, app, "GET", b"watch=1", b"", note_event)
+        await watching.wait()
+        await request(app, "POST", b"", b'{"metadata": {"name": "a"}}', note_response)
+        await finished.wait()
+        tasks.cancel_scope.cancel()
+    assert order == ["event", "response"]
 
 
 async def test_environments_that_run_together_share_neither_objects_nor_users(tmp_path):

@@ -1,6 +1,6 @@
 """The active admission webhooks, recompiled when a configuration changes, in name order."""
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import Any
 
 from attrs import field
@@ -64,8 +64,8 @@ class Webhook:
 class _Registered:
     """The compiled mutating or validating webhooks, kept in sync with the watch cache."""
 
-    def __init__(self, plural: str) -> None:
-        self._plural = plural
+    def __init__(self, plural: str, *, is_enabled: bool = True) -> None:
+        self._plural, self._is_enabled = plural, is_enabled
         self._version = -1
         self._compiled: dict[str, tuple[int, tuple[Webhook, ...]]] = {}
         self._all: tuple[Webhook, ...] = ()
@@ -73,7 +73,7 @@ class _Registered:
     def current(self, cache: WatchCache) -> tuple[Webhook, ...]:
         """Return the webhooks, ordered by the names of their configurations."""
         configurations = cache.resource(_GROUP, self._plural)
-        if configurations.version != self._version:
+        if configurations.version != self._version and self._is_enabled:
             known, self._compiled = self._compiled, {}
             for entry in configurations.entries():
                 found = known.get(entry.name)
@@ -96,3 +96,15 @@ class AdmissionWebhooks:
 
     mutating: _Registered = field(factory=lambda: _Registered("mutatingwebhookconfigurations"))
     validating: _Registered = field(factory=lambda: _Registered("validatingwebhookconfigurations"))
+
+    @classmethod
+    def without(cls, disabled_plugins: Container[str]) -> "AdmissionWebhooks":
+        """Return the webhooks of an apiserver that may have disabled either admission plugin."""
+        mutating, validating = (
+            _Registered(
+                f"{phase.lower()}webhookconfigurations",
+                is_enabled=f"{phase}AdmissionWebhook" not in disabled_plugins,
+            )
+            for phase in ("Mutating", "Validating")
+        )
+        return cls(mutating, validating)

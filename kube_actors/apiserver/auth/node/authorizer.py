@@ -11,9 +11,10 @@ from kube_actors.apiserver.request import User
 class NodeAuthorizer(Authorizer):
     """An authorizer that allows what either the node rules for kubelets or RBAC allow."""
 
-    def __init__(self, cache: WatchCache) -> None:
+    def __init__(self, cache: WatchCache, *, has_node_rules: bool = True) -> None:
         super().__init__(cache)
         self.nodes = NodeRules(cache)
+        self._has_node_rules = has_node_rules
 
     def allows(self, user: User, attributes: Attributes) -> bool:
         """Check whether the node rules or RBAC allow a request."""
@@ -47,7 +48,7 @@ class NodeAuthorizer(Authorizer):
         )
 
     def _refusal(self, user: User, attributes: Attributes) -> str | None:
-        node = user.node
+        node = user.node if self._has_node_rules else None
         if node is None:
             return ""
         if not node:

@@ -42,9 +42,16 @@ class Template:
 
 
 @cache
-def policy_templates() -> tuple[Template, ...]:
-    """Return the shared templates of all default roles and bindings; do not modify them."""
-    return tuple(template_of(obj) for obj in policy_objects())
+def policy_templates(*, aggregated: bool = True) -> tuple[Template, ...]:
+    """Return the shared templates of all default roles and bindings; do not modify them.
+
+    Unless ``aggregated`` is true, the ClusterRoles with an aggregation rule have no rules yet.
+    """
+    objects = policy_objects()
+    for obj in objects:
+        if "aggregationRule" in obj and not aggregated:
+            del obj["rules"]
+    return tuple(map(template_of, objects))
 
 
 def template_of(obj: Object, status: Callable[[Object, str], Object] | None = None) -> Template:
