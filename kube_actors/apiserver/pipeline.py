@@ -316,7 +316,7 @@ def _handler(target: Target, call: Call) -> Handler:
             raise errors.no_such_path()
         return found
     special = _MADE_UP.get((call.kind.group, call.kind.plural, target.verb))
-    if special is not None:
+    if special is not None and call.kind.definition is None:
         return special
     if target.verb == "patch" and media_type(call.request.content_type) == APPLY:
         return apply

@@ -328,6 +328,7 @@ def _children(plan: MasterPlan, machine: Machine, load_balancer: ApiLoadBalancer
             sign=sign if plan.authority.key_pem else None,
             sign_token=_token_signer(plan.api),
             election=timings.election,
+            elects=not plan.api.standalone,
             node_grace_s=timings.node_grace_s,
             node_monitor_s=timings.node_monitor_s,
             kinds=plan.api.kinds,
@@ -336,10 +337,7 @@ def _children(plan: MasterPlan, machine: Machine, load_balancer: ApiLoadBalancer
             ipv6_alone=":" in plan.api.service_cidr,
             lazy_leases=plan.api.lazy_leases,
         )
-        if plan.api.standalone and plan.controllers == ("-*",):
-            await serve_metrics(actor, Metrics({}))  # No controller manager holds its Lease.
-        else:
-            await run_controllers(actor, config, plan.controllers)
+        await run_controllers(actor, config, plan.controllers)
 
     return [
         *([] if plan.engine else [Child(f"store/{number}", store, restart=Restart.TRANSIENT)]),

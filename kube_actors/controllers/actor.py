@@ -53,7 +53,7 @@ async def run_controllers(
             metrics.before.clear()
             metrics.forget("workqueue_depth")
 
-    await elector.run(lead)
+    await (elector.run(lead) if config.elects else lead())
 
 
 async def _run_all(

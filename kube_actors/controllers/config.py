@@ -71,6 +71,7 @@ class ControllersConfig:
     key (None without one); ``sign_token`` signs tokens stored in Secrets. ``node_monitor_s`` is the
     resync period for unhealthy nodes. ``patience_s`` is the expectations timeout: the longest a key
     waits for the cache to show its writes. ``only`` names the controllers to run, empty for all.
+    Without ``elects``, the only master runs the controllers and holds no Lease.
     ``paced`` applies each controller's rate limit, and slows the garbage collector down.
     ``kinds`` are the built-in kinds that the API servers serve.
     """
@@ -91,6 +92,7 @@ class ControllersConfig:
     dual_stack: bool = False
     ipv6_alone: bool = False
     lazy_leases: LazyLeases | None = None
+    elects: bool = True
     paced: bool = False
     kinds: Kinds = BUILTIN
 

@@ -171,6 +171,21 @@ async def test_flags_grant_the_access_that_envtest_withholds_by_default(tmp_path
     assert seen == {"node", "bootstrap token", "audience own", "audience of kind"}
 
 
+async def test_a_suite_can_fake_the_metrics_api_with_a_definition_of_its_own(tmp_path):
+    name, path = "pods.metrics.k8s.io", "/apis/metrics.k8s.io/v1beta1/namespaces/default/pods"
+    metadata = {"name": name, "annotations": {"api-approved.kubernetes.io": "unapproved"}}
+    schema = {"openAPIV3Schema": {"type": "object"}}
+    spec = {"group": "metrics.k8s.io", "scope": "Namespaced"}
+    spec["names"] = {"plural": "pods", "kind": "PodMetrics"}
+    spec["versions"] = [{"name": "v1beta1", "served": True, "storage": True, "schema": schema}]
+    async with stand_ins(tmp_path) as served, served.environment().running() as client:
+        definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+        await create(client, definitions, name, metadata=metadata, spec=spec)
+        assert await eventually(lambda: names(client, path), KeyError, timeout_s=20) == []
+        await create(client, path, "web", apiVersion="metrics.k8s.io/v1beta1", kind="PodMetrics")
+        assert await names(client, path) == ["web"]
+
+
 async def test_with_its_plugin_a_pod_needs_the_default_service_account(tmp_path):
     async with stand_ins(tmp_path) as served:
         environment = served.environment()
