@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from kube_actors.node.images.archives import load
     from kube_actors.node.images.dockerfile import Stage, read_dockerfile
     from kube_actors.node.images.engine_check import check_engines
-    from kube_actors.node.images.engines import has_engine, wake_podman
+    from kube_actors.node.images.engines import copy_local, find_local, has_engine, wake_podman
     from kube_actors.node.images.entries import parse_images
     from kube_actors.node.images.errors import BadImage, is_disk_full
     from kube_actors.node.images.owners import owned_root
@@ -48,7 +48,12 @@ else:
             "kube_actors.node.images.archives": ["load"],
             "kube_actors.node.images.dockerfile": ["Stage", "read_dockerfile"],
             "kube_actors.node.images.engine_check": ["check_engines"],
-            "kube_actors.node.images.engines": ["has_engine", "wake_podman"],
+            "kube_actors.node.images.engines": [
+                "copy_local",
+                "find_local",
+                "has_engine",
+                "wake_podman",
+            ],
             "kube_actors.node.images.entries": ["parse_images"],
             "kube_actors.node.images.errors": ["BadImage", "is_disk_full"],
             "kube_actors.node.images.owners": ["owned_root"],
@@ -78,6 +83,8 @@ __all__ = [
     "StoredImage",
     "Transfer",
     "check_engines",
+    "copy_local",
+    "find_local",
     "has_engine",
     "is_disk_full",
     "load",

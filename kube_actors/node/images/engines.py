@@ -17,7 +17,7 @@ from kube_actors.node.images.platforms import ARCHITECTURE, rank
 from kube_actors.node.images.progress import Meter, Transfer, metering
 from kube_actors.node.images.resolution import LocalImage, Origin
 from kube_actors.node.images.spellings import spellings
-from kube_actors.node.images.store import ImageStore
+from kube_actors.node.images.store import LOADED, ImageStore
 from kube_actors.node.images.unpacking import sha256_digest
 from kube_actors.node.images.user_tools import ToolFailed, run_tool, tool_output
 
@@ -183,8 +183,13 @@ def _seconds(text: object) -> float:
     return 0.0
 
 
-def copy_local(store: ImageStore, name: str, image: LocalImage, meter: Meter) -> None:
-    """Store an engine's image under ``name``. Raises BadImage."""
+def copy_local(
+    store: ImageStore, name: str, image: LocalImage, meter: Meter, *, as_loaded: bool = False
+) -> None:
+    """Store an engine's image under ``name``. Raises BadImage.
+
+    With ``as_loaded``, the copy is independent of the engine, like an image from an archive.
+    """
     transfer = Transfer(name, "copy", image.engine)
     with metering(transfer, meter) as report, refusing(), store.spool() as archive:
         # Receiving the archive counts as the first half of the work, and unpacking as the second.
@@ -202,4 +207,4 @@ def copy_local(store: ImageStore, name: str, image: LocalImage, meter: Meter) ->
         size = archive.tell()
         archive.seek(0)
         origin = Origin("engine", is_private=True, engine_id=image.id)
-        load_tar(store, archive, name, origin, unpacked)
+        load_tar(store, archive, name, LOADED if as_loaded else origin, unpacked)

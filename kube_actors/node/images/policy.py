@@ -1,5 +1,7 @@
 """The policy that decides where a node gets real images."""
 
+from pathlib import Path
+
 from kube_actors._base.frozen import frozen
 
 IMAGE_RUNTIMES = ("oci", "runc", "crun")
@@ -17,9 +19,11 @@ class ImagePolicy:
             container has a command.
         doubts: The names in ``fetched`` for which Docker or Podman may have a newer image, each
             with the reason.
+        store: The directory of an image store that the nodes use in place of the machine's.
     """
 
     is_local: bool = False
     fetched: tuple[tuple[str, str], ...] = ()
     entries_win: bool = False
     doubts: tuple[tuple[str, str], ...] = ()
+    store: Path | None = None

@@ -2,7 +2,7 @@
 
 It sees only the clusters that it has created, and never writes to the user's kubeconfig. Each
 command, flag and field of a configuration is honoured, harmless and ignored, or refused by name.
-All clusters share the machine's image store, and end when the stand-in is no longer served.
+Each cluster has its own image store, and ends when the stand-in is no longer served.
 """
 
 from kube_actors.cluster.stand_ins.kind.commands import Kind

@@ -15,6 +15,7 @@ from kube_actors.api.manifest import dump_yaml
 from kube_actors.cluster.addresses import NoFreeBlock
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config import InvalidConfig, NodeSpec
+from kube_actors.cluster.directory import cluster_directory
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.cluster.stand_ins.kind.command_line import (
     COMMANDS,
@@ -31,7 +32,7 @@ from kube_actors.cluster.stand_ins.kind.contents import (
 from kube_actors.cluster.stand_ins.kind.images import load_archive, load_from_engine
 from kube_actors.cluster.stand_ins.kind.kubeconfigs import kubeconfig_of, kubeconfig_path, listed_in
 from kube_actors.cluster.stand_ins.server import Invocation, Program, Refused
-from kube_actors.node.images import ARCHITECTURE, IMAGE_RUNTIMES
+from kube_actors.node.images import ARCHITECTURE, IMAGE_RUNTIMES, ImagePolicy
 from kube_actors.serialization import (
     InputError,
     Malformed,
@@ -216,8 +217,10 @@ class Kind:
 
     async def _run_cluster(self, name: str, config: KindConfig, path: Path, entry: _Entry) -> None:
         try:
-            with entry.scope, entry.kubeconfigs:
-                async with self._start(config.arguments(name, self._nodes)) as cluster:
+            with entry.scope, entry.kubeconfigs, cluster_directory(None) as directory:
+                # Like a node of kind, a node has only the images that were loaded or pulled.
+                images = {"local_images": ImagePolicy(store=directory / "images")}
+                async with self._start(config.arguments(name, self._nodes) | images) as cluster:
                     await mark_control_plane(cluster, config)
                     await add_component_pods(cluster)
                     entry.cluster = cluster
@@ -246,7 +249,9 @@ class Kind:
                 await entry.stopped.wait()
 
     async def _load(self, call: _Call, *, is_archive: bool) -> None:
-        nodes = {node.name: node.runtime for node in self._cluster(call.name).config.nodes}
+        config = self._cluster(call.name).config
+        nodes, store = {node.name: node.runtime for node in config.nodes}, config.image_policy.store
+        assert store, "each cluster has its own image store"
         for name in filter(None, call.flags.get("nodes", "").split(",")):
             if name not in nodes:
                 raise Failed(f'unknown node: "{name}"; the nodes are {", ".join(nodes)}')
@@ -256,5 +261,6 @@ class Kind:
             if {*nodes.values()}.isdisjoint(IMAGE_RUNTIMES):
                 call.invocation.report(f"{operand} is not loaded: only --runtime oci runs images")
             else:
-                await (load_archive if is_archive else load_from_engine)(operand, call.invocation)
+                load = load_archive if is_archive else load_from_engine
+                await load(operand, store, call.invocation)
                 await call.log(f'Loaded "{operand}" on all nodes.')

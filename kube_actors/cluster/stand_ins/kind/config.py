@@ -31,7 +31,6 @@ class _Node:
 @frozen
 class _Networking:
     ip_family: IpFamily | None = None
-    # A cluster that other machines can reach would not use the images of the user's Docker.
     api_server_address: Literal["127.0.0.1"] = "127.0.0.1"
     api_server_port: int = 0
     # Services work alike in each of these modes.

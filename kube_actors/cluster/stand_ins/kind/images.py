@@ -1,10 +1,10 @@
-"""``kind load``: puts images into the image store, which all nodes share."""
+"""``kind load``: puts images into the image store of one cluster."""
 
-from contextlib import suppress
+from collections.abc import Iterable
+from functools import partial
+from pathlib import Path
 
-import anyio
 import attrs
-from anyio.abc import TaskStatus
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.cluster.stand_ins.kind.command_line import Failed
@@ -12,13 +12,12 @@ from kube_actors.cluster.stand_ins.server import Invocation
 from kube_actors.node import images
 
 
-async def load_archive(file: str, invocation: Invocation) -> None:
-    """Load an archive as ``kube-actors images load`` does. Raises Failed."""
-    store, path = images.ImageStore(), invocation.directory / file
+async def load_archive(file: str, directory: Path, invocation: Invocation) -> None:
+    """Load an archive into the store in ``directory``. Raises Failed and OSError."""
+    store, path = images.ImageStore(directory), invocation.directory / file
 
     def load() -> None:
-        for name in images.load(store, path):
-            images.Fetch(store, name.removeprefix("localhost/")).note_loaded()
+        _require_full_names(store, images.load(store, path))
 
     # Paths such as /dev/stdin and /dev/fd/63 would name the descriptors of this process.
     if path.is_relative_to("/dev/fd") or path.match("/dev/stdin") or not path.is_file():
@@ -29,34 +28,28 @@ async def load_archive(file: str, invocation: Invocation) -> None:
         raise Failed(f"{file}: {error}") from None
 
 
-async def load_from_engine(name: str, invocation: Invocation) -> None:
-    """Copy an image from Docker or Podman. Raises Failed."""
-    store = images.ImageStore()
-    fetch = images.Fetch(store, name)
+async def load_from_engine(name: str, directory: Path, invocation: Invocation) -> None:
+    """Copy an image from Docker or Podman into the store in ``directory``. Raises Failed."""
+    store, problems = images.ImageStore(directory), list[str]()
+    find = partial(images.find_local, name, problems.append)
+    if not (image := await run_in_thread(find, abandon_on_cancel=True)):
+        problem = f'image: "{name}" not present locally: build or pull it first'
+        raise Failed("; ".join((problem, *problems)))
+    if problems:
+        invocation.report(f"warning: the image {name} may be outdated: {'; '.join(problems)}")
+
+    def copy() -> None:
+        images.copy_local(store, name, image, lambda done, total: None, as_loaded=True)
+        _require_full_names(store, [name])
+
     try:
-        origin = await run_in_thread(fetch.without_registry, abandon_on_cancel=True)
-        # An outdated copy would let the suite test an earlier build.
-        if not origin or (fetch.doubt and origin == "from the image store"):
-            problem = f'image: "{name}" not present locally: build or pull it first'
-            raise Failed("; ".join((problem, *fetch.problems)))
-        if fetch.doubt:
-            invocation.report(f"warning: the image {name} may be outdated: {fetch.doubt}")
-        await invocation.background.start(_keep_copy, store, name)
+        await run_in_thread(copy, abandon_on_cancel=True)
     except images.BadImage as error:
         raise Failed(f"{name}: {error}") from None
 
 
-async def _keep_copy(
-    store: "images.ImageStore", name: str, *, task_status: TaskStatus[None]
-) -> None:
-    """Until cancelled, keep a copy even if its engine loses the image, as after ``docker rmi``."""
-    if not (copy := store.lookup(name)) or copy.origin.source != "engine":
-        return task_status.started()
-    store.amend(copy, attrs.evolve(copy.origin, source="load"))
-    task_status.started()
-    try:
-        await anyio.sleep_forever()
-    finally:
-        with suppress(images.BadImage):
-            if (kept := store.lookup(name)) and kept.image_id == copy.image_id:
-                store.amend(kept, copy.origin)
+def _require_full_names(store: "images.ImageStore", names: Iterable[str]) -> None:
+    """Keep a loaded ``localhost/app`` from standing for ``app``, as it does not with kind."""
+    for name in names:
+        if name.startswith("localhost/") and (entry := store.lookup(name)):
+            store.amend(entry, attrs.evolve(entry.origin, source="engine"))

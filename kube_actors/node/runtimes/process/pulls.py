@@ -41,7 +41,8 @@ class Pulls:
     """
 
     def __init__(self, catalogue: Catalogue, policy: ImagePolicy, *, by_default: bool) -> None:
-        self._catalogue, self._store, self._by_default = catalogue, ImageStore(), by_default
+        self._catalogue, self._by_default = catalogue, by_default
+        self._store = ImageStore(policy.store)
         self._policy, self._fetched = policy, dict(policy.fetched)
         self._waiting: deque[tuple[ProcessPod, str, Sequence[str] | None]] = deque()
         """Each pod, image and logins. Without logins, only the local engines are asked."""

@@ -11,7 +11,7 @@ import pytest
 
 from kube_actors.cluster import Cluster, NodeSpec
 from kube_actors.cluster.stand_ins import Kind, serving
-from kube_actors.node.images import ImageStore
+from kube_actors.node.images import ImageStore, load
 from kube_actors.serialization import parse_document, read_document
 from tests.docker.engine import docker_engine
 from tests.node.real.archives import busybox, layout, saved
@@ -179,31 +179,46 @@ def test_run_warns_if_the_command_created_no_cluster():
 
 
 @pytest.mark.system("dockerd", "runc", "busybox", "kubectl")
-def test_loaded_images_run_without_a_pull_even_after_docker_has_lost_them(tmp_path):
+def test_a_cluster_runs_only_the_images_that_were_loaded_into_it(tmp_path):
     if os.geteuid():
         pytest.skip("only root can start dockerd")
     (tmp_path / "root.tar").write_bytes(busybox())
-    saved(tmp_path / "saved.tar", layout("docker.io/library/archive:1", busybox()))
+    for file, name in (("app", "docker.io/library/app:1"), ("podman", "localhost/short:1")):
+        saved(tmp_path / f"{file}.tar", layout(name, busybox()))
+    load(store := ImageStore(tmp_path / "store"), tmp_path / "app.tar", "stored:1")
+    names = store.names()
     script = f"""
+        build() {{ docker import -c "ENV BUILD=$2" root.tar $1 >&2; }}
+        start() {{
+          {KUBECTL} run $1 --image $2 --image-pull-policy $3 --restart Never \\
+            -- /bin/sh -c 'echo ${{BUILD:-archive}}' >&2
+          {KUBECTL} wait pod/$1 --for "jsonpath=$4" --timeout 1m >&2
+        }}
+        runs() {{ start $1 $2 Never '{{.status.phase}}=Succeeded'; {KUBECTL} logs $1; }}
+        fails() {{ start $1 $2 $3 "{{.status.containerStatuses[0].state.waiting.reason}}=$4"; }}
+        kind create cluster --name other
         kind create cluster
-        kind load docker-image absent:1 && exit 1
-        kind load docker-image engine:1
-        kind load image-archive saved.tar
-        docker rmi engine:1 >&2
-        for name in engine archive; do
-          {KUBECTL} run $name --image $name:1 --image-pull-policy Never --restart Never \\
-            -- /bin/echo from $name >&2
-          {KUBECTL} wait pod/$name --for jsonpath={{.status.phase}}=Succeeded --timeout 1m >&2
-          {KUBECTL} logs $name
-        done
+        kind load docker-image stored:1 && exit 1
+        kind load image-archive app.tar podman.tar
+        runs archive app:1
+        build app:1 first
+        kind load docker-image app:1
+        build app:1 second
+        kind load docker-image app:1 --name other
+        docker tag app:1 forgotten:1
+        docker tag app:1 127.0.0.1:1/app:1
+        kind load docker-image 127.0.0.1:1/app:1
+        runs rebuilt app:1
+        docker rmi app:1 >&2
+        runs removed app:1
+        for name in forgotten stored short; do fails $name $name:1 Never ErrImageNeverPull; done
+        fails always 127.0.0.1:1/app:1 Always ErrImagePull
     """
     with docker_engine() as engine, engine.entering_network():
-        # If Podman did not answer, a copy would be kept for that reason alone.
         (podman := engine.directory / "bin/podman").write_text(NO_IMAGES)
         podman.chmod(0o755)
-        engine.docker("import", tmp_path / "root.tar", "engine:1")
-        env = os.environ | engine.env | {"KUBE_ACTORS_IMAGES": str(tmp_path / "store")}
+        env = os.environ | engine.env | {"KUBE_ACTORS_IMAGES": str(store.directory)}
         done = run_as_kind("--runtime=oci", "--", "sh", "-ec", script, cwd=tmp_path, env=env)
-    assert done.stdout == "from engine\nfrom archive\n", done.stderr
-    assert '"absent:1" not present locally' in done.stderr
-    assert ImageStore(tmp_path / "store").lookup("engine:1").origin.source == "engine"
+    assert (done.stdout, done.returncode) == ("archive\nfirst\nfirst\n", 0), done.stderr
+    assert '"stored:1" not present locally' in done.stderr
+    assert store.names() == names
