@@ -199,6 +199,7 @@ RAW_WRITERS = {
     "cluster/assembly.py": {"remove_tree"},
     "cluster/kind_replacement/environment.py": {"write_private"},
     "cluster/stand_ins/envtest.py": {"symlink_to", "unlink"},
+    "cluster/stand_ins/relay.py": {"open"},
     "cluster/stand_ins/server.py": {"write_bytes"},
     "kubeconfig/credentials.py": {"write_private"},
     "campaign/charts/dependencies.py": {"copyfile", "copytree", "unlink", "write_bytes"},

@@ -117,9 +117,12 @@ class _Run:
                     self._forward(number)
 
     async def _run_with_stand_ins(self, tool: "Tool", kubeconfig: Path) -> None:
+        from kube_actors.cli.stand_ins import kubeconfig_warnings
         from kube_actors.cluster.stand_ins import serving
 
         async with serving(tool, kubeconfig, _say) as environment:
+            for warning in kubeconfig_warnings():
+                _say(warning)
             await self._execute(environment, None)
         for note in tool.closing_notes():
             _say(note)

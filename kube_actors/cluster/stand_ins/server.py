@@ -1,5 +1,6 @@
 """Writes the scripts of stand-ins, and runs a function of this process when one is started."""
 
+import errno
 import json
 import os
 import shlex
@@ -16,6 +17,7 @@ from anyio.abc import ByteStream, SocketListener, TaskGroup
 from anyio.streams.buffered import BufferedByteReceiveStream
 
 from kube_actors.cluster.config import InvalidConfig
+from kube_actors.cluster.directory import cluster_directory
 from kube_actors.cluster.kind_replacement import (
     OWN_KUBECONFIG,
     client_environment,
@@ -51,23 +53,34 @@ class Invocation:
         directory: Path,
         environment: Mapping[str, str],
         background: TaskGroup,
-        report: Callable[[str], None],
+        report: Callable[[str], object],
     ) -> None:
         self.arguments, self.directory, self.environment = arguments, directory, environment
         self.background, self.report = background, report
         self.stop_requested = anyio.Event()
         self._stream = stream
-        self._input, self._input_arrived = "", anyio.Event()
+        self._answer: str | int = errno.EINTR
+        self._answered = anyio.Event()
 
     async def print(self, text: str, *, err: bool = False) -> None:
         """Write text and a newline to the process's standard output or standard error."""
         await self._send("stderr" if err else "stdout", f"{text}\n")
 
-    async def read_input(self) -> bytes:
-        """Return all of the process's standard input; nothing if a stop is requested first."""
-        await self._send("read", None)
-        await self._input_arrived.wait()
-        return os.fsencode(self._input)
+    @asynccontextmanager
+    async def reading(self, name: str) -> AsyncIterator[Path]:
+        """Yield a regular file with the content that the process finds at the path ``name``.
+
+        That may be a pipe, or "-" for standard input. Raises OSError, also after a stop request.
+        """
+        with cluster_directory(None) as scratch:
+            if not self.stop_requested.is_set():
+                self._answered = anyio.Event()
+                source = name if name == "-" else str(self.directory / name)
+                await self._send("share", [source, str(scratch / "input")])
+                await self._answered.wait()
+            if isinstance(self._answer, int):
+                raise OSError(self._answer, os.strerror(self._answer), name)
+            yield Path(self._answer)
 
     async def _send(self, instruction: str, value: object) -> None:
         with suppress(*_DISCONNECTED):
@@ -76,9 +89,10 @@ class Invocation:
     async def _listen(self, messages: BufferedByteReceiveStream) -> None:
         with suppress(*_DISCONNECTED):
             while True:
-                self._input = await _receive(messages)
-                self._input_arrived.set()
-        self._input_arrived.set()
+                self._answer = await _receive(messages)
+                self._answered.set()
+        self._answer = errno.EINTR
+        self._answered.set()
         self.stop_requested.set()
 
 
@@ -127,10 +141,11 @@ async def serving(
         _write_script(scripts / name, address)
     reported = set[str]()
 
-    def report_once(text: str) -> None:
-        if text not in reported:
+    def report_once(text: str) -> bool:
+        if is_new := text not in reported:
             reported.add(text)
             report(text)
+        return is_new
 
     async with await _listen(address) as listener, anyio.create_task_group() as tasks:
         tasks.start_soon(listener.serve, partial(_serve, tool, tasks, report_once))
@@ -170,12 +185,12 @@ async def _receive(messages: BufferedByteReceiveStream) -> Any:
 
 
 async def _serve(
-    tool: Tool, background: TaskGroup, report: Callable[[str], None], stream: ByteStream
+    tool: Tool, background: TaskGroup, report: Callable[[str], bool], stream: ByteStream
 ) -> None:
     async with stream, anyio.create_task_group() as tasks:
         messages = BufferedByteReceiveStream(stream)
         try:
-            name, arguments, directory, environment = await _receive(messages)
+            name, arguments, directory, environment, stderr = await _receive(messages)
         except _DISCONNECTED:
             return
         invocation = Invocation(stream, arguments, Path(directory), environment, background, report)
@@ -184,7 +199,8 @@ async def _serve(
             code = await tool.programs[name](invocation)
         except Refused as refusal:
             code, text = 1, f"the stand-in for {name} refuses to run: {refusal}"
-            report(text)
-            await invocation.print(text, err=True)
+            # The report goes to the standard error of this process, which may be the same file.
+            if not (report(text) and stderr == relay.identify_stderr()):
+                await invocation.print(text, err=True)
         await invocation._send("exit", code)
         tasks.cancel_scope.cancel()

@@ -13,6 +13,7 @@ COMMANDS: Final = {
     "delete cluster": ("", "name kubeconfig"),
     "delete clusters": ("[NAME...]", "all kubeconfig"),
     "get clusters": ("", ""),
+    "get nodes": ("", "name"),
     "get kubeconfig": ("", "name"),
     "export kubeconfig": ("", "name kubeconfig"),
     "export logs": ("[DIRECTORY]", "name"),

@@ -31,19 +31,13 @@ from kube_actors.cluster.stand_ins.kind.contents import (
 )
 from kube_actors.cluster.stand_ins.kind.images import load_archive, load_from_engine
 from kube_actors.cluster.stand_ins.kind.kubeconfigs import kubeconfig_of, kubeconfig_path, listed_in
+from kube_actors.cluster.stand_ins.kind.makefiles import make_variables
 from kube_actors.cluster.stand_ins.server import Invocation, Program, Refused
 from kube_actors.node.images import ARCHITECTURE, IMAGE_RUNTIMES, ImagePolicy
-from kube_actors.serialization import (
-    InputError,
-    Malformed,
-    parse_document,
-    parse_duration,
-    read_document,
-)
+from kube_actors.serialization import InputError, Malformed, parse_document, parse_duration
 
 _VERSION: Final = "0.33.0"
 """The release of kind whose command line is imitated."""
-_YEAR_S: Final = 365 * 24 * 3600
 _START_ERRORS: Final = (Failed, InvalidConfig, NoFreeBlock, NotReady, OSError, StatusError)
 
 StartCluster = Callable[[dict[str, Any]], AbstractAsyncContextManager[Cluster]]
@@ -76,16 +70,14 @@ class _Call:
         return kubeconfig_path(self.flags.get("kubeconfig", ""), self.invocation)
 
     async def config(self) -> KindConfig:
+        if not (file := self.flags.get("config")):
+            return DEFAULT_CONFIG
         try:
-            if (file := self.flags.get("config")) in ("-", "/dev/stdin"):
-                return read_config(parse_document(await self.invocation.read_input(), "<stdin>"))
-            if file and file.startswith("/dev/fd/"):  # It would be a descriptor of this process.
-                raise Refused(f"--config cannot read {file}: pipe the file into --config -")
-            if file:
-                return read_config(read_document(self.invocation.directory / file))
+            async with self.invocation.reading(file) as path:
+                text = path.read_bytes()
+            return read_config(parse_document(text, "<stdin>" if file == "-" else file))
         except InputError as error:
             raise Refused(f"--config: {error}") from None
-        return DEFAULT_CONFIG
 
 
 class Kind:
@@ -103,15 +95,11 @@ class Kind:
 
     def environment(self, scripts: Path) -> dict[str, str | None]:
         """Return the variables that lead a command to the ``kind`` in ``scripts``."""
-        script = scripts / "kind"
-        # With a rule `$(KIND): bin`, make would install the real kind over an older script.
-        future_s = script.stat().st_mtime + _YEAR_S
-        os.utime(script, (future_s, future_s))
-        return {
-            "PATH": f"{scripts}{os.pathsep}{os.environ.get('PATH', os.defpath)}",
-            # It overrides a Makefile's `KIND ?= bin/kind`. Makefiles do not quote it.
-            "KIND": "kind" if " " in str(scripts) else str(script),
-        }
+        # An install rule that does run must fail, and not put the real kind in this place.
+        for path in (scripts / "kind", scripts):
+            path.chmod(0o500)
+        search_path = f"{scripts}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
+        return {"PATH": search_path, **make_variables(scripts / "kind")}
 
     def closing_notes(self) -> list[str]:
         """Return a warning if the command never asked the stand-in for a cluster."""
@@ -148,6 +136,10 @@ class Kind:
                 if not self._entries:
                     await call.log("No kind clusters found.")
                 return "\n".join(sorted(self._entries))
+            case "get nodes":
+                if call.name in self._entries:
+                    return "\n".join(node.name for node in self._cluster(call.name).config.nodes)
+                await call.log(f'No kind nodes found for cluster "{call.name}".')
             case "get kubeconfig":
                 return dump_yaml(kubeconfig_of(self._cluster(call.name), call.name)).rstrip()
             case "export kubeconfig":

@@ -18,6 +18,8 @@ _UNSUPPORTED: Final = {
     "nodes": ("extraMounts", "extraPortMappings", *_OF_KUBEADM),
 }
 """The fields that are refused unless they are empty or false, by the section that has them."""
+_DEFAULTED: Final = ("role", "ipFamily", "apiServerAddress", "kubeProxyMode")
+"""The fields in which kind reads an empty string as the default."""
 _CONVERTER: Final = StrictConverter(camel=True)
 
 
@@ -114,6 +116,6 @@ def _supported(data: object, section: str, path: str) -> object:
         if key in _UNSUPPORTED[section]:
             if value:
                 raise Malformed(where, "this field is not supported: remove it, or use kind itself")
-        elif value is not None:
+        elif value is not None and not (value == "" and key in _DEFAULTED):
             kept[key] = _supported(value, key, where) if key in _UNSUPPORTED else value
     return kept

@@ -14,16 +14,15 @@ from kube_actors.node import images
 
 async def load_archive(file: str, directory: Path, invocation: Invocation) -> None:
     """Load an archive into the store in ``directory``. Raises Failed and OSError."""
-    store, path = images.ImageStore(directory), invocation.directory / file
+    store = images.ImageStore(directory)
 
-    def load() -> None:
+    def load(path: Path) -> None:
         _require_full_names(store, images.load(store, path))
 
-    # Paths such as /dev/stdin and /dev/fd/63 would name the descriptors of this process.
-    if path.is_relative_to("/dev/fd") or path.match("/dev/stdin") or not path.is_file():
-        raise Failed(f"{file} is not a regular file: write it with `docker save --output`")
     try:
-        await run_in_thread(load, abandon_on_cancel=True)
+        # For kind, "-" is the name of a file here.
+        async with invocation.reading("./-" if file == "-" else file) as path:
+            await run_in_thread(partial(load, path), abandon_on_cancel=True)
     except images.BadImage as error:
         raise Failed(f"{file}: {error}") from None
 

@@ -36,7 +36,8 @@ def kubeconfig_path(flag: str, invocation: Invocation) -> Path:
     if os.path.realpath(path) in map(os.path.realpath, own):
         raise Refused(
             f"{path} is your own kubeconfig, which it never changes: keep the $KUBECONFIG that "
-            "`kube-actors run` sets, or pass another file with --kubeconfig"
+            "`kube-actors run` sets (with tox, add KUBECONFIG to pass_env), or pass another file "
+            "with --kubeconfig"
         )
     check_kubeconfig(path)
     return path

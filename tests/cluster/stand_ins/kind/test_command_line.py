@@ -26,7 +26,7 @@ def test_flags_are_read_in_any_position_and_spelling(text, command, operands, fl
     ("text", "named"),
     [
         ("build node-image", "`kind build node-image` is not supported"),
-        ("get nodes", "`kind get nodes` is not supported"),
+        ("get nodes --all-clusters", "does not support --all-clusters"),
         ("get kubeconfig --internal", "does not support --internal"),
         ("create cluster --name", "--name needs a value"),
         ("delete cluster mine", "does not take the argument 'mine'"),

@@ -90,6 +90,8 @@ async def test_a_configured_cluster_has_the_nodes_and_pods_that_suites_expect(tm
     async with suite_in(tmp_path) as suite:
         await suite.kind("create cluster --config - --image node:v1", stdin=config.encode())
         (cluster,) = suite.clusters
+        assert await suite.kind("get nodes --name e2e") == "e2e-control-plane\ne2e-worker\n"
+        assert await suite.kind("get nodes") == ""
         first, worker = await cluster.client.items("nodes")
         assert CONTROL_PLANE in first["metadata"]["labels"].keys() - worker["metadata"]["labels"]
         assert first["spec"]["taints"] == [{"key": CONTROL_PLANE, "effect": "NoSchedule"}]
@@ -146,12 +148,60 @@ async def test_the_kubeconfig_of_the_user_is_never_written(tmp_path, monkeypatch
         for flags in ("", "--kubeconfig mine", "--kubeconfig .kube/config"):
             refusal = await suite.kind(f"create cluster {flags}", 1, KUBECONFIG="")
             assert "is your own kubeconfig" in refusal
+            assert "pass_env" in refusal
     assert not {"mine", ".kube"} & {*os.listdir(tmp_path)}
 
 
-async def test_the_script_is_newer_than_a_directory_that_make_creates_later(tmp_path):
+async def test_a_configuration_is_read_from_a_pipe_that_only_the_process_can_open(tmp_path):
+    (tmp_path / "kind.yaml").write_text(f"{HEADER}name: piped")
     async with suite_in(tmp_path) as suite:
-        await suite.kind('version && mkdir tools && [ "$KIND" -nt tools ]')
+        await suite.kind("version; cat kind.yaml | kind create cluster --config /dev/fd/7 7<&0")
+        assert await suite.kind("get clusters") == "piped\n"
+        assert "No such file" in await suite.kind("create cluster --config absent", 1)
+
+
+@pytest.mark.linux("/dev/full")
+async def test_output_that_cannot_be_written_is_reported_as_such(tmp_path):
+    async with suite_in(tmp_path) as suite:
+        error = await suite.kind("version > /dev/full", 1)
+    assert error == "kind: cannot write to stdout: No space left on device\n"
+
+
+@pytest.mark.system("make")
+@pytest.mark.parametrize(
+    ("default", "program", "installed"),
+    [
+        ("kind", "$(KIND)", "unused"),
+        ("$(CURDIR)/tools/kind", "$(KIND)", "$(KIND)"),
+        ("$(CURDIR)/tools/kind", "$(KIND)", "$(KIND)-v1"),
+        ("kind", "$(CURDIR)/tools/$(KIND)", "$(CURDIR)/tools/$(KIND)"),
+    ],
+)
+async def test_make_runs_the_stand_in_and_not_the_rule_that_installs_kind(
+    tmp_path, monkeypatch, default, program, installed
+):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "Makefile").write_text(
+        f"KIND ?= {default}\ntest: {installed} tools; {program} version\n"
+        f"{installed}: tools; {'true' if installed == 'unused' else 'false'}\ntools: ; mkdir $@\n"
+    )
+    async with suite_in(tmp_path) as suite:
+        assert "kube-actors" in await suite.kind("version -q && make -s")
+
+
+@pytest.mark.system("make")
+async def test_a_target_that_depends_on_kind_is_made_once(tmp_path):
+    (tmp_path / "Makefile").write_text("stamp: $(KIND); echo made >> $@\n")
+    async with suite_in(tmp_path) as suite:
+        await suite.kind("version && make && make")
+    assert (tmp_path / "stamp").read_text() == "made\n"
+
+
+async def test_a_path_that_needs_quotes_is_not_given_to_makefiles(tmp_path):
+    (directory := tmp_path / "a b").mkdir()
+    async with suite_in(directory) as suite:
+        assert "KIND" not in suite.variables
+        await suite.kind("version")
 
 
 def run_as_kind(*arguments, **options):
@@ -178,6 +228,24 @@ def test_run_warns_if_the_command_created_no_cluster():
     assert "created no cluster" in done.stderr
 
 
+@pytest.mark.system
+@pytest.mark.parametrize("redirection", ["", "2>/dev/null"])
+def test_run_shows_a_refusal_once(redirection):
+    done = run_as_kind("--runtime=simulated", "--", "sh", "-c", f"kind build {redirection}")
+    assert done.stderr.count("refuses to run") == 1
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("context", ["production", ""])
+def test_run_warns_first_if_the_default_kubeconfig_leads_to_a_cluster(tmp_path, context):
+    (tmp_path / ".kube").mkdir()
+    (tmp_path / ".kube/config").write_text(f"current-context: '{context}'")
+    env = os.environ | {"HOME": str(tmp_path)}
+    done = run_as_kind("--runtime=simulated", "--", "sh", "-c", "echo STARTED >&2", env=env)
+    before, _ = done.stderr.split("STARTED")
+    assert (f"{tmp_path}/.kube/config" in before) == bool(context)
+
+
 @pytest.mark.system("dockerd", "runc", "busybox", "kubectl")
 def test_a_cluster_runs_only_the_images_that_were_loaded_into_it(tmp_path):
     if os.geteuid():
@@ -199,7 +267,7 @@ def test_a_cluster_runs_only_the_images_that_were_loaded_into_it(tmp_path):
         kind create cluster --name other
         kind create cluster
         kind load docker-image stored:1 && exit 1
-        kind load image-archive app.tar podman.tar
+        cat app.tar | kind load image-archive /dev/stdin podman.tar
         runs archive app:1
         build app:1 first
         kind load docker-image app:1

@@ -28,6 +28,10 @@ def test_a_file_with_only_harmless_fields_keeps_the_defaults():
     assert planned.keys() == {"nodes", "listen"}
 
 
+def test_an_empty_string_selects_the_default():
+    assert arguments('networking: {ipFamily: "", kubeProxyMode: ""}') == arguments("")
+
+
 def test_the_port_and_the_ip_family_are_honoured():
     planned = arguments("networking: {apiServerPort: 24443, ipFamily: dual}")
     assert (planned["listen"], planned["ip_family"]) == ("127.0.0.1:24443", "dual")
