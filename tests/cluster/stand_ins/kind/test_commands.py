@@ -11,7 +11,7 @@ import pytest
 
 from kube_actors.cluster import Cluster, NodeSpec
 from kube_actors.cluster.stand_ins import Kind, serving
-from kube_actors.node.images import ImageStore
+from kube_actors.node.images import ImageStore, load
 from kube_actors.serialization import parse_document, read_document
 from tests.docker.engine import docker_engine
 from tests.node.real.archives import busybox, layout, saved
@@ -90,6 +90,8 @@ async def test_a_configured_cluster_has_the_nodes_and_pods_that_suites_expect(tm
     async with suite_in(tmp_path) as suite:
         await suite.kind("create cluster --config - --image node:v1", stdin=config.encode())
         (cluster,) = suite.clusters
+        assert await suite.kind("get nodes --name e2e") == "e2e-control-plane\ne2e-worker\n"
+        assert await suite.kind("get nodes") == ""
         first, worker = await cluster.client.items("nodes")
         assert CONTROL_PLANE in first["metadata"]["labels"].keys() - worker["metadata"]["labels"]
         assert first["spec"]["taints"] == [{"key": CONTROL_PLANE, "effect": "NoSchedule"}]
@@ -146,12 +148,60 @@ async def test_the_kubeconfig_of_the_user_is_never_written(tmp_path, monkeypatch
         for flags in ("", "--kubeconfig mine", "--kubeconfig .kube/config"):
             refusal = await suite.kind(f"create cluster {flags}", 1, KUBECONFIG="")
             assert "is your own kubeconfig" in refusal
+            assert "pass_env" in refusal
     assert not {"mine", ".kube"} & {*os.listdir(tmp_path)}
 
 
-async def test_the_script_is_newer_than_a_directory_that_make_creates_later(tmp_path):
+async def test_a_configuration_is_read_from_a_pipe_that_only_the_process_can_open(tmp_path):
+    (tmp_path / "kind.yaml").write_text(f"{HEADER}name: piped")
     async with suite_in(tmp_path) as suite:
-        await suite.kind('version && mkdir tools && [ "$KIND" -nt tools ]')
+        await suite.kind("version; cat kind.yaml | kind create cluster --config /dev/fd/7 7<&0")
+        assert await suite.kind("get clusters") == "piped\n"
+        assert "No such file" in await suite.kind("create cluster --config absent", 1)
+
+
+@pytest.mark.linux("/dev/full")
+async def test_output_that_cannot_be_written_is_reported_as_such(tmp_path):
+    async with suite_in(tmp_path) as suite:
+        error = await suite.kind("version > /dev/full", 1)
+    assert error == "kind: cannot write to stdout: No space left on device\n"
+
+
+@pytest.mark.system("make")
+@pytest.mark.parametrize(
+    ("default", "program", "installed"),
+    [
+        ("kind", "$(KIND)", "unused"),
+        ("$(CURDIR)/tools/kind", "$(KIND)", "$(KIND)"),
+        ("$(CURDIR)/tools/kind", "$(KIND)", "$(KIND)-v1"),
+        ("kind", "$(CURDIR)/tools/$(KIND)", "$(CURDIR)/tools/$(KIND)"),
+    ],
+)
+async def test_make_runs_the_stand_in_and_not_the_rule_that_installs_kind(
+    tmp_path, monkeypatch, default, program, installed
+):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "Makefile").write_text(
+        f"KIND ?= {default}\ntest: {installed} tools; {program} version\n"
+        f"{installed}: tools; {'true' if installed == 'unused' else 'false'}\ntools: ; mkdir $@\n"
+    )
+    async with suite_in(tmp_path) as suite:
+        assert "kube-actors" in await suite.kind("version -q && make -s")
+
+
+@pytest.mark.system("make")
+async def test_a_target_that_depends_on_kind_is_made_once(tmp_path):
+    (tmp_path / "Makefile").write_text("stamp: $(KIND); echo made >> $@\n")
+    async with suite_in(tmp_path) as suite:
+        await suite.kind("version && make && make")
+    assert (tmp_path / "stamp").read_text() == "made\n"
+
+
+async def test_a_path_that_needs_quotes_is_not_given_to_makefiles(tmp_path):
+    (directory := tmp_path / "a b").mkdir()
+    async with suite_in(directory) as suite:
+        assert "KIND" not in suite.variables
+        await suite.kind("version")
 
 
 def run_as_kind(*arguments, **options):
@@ -178,32 +228,65 @@ def test_run_warns_if_the_command_created_no_cluster():
     assert "created no cluster" in done.stderr
 
 
+@pytest.mark.system
+@pytest.mark.parametrize("redirection", ["", "2>/dev/null"])
+def test_run_shows_a_refusal_once(redirection):
+    done = run_as_kind("--runtime=simulated", "--", "sh", "-c", f"kind build {redirection}")
+    assert done.stderr.count("refuses to run") == 1
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("context", ["production", ""])
+def test_run_warns_first_if_the_default_kubeconfig_leads_to_a_cluster(tmp_path, context):
+    (tmp_path / ".kube").mkdir()
+    (tmp_path / ".kube/config").write_text(f"current-context: '{context}'")
+    env = os.environ | {"HOME": str(tmp_path)}
+    done = run_as_kind("--runtime=simulated", "--", "sh", "-c", "echo STARTED >&2", env=env)
+    before, _ = done.stderr.split("STARTED")
+    assert (f"{tmp_path}/.kube/config" in before) == bool(context)
+
+
 @pytest.mark.system("dockerd", "runc", "busybox", "kubectl")
-def test_loaded_images_run_without_a_pull_even_after_docker_has_lost_them(tmp_path):
+def test_a_cluster_runs_only_the_images_that_were_loaded_into_it(tmp_path):
     if os.geteuid():
         pytest.skip("only root can start dockerd")
     (tmp_path / "root.tar").write_bytes(busybox())
-    saved(tmp_path / "saved.tar", layout("docker.io/library/archive:1", busybox()))
+    for file, name in (("app", "docker.io/library/app:1"), ("podman", "localhost/short:1")):
+        saved(tmp_path / f"{file}.tar", layout(name, busybox()))
+    load(store := ImageStore(tmp_path / "store"), tmp_path / "app.tar", "stored:1")
+    names = store.names()
     script = f"""
+        build() {{ docker import -c "ENV BUILD=$2" root.tar $1 >&2; }}
+        start() {{
+          {KUBECTL} run $1 --image $2 --image-pull-policy $3 --restart Never \\
+            -- /bin/sh -c 'echo ${{BUILD:-archive}}' >&2
+          {KUBECTL} wait pod/$1 --for "jsonpath=$4" --timeout 1m >&2
+        }}
+        runs() {{ start $1 $2 Never '{{.status.phase}}=Succeeded'; {KUBECTL} logs $1; }}
+        fails() {{ start $1 $2 $3 "{{.status.containerStatuses[0].state.waiting.reason}}=$4"; }}
+        kind create cluster --name other
         kind create cluster
-        kind load docker-image absent:1 && exit 1
-        kind load docker-image engine:1
-        kind load image-archive saved.tar
-        docker rmi engine:1 >&2
-        for name in engine archive; do
-          {KUBECTL} run $name --image $name:1 --image-pull-policy Never --restart Never \\
-            -- /bin/echo from $name >&2
-          {KUBECTL} wait pod/$name --for jsonpath={{.status.phase}}=Succeeded --timeout 1m >&2
-          {KUBECTL} logs $name
-        done
+        kind load docker-image stored:1 && exit 1
+        cat app.tar | kind load image-archive /dev/stdin podman.tar
+        runs archive app:1
+        build app:1 first
+        kind load docker-image app:1
+        build app:1 second
+        kind load docker-image app:1 --name other
+        docker tag app:1 forgotten:1
+        docker tag app:1 127.0.0.1:1/app:1
+        kind load docker-image 127.0.0.1:1/app:1
+        runs rebuilt app:1
+        docker rmi app:1 >&2
+        runs removed app:1
+        for name in forgotten stored short; do fails $name $name:1 Never ErrImageNeverPull; done
+        fails always 127.0.0.1:1/app:1 Always ErrImagePull
     """
     with docker_engine() as engine, engine.entering_network():
-        # If Podman did not answer, a copy would be kept for that reason alone.
         (podman := engine.directory / "bin/podman").write_text(NO_IMAGES)
         podman.chmod(0o755)
-        engine.docker("import", tmp_path / "root.tar", "engine:1")
-        env = os.environ | engine.env | {"KUBE_ACTORS_IMAGES": str(tmp_path / "store")}
+        env = os.environ | engine.env | {"KUBE_ACTORS_IMAGES": str(store.directory)}
         done = run_as_kind("--runtime=oci", "--", "sh", "-ec", script, cwd=tmp_path, env=env)
-    assert done.stdout == "from engine\nfrom archive\n", done.stderr
-    assert '"absent:1" not present locally' in done.stderr
-    assert ImageStore(tmp_path / "store").lookup("engine:1").origin.source == "engine"
+    assert (done.stdout, done.returncode) == ("archive\nfirst\nfirst\n", 0), done.stderr
+    assert '"stored:1" not present locally' in done.stderr
+    assert store.names() == names
