@@ -315,8 +315,10 @@ def _handler(target: Target, call: Call) -> Handler:
         if found is None:
             raise errors.no_such_path()
         return found
-    special = _MADE_UP.get((call.kind.group, call.kind.plural, target.verb))
-    if special is not None and call.kind.definition is None:
+    kind = call.kind
+    special = _MADE_UP.get((kind.group, kind.plural, target.verb))
+    # A CRD may take the name of a built-in kind that this server does not serve.
+    if special and call.server.config.kinds.by_resource(kind.group, kind.version, kind.plural):
         return special
     if target.verb == "patch" and media_type(call.request.content_type) == APPLY:
         return apply

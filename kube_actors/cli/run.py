@@ -52,7 +52,7 @@ def run_command(
     *, command: Sequence[str], backend: str, skip_idle: bool, **options: Any
 ) -> NoReturn:
     """Run the command in a new cluster, and exit with its exit code; 1 if the store is broken."""
-    if shutil.which(command[0]) is None:
+    if shutil.which(command[0]) is None and not command[0] == options["tool"] == "kind":
         exists = bool(os.path.dirname(command[0])) and os.path.exists(command[0])
         problem = "is not executable" if exists else "was not found: check its name and $PATH"
         echo(f"error: the command {command[0]!r} {problem}", err=True)

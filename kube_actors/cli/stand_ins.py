@@ -86,7 +86,10 @@ async def _running_cluster(
         for line in filter(None, (describe_cluster(cluster), cluster.wiring.address_note)):
             echo(f"kube-actors: {line}", err=True)
         await wait_for_defaults(cluster)
-        await options.apply_manifests(cluster, partial(echo, err=True))
+        try:
+            await options.apply_manifests(cluster, partial(echo, err=True))
+        except click.ClickException as error:  # It must fail this creation, and not the command.
+            raise InvalidConfig(error.message) from None
         yield cluster
 
 

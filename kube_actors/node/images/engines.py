@@ -53,13 +53,16 @@ def wake_podman() -> None:
             tool_output(["podman", "unshare", "true"], ANSWER_S)
 
 
-def find_local(name: str, report: Callable[[str], None]) -> LocalImage | None:
+def find_local(
+    name: str, report: Callable[[str], None], *, engines_max: int | None = None
+) -> LocalImage | None:
     """Find an image in Docker and Podman; if both have the name, return the newer image.
 
     ``report`` is called with each engine error, and if the two engines' images differ.
+    ``engines_max`` limits how many of the installed engines are asked, Docker first.
     """
     found = []
-    for engine in installed_engines():
+    for engine in installed_engines()[:engines_max]:
         try:
             found += find_in(engine, name, report)
         except ToolFailed as error:

@@ -31,7 +31,6 @@ from kube_actors.cluster.stand_ins.kind.contents import (
 )
 from kube_actors.cluster.stand_ins.kind.images import load_archive, load_from_engine
 from kube_actors.cluster.stand_ins.kind.kubeconfigs import kubeconfig_of, kubeconfig_path, listed_in
-from kube_actors.cluster.stand_ins.kind.makefiles import make_variables
 from kube_actors.cluster.stand_ins.server import Invocation, Program, Refused
 from kube_actors.node.images import ARCHITECTURE, IMAGE_RUNTIMES, ImagePolicy
 from kube_actors.serialization import InputError, Malformed, parse_document, parse_duration
@@ -95,11 +94,10 @@ class Kind:
 
     def environment(self, scripts: Path) -> dict[str, str | None]:
         """Return the variables that lead a command to the ``kind`` in ``scripts``."""
-        # An install rule that does run must fail, and not put the real kind in this place.
-        for path in (scripts / "kind", scripts):
-            path.chmod(0o500)
         search_path = f"{scripts}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
-        return {"PATH": search_path, **make_variables(scripts / "kind")}
+        # Makefiles use the name KIND for switches and targets too, so only a path is replaced.
+        names_real_kind = os.path.basename(os.environ.get("KIND", "")) == "kind"
+        return {"PATH": search_path, **({"KIND": "kind"} if names_real_kind else {})}
 
     def closing_notes(self) -> list[str]:
         """Return a warning if the command never asked the stand-in for a cluster."""
@@ -108,7 +106,7 @@ class Kind:
         return [
             "warning: the command created no cluster of kube_actors. If it starts kind by a path "
             "such as bin/kind, or as a Go library, it has used the real kind: let it run the "
-            "`kind` in $PATH, or $KIND"
+            "`kind` in $PATH, as with `make -o kind KIND=kind`"
         ]
 
     async def _run(self, invocation: Invocation) -> int:

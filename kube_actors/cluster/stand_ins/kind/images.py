@@ -1,5 +1,6 @@
 """``kind load``: puts images into the image store of one cluster."""
 
+import os
 from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
@@ -8,7 +9,7 @@ import attrs
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.cluster.stand_ins.kind.command_line import Failed
-from kube_actors.cluster.stand_ins.server import Invocation
+from kube_actors.cluster.stand_ins.server import Invocation, Refused
 from kube_actors.node import images
 
 
@@ -28,11 +29,18 @@ async def load_archive(file: str, directory: Path, invocation: Invocation) -> No
 
 
 async def load_from_engine(name: str, directory: Path, invocation: Invocation) -> None:
-    """Copy an image from Docker or Podman into the store in ``directory``. Raises Failed."""
+    """Copy an image from Docker into the store in ``directory``. Raises Failed and Refused.
+
+    Like kind, this asks only one engine. That is Podman if Docker is not installed.
+    """
+    advice = f"run `docker save {name} | kind load image-archive /dev/stdin`"
+    for variable in ("DOCKER_HOST", "DOCKER_CONTEXT"):
+        if invocation.environment.get(variable) != os.environ.get(variable):
+            raise Refused(f"${variable} has changed: set it before `kube-actors run`, or {advice}")
     store, problems = images.ImageStore(directory), list[str]()
-    find = partial(images.find_local, name, problems.append)
+    find = partial(images.find_local, name, problems.append, engines_max=1)
     if not (image := await run_in_thread(find, abandon_on_cancel=True)):
-        problem = f'image: "{name}" not present locally: build or pull it first'
+        problem = f'image: "{name}" not present locally: build or pull it, and give its name'
         raise Failed("; ".join((problem, *problems)))
     if problems:
         invocation.report(f"warning: the image {name} may be outdated: {'; '.join(problems)}")

@@ -20,7 +20,7 @@ from tests.support.programs import KUBECTL
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
 HEADER = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
-NO_IMAGES = "#!/bin/sh\necho 'image not known' >&2; exit 125"
+RECORDS_ITS_CALL = '#!/bin/sh\n[ "$1" != image ] || touch podman-was-asked; exit 125'
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 
 
@@ -118,7 +118,7 @@ async def test_a_configured_cluster_has_the_nodes_and_pods_that_suites_expect(tm
 @pytest.mark.parametrize("ending", ["terminate", "kill", "delete"])
 async def test_an_interrupted_creation_leaves_no_cluster(tmp_path, ending):
     async with suite_in(tmp_path) as suite:
-        suite.hangs, command = True, [suite.variables["KIND"], "create", "cluster"]
+        suite.hangs, command = True, [tmp_path / "bin/kind", "create", "cluster"]
         async with await anyio.open_process(command, env=suite.variables) as process:
             await suite.has_started.wait()
             if ending != "delete":
@@ -169,39 +169,28 @@ async def test_output_that_cannot_be_written_is_reported_as_such(tmp_path):
 
 @pytest.mark.system("make")
 @pytest.mark.parametrize(
-    ("default", "program", "installed"),
-    [
-        ("kind", "$(KIND)", "unused"),
-        ("$(CURDIR)/tools/kind", "$(KIND)", "$(KIND)"),
-        ("$(CURDIR)/tools/kind", "$(KIND)", "$(KIND)-v1"),
-        ("kind", "$(CURDIR)/tools/$(KIND)", "$(CURDIR)/tools/$(KIND)"),
-    ],
+    ("default", "arguments"), [("kind", ""), ("$(CURDIR)/bin/kind", "-o kind KIND=kind")]
 )
 async def test_make_runs_the_stand_in_and_not_the_rule_that_installs_kind(
-    tmp_path, monkeypatch, default, program, installed
+    tmp_path, default, arguments
 ):
-    monkeypatch.chdir(tmp_path)
+    needed, install = ("kind", "kind: $(KIND); false\n") if arguments else ("", "")
     (tmp_path / "Makefile").write_text(
-        f"KIND ?= {default}\ntest: {installed} tools; {program} version\n"
-        f"{installed}: tools; {'true' if installed == 'unused' else 'false'}\ntools: ; mkdir $@\n"
+        f"KIND ?= {default}\n.PHONY: kind\ntest: {needed}; $(KIND) version\n{install}"
     )
     async with suite_in(tmp_path) as suite:
-        assert "kube-actors" in await suite.kind("version -q && make -s")
+        assert "kube-actors" in await suite.kind(f"version -q && make -s {arguments}")
 
 
-@pytest.mark.system("make")
-async def test_a_target_that_depends_on_kind_is_made_once(tmp_path):
-    (tmp_path / "Makefile").write_text("stamp: $(KIND); echo made >> $@\n")
+@pytest.mark.parametrize(
+    ("given", "seen"), [("/usr/local/bin/kind", "kind"), ("true", "true"), (None, None)]
+)
+async def test_the_variable_kind_changes_only_if_it_names_the_real_program(
+    tmp_path, monkeypatch, given, seen
+):
+    monkeypatch.setenv("KIND", given) if given else monkeypatch.delenv("KIND", raising=False)
     async with suite_in(tmp_path) as suite:
-        await suite.kind("version && make && make")
-    assert (tmp_path / "stamp").read_text() == "made\n"
-
-
-async def test_a_path_that_needs_quotes_is_not_given_to_makefiles(tmp_path):
-    (directory := tmp_path / "a b").mkdir()
-    async with suite_in(directory) as suite:
-        assert "KIND" not in suite.variables
-        await suite.kind("version")
+        assert suite.variables.get("KIND") == seen
 
 
 def run_as_kind(*arguments, **options):
@@ -223,7 +212,7 @@ def test_run_rejects_an_option_that_cannot_apply_to_each_cluster(tmp_path, optio
 
 @pytest.mark.system
 def test_run_warns_if_the_command_created_no_cluster():
-    done = run_as_kind("--runtime=simulated", "--", "sh", "-c", "$KIND version")
+    done = run_as_kind("--runtime=simulated", "--", "kind", "version")
     assert done.stdout.startswith("kind v0.")
     assert "created no cluster" in done.stderr
 
@@ -244,6 +233,15 @@ def test_run_warns_first_if_the_default_kubeconfig_leads_to_a_cluster(tmp_path, 
     done = run_as_kind("--runtime=simulated", "--", "sh", "-c", "echo STARTED >&2", env=env)
     before, _ = done.stderr.split("STARTED")
     assert (f"{tmp_path}/.kube/config" in before) == bool(context)
+
+
+@pytest.mark.system
+def test_a_rejected_manifest_fails_the_creation_and_not_the_command(tmp_path):
+    (tmp_path / "bad.yaml").write_text("{apiVersion: x/v1, kind: Nope, metadata: {name: a}}")
+    script = "kind create cluster || echo went on"
+    done = run_as_kind("--runtime=simulated", "-f", "bad.yaml", "sh", "-c", script, cwd=tmp_path)
+    assert (done.returncode, done.stdout) == (0, "went on\n")
+    assert "Nope" in done.stderr
 
 
 @pytest.mark.system("dockerd", "runc", "busybox", "kubectl")
@@ -270,6 +268,7 @@ def test_a_cluster_runs_only_the_images_that_were_loaded_into_it(tmp_path):
         cat app.tar | kind load image-archive /dev/stdin podman.tar
         runs archive app:1
         build app:1 first
+        DOCKER_HOST=unix:///absent kind load docker-image app:1 && exit 1
         kind load docker-image app:1
         build app:1 second
         kind load docker-image app:1 --name other
@@ -283,10 +282,11 @@ def test_a_cluster_runs_only_the_images_that_were_loaded_into_it(tmp_path):
         fails always 127.0.0.1:1/app:1 Always ErrImagePull
     """
     with docker_engine() as engine, engine.entering_network():
-        (podman := engine.directory / "bin/podman").write_text(NO_IMAGES)
+        (podman := engine.directory / "bin/podman").write_text(RECORDS_ITS_CALL)
         podman.chmod(0o755)
         env = os.environ | engine.env | {"KUBE_ACTORS_IMAGES": str(store.directory)}
         done = run_as_kind("--runtime=oci", "--", "sh", "-ec", script, cwd=tmp_path, env=env)
     assert (done.stdout, done.returncode) == ("archive\nfirst\nfirst\n", 0), done.stderr
     assert '"stored:1" not present locally' in done.stderr
+    assert not (tmp_path / "podman-was-asked").exists()
     assert store.names() == names
