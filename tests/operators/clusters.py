@@ -56,6 +56,6 @@ def without_workloads() -> Iterator[None]:
     with (
         patch("kube_actors.operators.run.operator_run.Cluster", make_cluster),
         patch.object(registry, "GARBAGE_COLLECTOR", evolve(collector, watches=watches)),
-        patch.object(bootstrap, "policy_templates", lambda: policy),
+        patch.object(bootstrap, "policy_templates", lambda aggregated: policy),
     ):
         yield
