@@ -186,9 +186,9 @@ def _say(line: str) -> None:
     echo(line if line.startswith(" ") else f"kube-actors: {line}", err=True)
 
 
-def run_reporting_errors(main: Callable[[], Awaitable[None]], backend: str) -> None:
+def run_reporting_errors(main: Callable[[], Awaitable[None]], backend: str, hint: str = "") -> None:
     """Run ``main`` in a new event loop. A cluster's failure becomes a one-line command error."""
-    hint = "choose another --listen or --data-dir"
+    hint = hint or "choose another --listen or --data-dir"
     with server_errors(NoFreeBlock, NotReady, StatusError, hint=hint), short_collections():
         anyio.run(main, backend=backend)
 

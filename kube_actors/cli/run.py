@@ -63,7 +63,8 @@ def run_command(
     gc.disable()
     try:
         with _skipping() if skip_idle else nullcontext():
-            run_reporting_errors(run.main, backend)
+            hint = "set $TMPDIR to another directory" if options["tool"] else ""
+            run_reporting_errors(run.main, backend, hint)
     finally:
         gc.enable()
     sys.exit(run.exit_code)

@@ -7,7 +7,7 @@ from datetime import datetime
 from kube_actors.actor import ActorError
 from kube_actors.api import Cause, Object, errors
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.request import StreamResponse
+from kube_actors.apiserver.request import ApiServerResponse, StreamResponse
 from kube_actors.apiserver.subresources.kubelets import (
     container_of,
     find_pod,
@@ -17,10 +17,12 @@ from kube_actors.apiserver.subresources.kubelets import (
 from kube_actors.client import ReadLog
 
 
-async def read_log(call: Call) -> StreamResponse:
+async def read_log(call: Call) -> StreamResponse | ApiServerResponse:
     """Handle a request for a container's log; raises ``StatusError`` 400, 404 or 500."""
     pod = await find_pod(call)
     message = _message(call, pod)
+    if call.server.config.standalone and not pod["spec"].get("nodeName"):
+        return ApiServerResponse(204, b"", content_type="text/plain")
     return StreamResponse(_open(call, kubelet_of(call.name, pod), message))
 
 

@@ -1,14 +1,16 @@
 """Stand-ins for the ``etcd`` and ``kube-apiserver`` that controller-runtime's envtest starts.
 
 Each ``kube-apiserver`` is a cluster with one master, and without nodes or a scheduler. Its store is
-in memory. The ``etcd`` only responds to health checks, and keeps a snapshot of that store while the
-suite restarts its API server.
+in memory. The ``etcd`` only responds to health checks, takes that store down when it stops, and
+keeps a snapshot of the store while the suite restarts its API server.
 """
 
+import re
 import shutil
 import ssl
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
+from fnmatch import fnmatchcase
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -29,6 +31,18 @@ from kube_actors.cluster.stand_ins.server import Invocation, Program, Refused
 
 _HELP: Final = "A stand-in of kube_actors; see `kube-actors run --help`."
 """envtest passes some flags only if the help lists them, and the stand-ins need none of those."""
+_ETCD_FLAGS: Final = (
+    *("listen-*-urls", "*advertise-*-urls", "data-dir", "wal-dir", "name", "initial-cluster*"),
+    *(
+        "log*",
+        "debug",
+        "unsafe-no-fsync",
+        "snapshot-count",
+        "heartbeat-interval",
+        "election-timeout",
+    ),
+)
+"""Patterns of the flags that are honoured, or that change nothing for a client of the API."""
 _EVENT_TURNS: Final = 3
 """The iterations of the event loop in which a committed write reaches the watches' sockets.
 
@@ -46,6 +60,7 @@ class _Etcd:
 
     snapshot: bytes | None = attrs.field(default=None, repr=False)
     is_in_use: bool = False
+    stopped: anyio.Event = attrs.field(factory=anyio.Event)
 
 
 class Envtest:
@@ -99,6 +114,9 @@ class Envtest:
         if flags.keys() & {"help", "h", "version"}:
             await invocation.print(_HELP)
             return 0
+        for name in flags:
+            if name and not any(fnmatchcase(name, pattern) for pattern in _ETCD_FLAGS):
+                raise Refused(f"--{name} is not supported")
         urls = flags.get("listen-client-urls", ["http://localhost:2379"])[-1].split(",")
         etcd = _Etcd()
         async with AsyncExitStack() as stack:
@@ -109,6 +127,7 @@ class Envtest:
                 self._etcd_by_url[url] = etcd
                 stack.callback(self._etcd_by_url.pop, url)
             await invocation.stop_requested.wait()
+        etcd.stopped.set()
         return 0
 
     async def _run_apiserver(self, invocation: Invocation) -> int:
@@ -117,6 +136,11 @@ class Envtest:
             return 0
         self._was_used = True
         flags = read_apiserver_flags(invocation.arguments, invocation.directory)
+        if switch := re.search(r"api/(all|alpha|beta)(?!=[f0])", " ".join(invocation.arguments)):
+            invocation.report(
+                f"warning: --runtime-config {switch[0]} adds only the alpha and beta APIs that "
+                "kube_actors implements, and only with their feature gates"
+            )
         known = (self._etcd_by_url[url] for url in flags.etcd_servers if url in self._etcd_by_url)
         etcd = next(known, None) or _Etcd()
         if etcd.is_in_use:
@@ -128,9 +152,15 @@ class Envtest:
         etcd.is_in_use = True
         try:
             async with self._control_plane(flags, etcd.snapshot) as cluster:
-                async with _serving(_events_first(cluster.app), flags.listen, tls):
+                async with (
+                    _serving(_events_first(cluster.app), flags.listen, tls),
+                    anyio.create_task_group() as tasks,
+                ):
+                    tasks.start_soon(_stop_store_with, etcd, cluster)
                     await invocation.stop_requested.wait()
-                etcd.snapshot = await cluster.snapshot()
+                    tasks.cancel_scope.cancel()
+                if not etcd.stopped.is_set():
+                    etcd.snapshot = await cluster.snapshot()
         finally:
             etcd.is_in_use = False
         return 0
@@ -149,6 +179,12 @@ class Envtest:
         settings = {**flags.settings, "standalone": True, "unenforced": {}}
         cluster._plan = attrs.evolve(cluster._plan, api_settings=settings)
         return cluster
+
+
+async def _stop_store_with(etcd: _Etcd, cluster: Cluster) -> None:
+    """Make a control plane's writes fail once the suite has stopped its etcd."""
+    await etcd.stopped.wait()
+    cluster.faults.kill("store/1")
 
 
 @asynccontextmanager

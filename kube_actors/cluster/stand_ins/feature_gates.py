@@ -20,7 +20,15 @@ _OPTIONAL: Final = _words("""
     ClusterTrustBundle ClusterTrustBundleProjection MaxUnavailableStatefulSet StorageVersionMigrator
 """)
 """Off by default, and implemented."""
-_ALWAYS_ON: Final = _words("""
+_GRADUATED: Final = _words("""
+    CronJobsScheduledAnnotation ElasticIndexedJob JobBackoffLimitPerIndex JobPodFailurePolicy
+    JobPodReplacementPolicy JobReadyPods JobSuccessPolicy MinDomainsInPodTopologySpread
+    PodDisruptionConditions PodIndexLabel PodLifecycleSleepAction PodLifecycleSleepActionAllowZero
+    ServiceTrafficDistribution SidecarContainers StatefulSetAutoDeletePVC StatefulSetStartOrdinal
+    ValidatingAdmissionPolicy
+""")
+"""Stable features, whose gates suites for older versions of Kubernetes still switch on."""
+_ALWAYS_ON: Final = _GRADUATED | _words("""
     APIResponseCompression AggregatedDiscoveryRemoveBetaType AnyVolumeDataSource
     AuthorizeNodeWithSelectors AuthorizePodWebsocketUpgradeCreatePermission AuthorizeWithSelectors
     CRDValidationRatcheting CSIServiceAccountTokenSecrets ClearingNominatedNodeNameAfterBinding

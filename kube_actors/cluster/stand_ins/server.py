@@ -150,9 +150,27 @@ async def serving(
     async with await _listen(address) as listener, anyio.create_task_group() as tasks:
         tasks.start_soon(listener.serve, partial(_serve, tool, tasks, report_once))
         merged = {**os.environ, **client_environment(kubeconfig), **tool.environment(scripts)}
+        # Go's test cache does not see the variables that TestMain reads. It would return a result
+        # from one control plane for another.
+        merged["GOFLAGS"] = f"-count=1 {_go_flags()}".strip()
         merged.pop(OWN_KUBECONFIG)  # The pytest plugin must not expect a cluster there.
         yield {name: value for name, value in merged.items() if value is not None}
         tasks.cancel_scope.cancel()
+
+
+def _go_flags() -> str:
+    """Return the user's ``$GOFLAGS``, or else the value that ``go env -w`` has saved."""
+    if flags := os.environ.get("GOFLAGS"):
+        return flags
+    directory = os.environ.get("XDG_CONFIG_HOME") or "~/.config"
+    if sys.platform == "darwin":
+        directory = "~/Library/Application Support"
+    with suppress(OSError):
+        saved = Path(os.environ.get("GOENV") or f"{directory}/go/env").expanduser().read_bytes()
+        for line in os.fsdecode(saved).splitlines():
+            if line.startswith("GOFLAGS="):
+                return line.removeprefix("GOFLAGS=")
+    return ""
 
 
 def _write_script(path: Path, address: Path) -> None:

@@ -2,7 +2,7 @@
 
 import os
 import ssl
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 
 import anyio
@@ -117,6 +117,8 @@ async def admitted(client):
     for name, spec in (("plain", {}), ("runner", {"serviceAccountName": "absent"})):
         pod = await create(client, f"{CORE}/pods", name, spec={"containers": CONTAINERS, **spec})
         seen[name] = pod["spec"], pod["status"]
+    log = await client.get(f"{CORE}/pods/plain/log")
+    seen["log without a node"] = log.status_code, log.text
     claim = await create(client, f"{CORE}/persistentvolumeclaims", "data", spec=CLAIM)
     seen["claim"] = claim["spec"], claim["metadata"]["finalizers"]
     service = await create(client, f"{CORE}/services", "web", spec={"ports": [{"port": 80}]})
@@ -270,6 +272,43 @@ async def test_objects_outlive_a_restart_of_the_api_server_but_not_of_etcd(tmp_p
                 assert await names(client, CONFIG_MAPS) == ["kept"]
         async with environment.running() as client:
             assert await names(client, CONFIG_MAPS) == []
+
+
+async def test_writes_fail_once_the_suite_has_stopped_etcd(tmp_path):
+    async with stand_ins(tmp_path) as served, AsyncExitStack() as etcd:
+        environment = served.environment()
+        await etcd.enter_async_context(environment.etcd())
+        async with environment.apiserver(), environment.client() as client:
+            await create(client, CONFIG_MAPS, "before")
+            await etcd.aclose()
+            body = {"metadata": {"name": "after"}}
+            response = await client.post(f"{CONFIG_MAPS}?timeout=100ms", json=body)
+    assert response.status_code >= 500
+
+
+async def test_a_flag_of_etcd_that_clients_would_notice_is_refused(tmp_path):
+    async with stand_ins(tmp_path) as served:
+        command = [served.variables["TEST_ASSET_ETCD"], "--max-request-bytes=10000"]
+        with anyio.fail_after(30):
+            assert (await anyio.run_process(command, check=False)).returncode == 1
+    assert "--max-request-bytes" in served.reports[0]
+
+
+async def test_asking_for_all_api_versions_gets_a_warning(tmp_path):
+    flag = "--runtime-config=api/all=true"
+    async with stand_ins(tmp_path) as served, served.environment().running(flag):
+        assert "api/all adds only" in served.reports[0]
+
+
+@pytest.mark.parametrize(("variable", "kept"), [("-race", "-race"), ("", "-mod=mod")])
+async def test_go_caches_no_test_result_and_keeps_the_users_flags(
+    tmp_path, monkeypatch, variable, kept
+):
+    (tmp_path / "env").write_text("GOPROXY=off\nGOFLAGS=-mod=mod\n")
+    monkeypatch.setenv("GOENV", str(tmp_path / "env"))
+    monkeypatch.setenv("GOFLAGS", variable)
+    async with stand_ins(tmp_path) as served:
+        assert served.variables["GOFLAGS"] == f"-count=1 {kept}"
 
 
 async def test_a_control_plane_ends_when_its_process_is_killed(tmp_path):
