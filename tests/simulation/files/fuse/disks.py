@@ -69,7 +69,7 @@ class FuseDisk:
         command[script] = command[script].replace("\nmain(", f"\n{self._defect}\nmain(")
         ours, theirs = socket.socketpair()
         with theirs:
-            self.server = subprocess.Popen(command, stdin=theirs)
+            self.server = subprocess.Popen(command, stdin=theirs, stdout=subprocess.DEVNULL)
         self._channel = Channel(ours)
         mount_fuse("test", str(self.root), ours.fileno())
 
