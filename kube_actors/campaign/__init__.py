@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from kube_actors.campaign.repetition import Repetitions, repeat
     from kube_actors.campaign.search import Budget, Limit, Round, run_rounds
     from kube_actors.campaign.seeds import parse_seeds
+    from kube_actors.campaign.verdict import CampaignVerdict, Ending, NextCommand, RunSummary, Share
     from kube_actors.campaign.vocabulary import Objects, resource_problem, suggestion
     from kube_actors.campaign.workers import (
         Channel,
@@ -61,6 +62,13 @@ else:
             "kube_actors.campaign.repetition": ["Repetitions", "repeat"],
             "kube_actors.campaign.search": ["Budget", "Limit", "Round", "run_rounds"],
             "kube_actors.campaign.seeds": ["parse_seeds"],
+            "kube_actors.campaign.verdict": [
+                "CampaignVerdict",
+                "Ending",
+                "NextCommand",
+                "RunSummary",
+                "Share",
+            ],
             "kube_actors.campaign.vocabulary": ["Objects", "resource_problem", "suggestion"],
             "kube_actors.campaign.workers": [
                 "Channel",
@@ -75,6 +83,11 @@ else:
     )
 
 __all__ = [
+    "CampaignVerdict",
+    "Ending",
+    "NextCommand",
+    "RunSummary",
+    "Share",
     "Channel",
     "StatefulPool",
     "Budget",

@@ -2,7 +2,7 @@
 
 import math
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from functools import wraps
 from pathlib import Path
@@ -19,8 +19,7 @@ from kube_actors.cli.parameters import JOBS, SEED, Duration
 from kube_actors.cli.progress import UNBOUNDED
 
 if TYPE_CHECKING:
-    from kube_actors.campaign import Finding
-    from kube_actors.faults import Evidence
+    from kube_actors.campaign import CampaignVerdict, Ending
 
 Command = Callable[..., None]
 
@@ -104,39 +103,36 @@ class CampaignOptions:
         """Note that the command has printed its own result, which has no totals of faults."""
         self._is_finished = True
 
+    @property
+    def ending(self) -> "Ending":
+        """How the search ended, for a command that does not count ``--time`` as an early end."""
+        from kube_actors.campaign import Ending
+
+        return Ending.INTERRUPTED if self.interrupted else Ending.COMPLETE
+
     def end_interrupted(self) -> None:
         """Raise Abort if it was interrupted. If no run had ended, the report and JSON say that."""
         if not self.interrupted:
             return
         if not self._is_finished:
-            from kube_actors.campaign.report import Report, junit
-            from kube_actors.faults import Evidence
+            from kube_actors.campaign import CampaignVerdict
+            from kube_actors.campaign.report import Report
 
+            verdict = CampaignVerdict("the command has no result", ending=self.ending)
             if self.report:
-                title, text = (
-                    click.get_current_context().command_path,
-                    "the command stopped without a result",
-                )
-                Report(title, text, False).write(self.report, [junit.Case("all runs", text)])
-            self.finish(Evidence(), (), passed=False, runs=0)
+                Report(click.get_current_context().command_path, verdict).write(self.report)
+            self.finish(verdict, runs=0)
+        elif self.result is not None:  # The interrupt may have come after the verdict.
+            self.result |= {"passed": False, "interrupted": True}
         raise click.Abort
 
-    def finish(
-        self,
-        evidence: "Evidence",
-        findings: "Iterable[Finding]",
-        *,
-        passed: bool,
-        runs: int,
-        **more: Any,
-    ) -> None:
-        """Print the evidence and, with ``--json``, the result; ``more`` adds fields to that."""
-        echo(*evidence.lines())
-        self._is_finished, passed = True, passed and not self.interrupted
+    def finish(self, verdict: "CampaignVerdict", *, runs: int, **more: Any) -> None:
+        """Keep the verdict for ``--json``; ``more`` adds or replaces fields of that output."""
+        from kube_actors.campaign.report import closing
+
+        self._is_finished = True
         if self.json:
-            found = [finding.to_data() for finding in findings]
-            result = {"passed": passed, "runs": runs, "findings": found, **evidence.to_data()}
-            self.result = result | {"interrupted": self.interrupted} | more
+            self.result = closing.to_data(verdict) | {"runs": runs} | more
 
 
 def campaign_options(
@@ -206,12 +202,12 @@ def _replacing_old_report(directory: Path | None) -> Iterator[None]:
 
 def write_error_report(directory: Path, title: str, error: str) -> Path | None:
     """Replace the report in ``directory``, if there is one, by ``error``, and return its page."""
-    from kube_actors.campaign.report import Code, Report, junit
+    from kube_actors.campaign import CampaignVerdict
+    from kube_actors.campaign.report import Report
 
     with suppress(OSError):  # The first error matters more.
         if (directory / "junit.xml").is_file():
-            report = Report(title, "ended by an error", False, [Code(error, "The error")])
-            return report.write(directory, [junit.Case("all runs", error=error)])
+            return Report(title, CampaignVerdict("", error=error or "unknown")).write(directory)
     return None
 
 

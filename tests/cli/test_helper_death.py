@@ -11,7 +11,8 @@ import anyio
 import psutil
 import pytest
 
-from kube_actors.campaign.report import Report, junit
+from kube_actors.campaign import CampaignVerdict
+from kube_actors.campaign.report import Report
 from kube_actors.host import skipping_obstacle
 from kube_actors.host.features import FUSE
 from tests.chaos.test_verdict import app
@@ -94,7 +95,7 @@ def _in_directory_with_old_report(tmp_path, monkeypatch):
         pytest.skip(obstacle)
     monkeypatch.chdir(tmp_path)
     Path("out").mkdir()
-    Report("earlier", "passed", True).write(Path("out"), [junit.Case("the earlier pass")])
+    Report("earlier", CampaignVerdict("passed")).write(Path("out"))
 
 
 def run(*words: str, module: str = "kube_actors") -> tuple[int, str]:

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from kube_actors.campaign.report import Report, junit
+from kube_actors.campaign import CampaignVerdict
+from kube_actors.campaign.report import Report
 from kube_actors.cli import main
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "operators"
@@ -62,7 +63,7 @@ def test_an_error_overwrites_the_passing_report_of_an_earlier_command(
 ) -> None:
     Path("bad.py").write_text("import not_installed", "utf-8")
     Path("options.yaml").write_text("{python: bad.py, report: out}", "utf-8")
-    Report("earlier", "passed", True).write(Path("out"), [junit.Case("all runs")])
+    Report("earlier", CampaignVerdict("passed")).write(Path("out"))
     assert invoke(options).exit_code == 2
     assert 'errors="1"' in Path("out/junit.xml").read_text("utf-8")
     page = Path("out/report.html").read_text("utf-8")

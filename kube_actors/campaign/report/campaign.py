@@ -7,9 +7,8 @@ from typing import Final
 
 from attrs import frozen
 
-from kube_actors.campaign.finding import Finding
 from kube_actors.campaign.report.page import Block, Grid, Report, Section, Table, Text
-from kube_actors.faults import Evidence
+from kube_actors.campaign.verdict import CampaignVerdict
 from kube_actors.serialization import StrictConverter
 
 _RESULTS: Final = StrictConverter()
@@ -52,15 +51,13 @@ def to_json(
 
 def report_of(
     results: Sequence[SeedResult],
-    findings: Sequence[Finding],
-    evidence: Evidence,
+    verdict: CampaignVerdict,
     *,
-    runs: int,
     title: str,
     command: str,
     events: Mapping[str, int] = MappingProxyType({}),
 ) -> Report:
-    """Build the report of ``runs`` seeded simulation runs. ``results`` may omit passing runs.
+    """Build the report of seeded simulation runs. ``results`` may omit passing runs.
 
     ``events`` has the count of each coverage point. Raises ValueError if a link is not relative.
     """
@@ -71,18 +68,14 @@ def report_of(
     for scenario in dict.fromkeys(result.scenario for result in results):
         squares = [_square(result) for result in results if result.scenario == scenario]
         blocks.append(Section(scenario, [Grid(squares)]))
-    for finding in findings:
+    for finding in verdict.findings:
         href = failure_pages.get((finding.scenario, finding.seed))
         link = Text("Interactive timeline", href=href) if href else ""
         blocks.append(Section(f"{finding.scenario}, seed {finding.seed}", [finding, link]))
     if events:
         rows = [(name, events[name] or "never") for name in sorted(events, key=events.__getitem__)]
         blocks.append(Section("Coverage", [Table(("situation", "count"), rows)], folded=True))
-    if failure_pages:
-        verdict = f"{len(failure_pages):,} of {runs:,} seeds failed"
-    else:
-        verdict = f"{runs:,} of {runs:,} seeds passed"
-    return Report(title, verdict, not failure_pages, blocks, evidence, command)
+    return Report(title, verdict, blocks, command)
 
 
 def _square(result: SeedResult) -> Text:

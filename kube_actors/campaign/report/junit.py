@@ -1,63 +1,69 @@
 """JUnit XML, the test report format that CI services display."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
 from xml.etree import ElementTree
 
-import attrs
-
+from kube_actors.campaign.verdict import CampaignVerdict, Ending
 from kube_actors.serialization import printable
 
+_REMAINING: Final = "the remaining runs"
 
-@attrs.frozen
-class Case:
-    """One test case. It passed unless ``failure``, ``error`` or ``skipped`` gives a message.
 
-    Attributes:
-        name: The name of the case, such as ``seed 7``.
-        failure: The violation that the case found.
-        error: Why the case could not reach a verdict.
-        skipped: Why the case did not run.
-        details: Lines shown below the message, such as the replay command.
-        time_s: How long the case took, if that is known.
-    """
+class _Case(NamedTuple):
+    """A test case. ``outcome`` is ``failure``, ``error`` or ``skipped``; empty for a pass."""
 
     name: str
-    failure: str | None = None
-    error: str | None = None
-    skipped: str | None = None
+    outcome: str = ""
+    message: str = ""
     details: Sequence[str] = ()
-    time_s: float | None = None
 
 
-def render(suite: str, cases: Iterable[Case]) -> str:
+def render(suite: str, verdict: CampaignVerdict) -> str:
     """Return the XML of one test suite, to be written as UTF-8.
 
-    Control characters, which XML cannot hold, are escaped.
+    The suite has a failure or an error exactly if the verdict's exit code is not 0. Control
+    characters, which XML cannot hold, are escaped.
     """
     root = ElementTree.Element("testsuite", name=_escaped(suite))
     classname = _escaped(suite).replace(" ", "-")
-    for case in cases:
+    for case in _cases(verdict):
         element = ElementTree.SubElement(
             root, "testcase", classname=classname, name=_escaped(case.name)
         )
-        if case.time_s is not None:
-            element.set("time", f"{case.time_s:.3f}")
         details = "\n".join(map(_escaped, case.details))
-        outcomes = {"failure": case.failure, "error": case.error, "skipped": case.skipped}
-        for tag, message in outcomes.items():
-            if message is not None:
-                text = _escaped(message)
-                # GitLab shows only the element's text, and ignores a failure that has none.
-                body = details if text in details else f"{text}\n{details}".rstrip("\n")
-                ElementTree.SubElement(element, tag, message=text).text = body
-                break
-        else:
-            if details:
-                ElementTree.SubElement(element, "system-out").text = details
+        if case.outcome:
+            message = _escaped(case.message)
+            # GitLab shows only the element's text, and ignores a failure that has none.
+            body = details if message in details else f"{message}\n{details}".rstrip("\n")
+            ElementTree.SubElement(element, case.outcome, message=message).text = body
+        elif details:
+            ElementTree.SubElement(element, "system-out").text = details
     root.set("tests", str(len(root)))
     for attribute, tag in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
         root.set(attribute, str(len(root.findall(f"testcase/{tag}"))))
     return f'<?xml version="1.0" encoding="utf-8"?>\n{ElementTree.tostring(root, "unicode")}\n'
+
+
+def _cases(verdict: CampaignVerdict) -> Iterator[_Case]:
+    for run in verdict.runs:
+        if run.failure:
+            yield _Case(run.name, "failure", run.failure, run.details)
+        elif run.skipped:
+            yield _Case(run.name, "skipped", run.skipped, run.details)
+        else:
+            yield _Case(run.name, details=run.details)
+    if not any(run.failure for run in verdict.runs):
+        for finding in verdict.findings:
+            yield _Case(finding.property, "failure", finding.text, finding.lines())
+    if verdict.error:
+        yield _Case(_REMAINING, "error", verdict.error)
+    elif verdict.ending is Ending.INTERRUPTED:
+        yield _Case(_REMAINING, "error", "the search was stopped early")
+    elif verdict.is_inconclusive and not verdict.has_failure:
+        yield _Case("the whole search", "error", verdict.headline)
+    elif verdict.ending is Ending.OUT_OF_TIME:
+        yield _Case(_REMAINING, "skipped", "--time ended the search")
 
 
 def _escaped(text: str) -> str:

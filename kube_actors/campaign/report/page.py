@@ -4,17 +4,19 @@ Every string is escaped by the templates, so callers pass plain text. A ``tone``
 ``good``, ``failed``, ``fault``, ``faint`` or ``quote``.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
 
-from attrs import Factory, evolve, field, frozen
+from attrs import Factory, field, frozen
 
+from kube_actors.campaign.exemptions import exemptions_to_data
 from kube_actors.campaign.finding import Finding
 from kube_actors.campaign.report import junit
+from kube_actors.campaign.report.closing import summary
 from kube_actors.campaign.report.templates import render_template
-from kube_actors.faults import Evidence
+from kube_actors.campaign.verdict import CampaignVerdict
 from kube_actors.serialization import (
     check_output,
     output_kinds,
@@ -223,40 +225,45 @@ def _has_log(blocks: Sequence[Block]) -> bool:
 
 @frozen
 class Report:
-    """An HTML report: the ``verdict``, then ``blocks``, then the faults and checks that ran."""
+    """An HTML report: the ``verdict``, then ``blocks``, then what the search excused and covered."""
 
     title: str
-    verdict: str
-    passed: bool
+    verdict: CampaignVerdict
     blocks: Sequence[Block] = ()
-    evidence: Evidence | None = None
     command: str = ""
     facts: Mapping[str, str] = Factory(dict)
 
     def render(self) -> str:
         """Return the page as HTML."""
+        verdict = self.verdict
+        error = Code(verdict.error, "The error") if verdict.error else ""
+        blocks = [error, *self.blocks, *_closing_sections(verdict)]
         return render_template(
-            "report.html", title=self.title, report=self, has_log=_has_log(self.blocks)
+            "report.html",
+            title=self.title,
+            report=self,
+            summary=summary(verdict),
+            blocks=blocks,
+            has_log=_has_log(blocks),
         )
 
-    def write(
-        self,
-        directory: Path,
-        cases: Iterable[junit.Case],
-        suite: str = "",
-        *,
-        is_complete: bool = True,
-    ) -> Path:
-        """Write ``report.html`` and ``junit.xml``, and return the page's path. Raises OSError.
-
-        If ``is_complete`` is False, both files report the test as not passed.
-        """
-        if not is_complete:
-            stopped = evolve(self, verdict=f"stopped early; {self.verdict}", passed=False)
-            rest = junit.Case("the remaining runs", error="the campaign was stopped early")
-            return stopped.write(directory, [*cases, rest], suite)
+    def write(self, directory: Path, suite: str = "") -> Path:
+        """Write ``report.html`` and ``junit.xml``, and return the page's path. Raises OSError."""
         check_output(directory / "report.html", output_kinds.PAGE)
-        write_output(
-            directory / "junit.xml", junit.render(suite or self.title, cases), output_kinds.JUNIT
-        )
+        cases = junit.render(suite or self.title, self.verdict)
+        write_output(directory / "junit.xml", cases, output_kinds.JUNIT)
         return write_output(directory / "report.html", self.render(), output_kinds.PAGE)
+
+
+def _closing_sections(verdict: CampaignVerdict) -> Iterator[Section]:
+    if verdict.not_measured:
+        yield Section("Not measured", verdict.not_measured, tone="warning")
+    if verdict.notes:
+        yield Section("Notes on the runs and the machine", verdict.notes, folded=True)
+    rows: list[Sequence[str | Text]] = [
+        (row["name"], row["reason"], ", ".join(row["subjects"]))
+        for row in exemptions_to_data(verdict.exemptions)
+    ]
+    if rows:
+        table = Table(("exemption", "reason", "needed for"), rows)
+        yield Section("Exemptions", [table], folded=True)

@@ -134,9 +134,11 @@ def _verdict(outcome: "Outcome") -> tuple[bool, str]:
 
 
 def _save_report(directory: Path, title: str, outcome: "Outcome") -> Path:
-    from kube_actors.campaign.report import Code, Report, junit
+    from kube_actors.campaign import CampaignVerdict, RunSummary
+    from kube_actors.campaign.report import Code, Report
 
-    passed, verdict = _verdict(outcome)
-    headline, _, details = verdict.partition("\n")
-    report = Report(title, headline, passed, [Code(details)], outcome.evidence)
-    return report.write(directory, [junit.Case(title, failure=None if passed else headline)])
+    passed, text = _verdict(outcome)
+    headline, _, details = text.partition("\n")
+    runs = [RunSummary(title, "" if passed else headline)]
+    verdict = CampaignVerdict(headline, runs, evidence=outcome.evidence)
+    return Report(title, verdict, [Code(details)]).write(directory)

@@ -15,7 +15,7 @@ from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import Duration, InputPath, Number, parse_assignments
 
 if TYPE_CHECKING:
-    from kube_actors.campaign import Finding
+    from kube_actors.campaign import CampaignVerdict, Finding
     from kube_actors.invariants import Violation
     from kube_actors.lab import Counterexample, Summary
 
@@ -98,24 +98,17 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
                 f"note: the search stopped at {_DEFAULT_CPU_S:g} s of CPU time, in which a faster "
                 f"machine runs more seeds; --runs {len(campaign.seeds)} always runs all seeds"
             )
-        if campaign.interrupted and not problem:
-            problem = f"stopped early, after {summary.seeds:,} seeds without a violation"
         if summary.finding is not None and summary.finding.violation.invariant != _NO_REPLY:
             _print_finding(summary.finding)
             command = _save_finding(summary.finding, protocol, given, campaign.report)
             findings.append(summary.finding.to_finding(protocol, command))
         warnings = list(_warnings(summary, given["clients"]))
+        verdict = _verdict(summary, findings, problem, warnings, campaign)
         if campaign.report is not None:
-            _save_report(protocol, summary, findings, problem, warnings, campaign)
-    campaign.finish(
-        summary.evidence,
-        findings,
-        passed=not problem,
-        runs=summary.seeds,
-        variants=summary.variants,
-        warnings=warnings,
-    )
-    raise SystemExit(1 if problem else 0)
+            _save_report(protocol, summary, verdict, warnings, campaign.report)
+    echo(*summary.evidence.lines())
+    campaign.finish(verdict, runs=summary.seeds, variants=summary.variants, warnings=warnings)
+    raise SystemExit(verdict.exit_code)
 
 
 def _campaign(protocol: str, campaign: CampaignOptions, given: dict[str, Any]) -> "Summary":
@@ -303,30 +296,41 @@ def _save_finding(
     return command
 
 
-def _save_report(
-    protocol: str,
+def _verdict(
     summary: "Summary",
     findings: "list[Finding]",
     problem: str | None,
     warnings: list[str],
     campaign: CampaignOptions,
-) -> None:
-    from kube_actors.campaign.report import Report, Section, Text, junit
+) -> "CampaignVerdict":
+    from kube_actors.campaign import CampaignVerdict, RunSummary
 
-    assert campaign.report is not None
     seeds = campaign.seeds
     is_range = isinstance(seeds, range) and len(seeds) > 1
     name = f"{seeds[0]}..{seeds[-1]}" if is_range else ", ".join(map(str, seeds))
     if not campaign.seeds_given:
         name = "from 0"
+    details = [f"warning: {warning}" for warning in warnings]
+    runs = [RunSummary(f"seeds {name}", problem or "", details=details)]
+    return CampaignVerdict(
+        problem or "no violation", runs, findings, evidence=summary.evidence, ending=campaign.ending
+    )
+
+
+def _save_report(
+    protocol: str,
+    summary: "Summary",
+    verdict: "CampaignVerdict",
+    warnings: list[str],
+    directory: Path,
+) -> None:
+    from kube_actors.campaign.report import Report, Section, Text
+
     blocks = [
         Section(f"Seed {f.seed}", [f, Text("Interactive timeline", href=f"seed-{f.seed}.html")])
-        for f in findings
+        for f in verdict.findings
     ]
     if warnings:
         blocks.append(Section("Warnings", warnings, tone="warning"))
     facts = {"seeds run": f"{summary.seeds:,}", "completed requests": f"{summary.completed:,}"}
-    title, verdict = f"lab run {protocol}", problem or "no violation"
-    report = Report(title, verdict, not problem, blocks, summary.evidence, facts=facts)
-    details = [f"warning: {warning}" for warning in warnings]
-    report.write(campaign.report, [junit.Case(f"seeds {name}", failure=problem, details=details)])
+    Report(f"lab run {protocol}", verdict, blocks, facts=facts).write(directory)

@@ -2,12 +2,16 @@
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from kube_actors import selftest
 from kube_actors.cli.output import echo
 
+if TYPE_CHECKING:
+    from kube_actors.campaign import CampaignVerdict
 
-def findings_of(
+
+def _findings_of(
     campaign: "selftest.Campaign", replay: Callable[..., str]
 ) -> "list[selftest.Finding]":
     """Return the first finding of each failed run, with its command and its shrunk schedule."""
@@ -22,16 +26,40 @@ def findings_of(
     return findings
 
 
+def verdict_of(
+    campaign: "selftest.Campaign", replay: Callable[..., str], error: str
+) -> "CampaignVerdict":
+    """Return the verdict on all seeds. ``replay`` gives the command that repeats a run."""
+    from kube_actors.campaign import CampaignVerdict, Ending, RunSummary
+
+    findings = _findings_of(campaign, replay)
+    runs = [
+        RunSummary(f"{finding.scenario} seed {finding.seed}", finding.text, details=finding.lines())
+        for finding in findings
+    ]
+    runs += (RunSummary(f"{name} seed {seed}") for name, seed, *_ in sorted(campaign.sound))
+    count, outcome = (len(findings), "failed") if findings else (campaign.seeds, "passed")
+    return CampaignVerdict(
+        f"{count:,} of {campaign.seeds:,} seeds {outcome}",
+        runs,
+        findings,
+        evidence=campaign.evidence,
+        ending=Ending.INTERRUPTED if campaign.interrupted and not error else Ending.COMPLETE,
+        error=error,
+    )
+
+
 def write_pages(
     directory: Path,
     campaign: "selftest.Campaign",
+    verdict: "CampaignVerdict",
     command: str,
     scenarios: "Mapping[str, selftest.Scenario]",
     replay: Callable[..., str],
 ) -> None:
     """Write a page for the campaign, and a page, a trace and a schedule for each finding."""
     from kube_actors.campaign.report import campaign as campaign_page
-    from kube_actors.campaign.report import html, junit, perfetto
+    from kube_actors.campaign.report import html, perfetto
     from kube_actors.serialization import is_stream, output_kinds, write_attachment
 
     results = []
@@ -69,13 +97,10 @@ def write_pages(
             campaign_page.SeedResult(scenario, seed, steps=steps, simulated_s=simulated_s)
         )
     results.sort(key=lambda result: (result.scenario, result.seed))
-    found, runs, events = findings_of(campaign, replay), campaign.seeds, campaign.events
     report = campaign_page.report_of(
-        results, found, campaign.evidence, runs=runs, title="sim", command=command, events=events
+        results, verdict, title="sim", command=command, events=campaign.events
     )
-    cases = [junit.Case(f"{f.scenario} seed {f.seed}", f.text, details=f.lines()) for f in found]
-    cases += [junit.Case(f"{name} seed {seed}") for name, seed, *_ in sorted(campaign.sound)]
-    page = report.write(directory, cases, is_complete=not campaign.interrupted)
+    page = report.write(directory)
     if not is_stream(page):  # Earlier releases gave the page this name.
         write_attachment(directory / "campaign.html", page.read_bytes(), output_kinds.PAGE)
     summary = campaign_page.to_json(campaign.runs, results, campaign.events, campaign.digest)

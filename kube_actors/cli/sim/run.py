@@ -11,14 +11,13 @@ from kube_actors import selftest
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
 from kube_actors.cli.parameters import Duration
 from kube_actors.cli.sim.options import (
-    FOUND_EXIT,
     find_variants,
     import_modules,
     import_option,
     protocol_option,
 )
 from kube_actors.cli.sim.progress import Progress
-from kube_actors.cli.sim.reports import findings_of, write_pages
+from kube_actors.cli.sim.reports import verdict_of, write_pages
 
 
 @click.command()
@@ -119,12 +118,13 @@ def run(
     campaign.interrupted = campaign.interrupted or done.interrupted
     done.interrupted = campaign.interrupted or death is not None
     progress.end(done)
+    verdict = verdict_of(done, replay, str(death or ""))
     if campaign.report is not None:
         command = "kube-actors " + shlex.join(sys.argv[1:])
-        write_pages(campaign.report, done, command, variants, replay)
-    passed, found = not (done.found or done.interrupted), findings_of(done, replay)
-    campaign.finish(done.evidence, found, passed=passed, runs=done.seeds, coverage=done.events)
+        write_pages(campaign.report, done, verdict, command, variants, replay)
+    echo(*done.evidence.lines())
+    campaign.finish(verdict, runs=done.seeds, coverage=done.events)
     if death:
         raise death
-    if not passed:
-        sys.exit(FOUND_EXIT)
+    if not verdict.passed:
+        sys.exit(verdict.exit_code)

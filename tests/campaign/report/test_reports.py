@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.campaign import Finding, Recording
+from kube_actors.campaign import CampaignVerdict, Exempted, Exemption, Finding, Recording
 from kube_actors.campaign.report import (
     Code,
     Columns,
@@ -122,7 +122,15 @@ def every_block(text: str) -> Report:
         Finding(text, 0, text, text, 0, 1, text, (text,), text, (text,)),
     ]
     sections = [Section(text, [Columns(blocks, [])], text, fold, text) for fold in (True, False)]
-    return Report(text, text, False, sections, Evidence(checked={text}), text, {text: text})
+    verdict = CampaignVerdict(
+        text,
+        exemptions=[Exempted(Exemption(text, text), text)],
+        not_measured=[text],
+        evidence=Evidence(checked={text}),
+        notes=[text],
+        error=text,
+    )
+    return Report(text, verdict, sections, text, {text: text})
 
 
 def test_every_report_block_escapes_html() -> None:
@@ -310,7 +318,9 @@ def test_timeline_responds_to_keyboard_wheel_pointer_and_filters(tmp_path: Path)
 
 
 def test_campaign_report_has_one_grid_cell_per_seed() -> None:
-    report = campaign.report_of(results(), [], Evidence(), runs=121, title="t", command="c")
+    report = campaign.report_of(
+        results(), CampaignVerdict("1 of 121 seeds failed"), title="t", command="c"
+    )
     document = report.render()
     assert document.count('title="seed ') == 121
     assert 'class="failed" title="seed 120: liveness" href="run-120.html"' in document
