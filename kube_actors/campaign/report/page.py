@@ -225,7 +225,7 @@ def _has_log(blocks: Sequence[Block]) -> bool:
 
 @frozen
 class Report:
-    """An HTML report: the ``verdict``, then ``blocks``, then what the search excused and covered."""
+    """An HTML report: the ``verdict``, then ``blocks``, then what was excused and covered."""
 
     title: str
     verdict: CampaignVerdict

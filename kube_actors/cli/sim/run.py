@@ -9,6 +9,7 @@ import click
 
 from kube_actors import selftest
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
+from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import Duration
 from kube_actors.cli.sim.options import (
     find_variants,
