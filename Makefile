@@ -14,7 +14,7 @@ PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 # Otherwise each pytest that a test starts compiles its plugins and test files again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo wheel lowest platforms test programs test-system system-pytest lint types layers docs reference bench-smoke bench soak check clean setup
+.PHONY: demo wheel lowest platforms test programs test-system system-pytest lint types layers docs reference transcripts bench-smoke bench soak check clean setup
 
 $(STAMP): pyproject.toml .ci/constraints.txt kube_actors/__init__.py
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
@@ -81,6 +81,9 @@ docs: $(STAMP)
 
 reference: $(STAMP)
 	$(BIN)/python -m tests.docs.generate docs
+
+transcripts: $(COMPILED)
+	KUBE_ACTORS_REWRITE=1 $(PYTEST) tests/*/test_transcripts.py
 
 bench-smoke: $(STAMP)
 	@for each in $(BENCHMARKS); do echo "== $$each --smoke"; $(BIN)/python -m $$each --smoke || exit 1; done

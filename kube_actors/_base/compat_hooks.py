@@ -120,6 +120,23 @@ def accepts_old_fields(cls: C) -> C:
     return cls
 
 
+def accepts_old_results(cls: C) -> C:
+    """Let ``chaos.Result`` take values for its views, which were fields in earlier releases."""
+    init = cast("Any", cls).__init__
+    current = frozenset(inspect.signature(init).parameters)
+
+    @wraps(init)
+    def translating_init(self: Any, *args: Any, **keywords: Any) -> None:
+        if (args and isinstance(args[0], int)) or not current.issuperset(keywords):
+            from kube_actors._compat import result_fields
+
+            args, keywords = (), result_fields(args, keywords)
+        init(self, *args, **keywords)
+
+    type.__setattr__(cls, "__init__", translating_init)
+    return cls
+
+
 def _translate_keywords(function: F, *, old_wins: bool) -> F:
     signature = inspect.signature(function)
     current = frozenset(signature.parameters)

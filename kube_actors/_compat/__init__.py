@@ -5,6 +5,7 @@ This package is imported only when a program asks for an old name, through a hoo
 name loads only the package it belongs to.
 """
 
+from kube_actors._compat.chaos_results import result_fields
 from kube_actors._compat.layout import moved_names
 from kube_actors._compat.lookup import old_attribute, old_keywords, old_name, set_old_attribute
 from kube_actors._compat.modules import current_name, old_module
@@ -20,5 +21,6 @@ __all__ = [
     "old_keywords",
     "old_module",
     "old_name",
+    "result_fields",
     "set_old_attribute",
 ]

@@ -126,7 +126,7 @@ class CampaignOptions:
             self.result |= {"passed": False, "interrupted": True}
         raise click.Abort
 
-    def finish(self, verdict: "CampaignVerdict", *, runs: int, **more: Any) -> None:
+    def finish(self, verdict: "CampaignVerdict", /, *, runs: int, **more: Any) -> None:
         """Keep the verdict for ``--json``; ``more`` adds or replaces fields of that output."""
         from kube_actors.campaign.report import closing
 

@@ -1,9 +1,7 @@
 """``kube-actors chaos run``: the user's manifests under load and faults, and a verdict."""
 
 import sys
-from collections.abc import Generator
 from contextlib import closing, suppress
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -25,7 +23,9 @@ from kube_actors.cli.sections import SectionedCommand
 from kube_actors.cli.verdict_output import print_verdict
 
 if TYPE_CHECKING:
-    from kube_actors.chaos import Plan, Result, Row
+    from kube_actors.campaign import CampaignVerdict
+    from kube_actors.chaos import Plan, Result
+    from kube_actors.chaos.report import Stage
 
 _WHOLE_LOGS_MAX = 200
 """After this many runs, a run that passed keeps only the last lines of its logs, and no record."""
@@ -119,199 +119,142 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
         test.error = commands.with_given_paths(str(error))
         raise click.UsageError(test.error) from None
     finally:
-        page = test.write_report()
+        verdict = test.verdict()
+        page = test.write_report(verdict)
         if page and test.error:
             echo(f"report: {page}")
-    print_verdict(campaign, commands, test.results, test.rows, page, is_complete=test.is_complete)
-    sys.exit(1 if any(result.violation for result in test.results) else 0)
+    print_verdict(campaign, commands, test.outcome, verdict, page)
+    sys.exit(verdict.exit_code)
 
 
 class _Test:
-    """Makes the runs of one command."""
+    """Starts the search of one command, prints its progress, and writes its report."""
 
     def __init__(
         self, campaign: CampaignOptions, options: dict[str, Any], commands: Commands
     ) -> None:
-        from kube_actors.chaos import RunLog
+        from kube_actors.chaos.report import Outcome, RunLog
 
         self._campaign, self._options, self._commands = campaign, options, commands
-        self._name = ", ".join(dict.fromkeys(map(_name_of, options["filename"])))
-        self._log = RunLog()
-        self.results: list[Result] = []
-        self.rows: list[Row] | None = None
+        self._log, self.outcome = RunLog(), Outcome()
+        self._bar = ProgressBar(0, "")
+        self._stage: Stage | None = None
+        self._done = 0
         self.error = ""
-        self.is_complete = self._is_out_of_time = False
 
     def run(self, plan: "Plan") -> None:
-        from kube_actors.chaos import RunLog
+        from kube_actors.chaos.report import Outcome, RunLog
 
         try:
-            self._run(plan)
+            self._search(plan)
         except NeedsRealPods as need:
             echo("restarting the test with real pods instead of simulated pods", err=True)
-            self.results, self._log = [], RunLog()
+            self._log, self.outcome, self._stage = RunLog(), Outcome(), None
             self._commands.replays.clear()
-            self._run(choose_pods(plan, self._options, str(need)))
+            self._search(choose_pods(plan, self._options, str(need)))
 
-    def _run(self, plan: "Plan") -> None:
-        from attrs import evolve
+    def _search(self, plan: "Plan") -> None:
+        from kube_actors.chaos import check_disks, run_title
+        from kube_actors.chaos.search import Search, SearchOptions, SpoiltRun
 
-        from kube_actors import chaos
-        from kube_actors.campaign import Budget
-        from kube_actors.chaos.report import describe_empty_sweep
-
-        # On skipped time, repeats take long, so they follow when every finding has been printed.
-        searching = evolve(plan, repeats=0) if plan.skip_idle else plan
-        campaign, jobs = self._campaign, self._campaign.jobs or 1
-        only = self._options["sweep_only"]
-        if only and (
-            plan.schedule
-            or not self._is_on("sweep", True)
-            or (campaign.seeds_given and len(campaign.seeds) > 1)
-        ):
+        campaign, given = self._campaign, self._options
+        has_seeds = campaign.seeds_given and len(campaign.seeds) > 1
+        if given["sweep_only"] and (plan.schedule or given["sweep"] is False or has_seeds):
             raise ValueError(
                 "--sweep-only cannot be used with --schedule, --no-sweep or several seeds"
             )
-        if warning := chaos.check_disks(plan):
+        if warning := check_disks(plan):
             echo(f"warning: {warning}", err=True)
-        budget = Budget(expired=lambda: campaign.expired() and bool(self.results[-1].injected))
-        if only or self._wants_sweep(plan):
-            bar = ProgressBar(0, "runs of the sweep")
-            planned = partial(setattr, bar, "total")
-            seed = campaign.seeds[0]
-            runs = chaos.run_sweep(searching, seed, jobs=jobs, budget=budget, planned=planned)
-            self._collect(runs, bar)
-        is_broken = any(result.violation for result in self.results[:1])
-        is_swept = len(self.results) > 1
-        if only and not (is_swept or is_broken):
-            raise ValueError(describe_empty_sweep(plan, self.results[0]))
-        wants_seeds = not (only or is_broken)
-        if is_cut := bool(budget.reached) or (wants_seeds and is_swept and campaign.expired()):
-            missed = "each fault had been tried on its own"
-            if not budget.reached:
-                missed = "any random combination of faults had been tried"
-            echo(f"warning: the --time limit was reached before {missed}")
-        elif wants_seeds:
-            shrink = self._options["shrink"]
-            seeds = campaign.seeds
-            runs = chaos.run_seeds(searching, seeds, jobs=jobs, shrink=shrink, budget=budget)
-            total = len(seeds) if campaign.seeds_given or not campaign.time_s else 0
-            self._collect(runs, ProgressBar(total, "seeds"))
-        if plan.skip_idle:
-            self._confirm(plan)
-        if not any(result.violation for result in self.results):
-            chaos.require_checked(plan.limits, self.results)
-            has_injected = any(result.injected for result in self.results)
-            if plan.schedule is None and not (has_injected or campaign.interrupted):
-                raise ValueError(
-                    "no fault was injected: raise --duration, or allow more faults with --fault"
-                )
-        if not is_broken:
-            self.results[0].warnings += chaos.unused_faults(plan.faults, self.results)
-        self.rows = chaos.worst_rows(self.results)
-        self.is_complete = not (is_cut or campaign.interrupted)
-        self._is_out_of_time = is_cut and not campaign.interrupted
-        if not campaign.interrupted:
-            self.rows = chaos.with_chart_values(plan, self.rows)
-        count = sum(row.weakness.remedy.patch is not None for row in self.rows)
-        if count and not campaign.interrupted and self._is_on("remedies", not plan.real_time):
-            echo(f"trying {count} remed{'y' if count == 1 else 'ies'}")
-            self.rows = chaos.try_remedies(plan, self.rows, jobs=jobs)
-
-    def _confirm(self, plan: "Plan") -> None:
-        """Repeat the failures on a new application. Without --repeats, --time ends that too."""
-        from kube_actors import chaos
-
-        wanted = (run for run in self.results if plan.repeats or not self._campaign.expired())
-        for result in chaos.confirm(plan, wanted):
-            echo(
-                f"{chaos.run_title(result)}: {result.recurrence}, "
-                "when repeated alone on a newly deployed application"
-            )
-            if result.series and not result.recurrences:
-                number = next(index for index, each in enumerate(self.results) if each is result)
-                replay = self._commands.replay(result, number, result.series)
-                echo(f"replay together with the earlier faults: {replay}")
-
-    def _wants_sweep(self, plan: "Plan") -> bool:
-        """Decide whether the sweep runs, and say how to add it if the seeds take its place."""
-        from kube_actors.chaos import Limits
-
-        is_slow = plan.real_time and not plan.skip_idle
-        if self._options["sweep"] is not None or is_slow or plan.schedule:
-            return bool(self._options["sweep"])
-        # A limit is a claim about each single fault, which only the sweep is sure to try.
-        if is_given("seeds") and is_given("duration") and plan.limits == Limits():
-            echo(
-                "note: only the seeds' random faults are injected; add --sweep "
-                "to try each single fault"
-            )
-            return False
-        return True
-
-    def _is_on(self, name: str, default: bool) -> bool:
-        return default if self._options[name] is None else bool(self._options[name])
-
-    def _collect(self, runs: "Generator[Result, None, None]", bar: ProgressBar) -> None:
-        from kube_actors.chaos import Interrupted
-
+        options = SearchOptions(
+            seeds=campaign.seeds,
+            are_seeds_endless=bool(campaign.time_s) and not campaign.seeds_given,
+            asks_for_seeds=is_given("seeds") and is_given("duration"),
+            jobs=campaign.jobs or 1,
+            expired=campaign.expired,
+            interrupted=lambda: campaign.interrupted,
+            **{name: given[name] for name in ("sweep", "sweep_only", "shrink", "remedies")},
+        )
         try:
-            with closing(runs), bar:
-                for done, result in enumerate(runs, 1):
-                    bar.clear()
-                    self._add(result)
-                    if done < bar.total:
-                        bar.update(done)
-        except Interrupted as interrupt:
-            self.results.append(interrupt.result)
-            self._print(interrupt.result)
-            raise
+            Search(plan, options, self.outcome, self).run()
+        except SpoiltRun as spoilt:
+            require_simulated(spoilt.result, given)
+            first, newline, rest = str(spoilt).partition("\n")
+            where = f"a set-up error, in the run of {run_title(spoilt.result)}"
+            raise SetUpError(f"{first} ({where}){newline}{rest}") from None
+        finally:
+            self._bar.clear()
 
-    def _add(self, result: "Result") -> None:
-        from kube_actors.chaos import run_title
+    # The methods of the search's ``Progress``.
 
+    def planned(self, stage: "Stage", runs: int) -> None:
+        if stage is not self._stage:
+            self._bar.clear()
+            self._bar, self._stage, self._done = ProgressBar(runs, stage.value), stage, 0
+        self._bar.total = runs
+
+    def left_out_sweep(self) -> None:
+        echo(
+            "note: only the seeds' random faults are injected; add --sweep to try each single fault"
+        )
+
+    def ran(self, result: "Result") -> None:
+        self._bar.clear()
         require_simulated(result, self._options)
-        if result.set_up_error:
-            first, newline, rest = result.set_up_error.partition("\n")
-            raise SetUpError(
-                f"{first} (a set-up error, in the run of {run_title(result)}){newline}{rest}"
-            )
-        if len(self.results) >= _WHOLE_LOGS_MAX and not result.violation:
-            del result.pod_logs[:-_LOG_LINES]
-            result.record = None
-        if self._campaign.report is None:
-            result.record = None
-        self.results.append(result)
-        self._print(result)
-
-    def _print(self, result: "Result") -> None:
-        """Print the run that was added last."""
-        replay, number = "", len(self.results) - 1
+        replay, number = "", len(self.outcome.results) - 1
         if result.violation:
             replay = self._commands.replay(result, number, result.schedule)
         echo(*self._log.lines(result, replay, self._commands.check_history(result, number)))
+        if not result.violation and number >= _WHOLE_LOGS_MAX:
+            result.drop_details(_LOG_LINES)
+        elif self._campaign.report is None:
+            result.drop_details()
+        self._done += 1
+        if self._done < self._bar.total:
+            self._bar.update(self._done)
 
-    def write_report(self) -> Path | None:
+    def confirmed(self, result: "Result") -> None:
+        from kube_actors.chaos import run_title
+
+        self._bar.clear()
+        echo(
+            f"{run_title(result)}: {result.recurrence}, "
+            "when repeated alone on a newly deployed application"
+        )
+        if result.series and not result.recurrences:
+            results = self.outcome.results
+            number = next(index for index, each in enumerate(results) if each is result)
+            replay = self._commands.replay(result, number, result.series)
+            echo(f"replay together with the earlier faults: {replay}")
+
+    def trying_remedies(self, count: int) -> None:
+        self._bar.clear()
+        echo(f"trying {count} remed{'y' if count == 1 else 'ies'}")
+
+    def verdict(self) -> "CampaignVerdict":
+        """Return the verdict on the runs so far."""
+        from attrs import evolve
+
+        from kube_actors.chaos.report import verdict_of
+
+        outcome = self.outcome
+        if self.error or self._campaign.interrupted:
+            outcome = evolve(outcome, ending=self._campaign.ending, error=self.error)
+        suggestion = None if self.error else self._commands.suggestion(outcome)
+        return verdict_of(outcome, self._commands.replays, suggestion)
+
+    def write_report(self, verdict: "CampaignVerdict") -> Path | None:
         """Write the report of the runs so far, if one is wanted, and return its page."""
-        from kube_actors import chaos
+        from kube_actors.chaos.report import write_page
 
         if (directory := self._campaign.report) is None:
             return None
         # An earlier command's pass must not stand as the result of this one.
         is_outdated = self.error and (directory / "junit.xml").is_file()
-        if not (self.results or self._campaign.interrupted or is_outdated):
+        if not (verdict.runs or self._campaign.interrupted or is_outdated):
             return None
-        with suppress(*() if self.results else (OSError,)):
-            return chaos.write_report(
-                self.results,
-                self._commands.replays,
-                directory,
-                self.rows,
-                name=self._name,
-                is_complete=self.is_complete,
-                is_out_of_time=self._is_out_of_time,
-                error=self.error,
-            )
+        name = ", ".join(dict.fromkeys(map(_name_of, self._options["filename"])))
+        with suppress(*() if verdict.runs else (OSError,)):
+            return write_page(self.outcome, verdict, directory, name)
         return None
 
 

@@ -6,16 +6,18 @@ import sys
 from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from tempfile import mkdtemp
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from kube_actors.campaign import NextCommand
 from kube_actors.cli.campaign_options import CampaignOptions
 from kube_actors.cli.chaos_plan import plan_words
 from kube_actors.cli.parameters import InputPath, is_given
 
 if TYPE_CHECKING:
-    from kube_actors.chaos import Result, Row
+    from kube_actors.chaos import Result
+    from kube_actors.chaos.report import Outcome
     from kube_actors.faults import Schedule
 
 _PROGRAM: Final = ("kube-actors", "chaos", "run")
@@ -27,13 +29,6 @@ _OUTAGE_LIMITS_S: Final = (30, 10, 1, 0)
 _ANY_FAULT_OUTAGE_S: Final = 60.0
 """An outage limit for all kinds of fault: longer than the cluster takes to notice a dead node."""
 _MORE_RUNS: Final = 10
-
-
-class Step(NamedTuple):
-    """A command for the user to type, and what it is for."""
-
-    purpose: str
-    command: str
 
 
 class Commands:
@@ -134,13 +129,12 @@ class Commands:
         model = model_of(WORKLOADS[audit.model]) if audit.model in WORKLOADS else audit.model
         return shlex.join(["kube-actors", "sim", "check", str(path), "--model", model])
 
-    def next_step(self, results: "Sequence[Result]", rows: "Sequence[Row]") -> Step | None:
-        """Return the replay of the worst failure, or else this command with a useful option."""
+    def suggestion(self, outcome: "Outcome") -> NextCommand | None:
+        """Return this command with a useful option, unless a failure is to be replayed first."""
         from kube_actors import chaos
 
-        if run := chaos.worst_failed_run(results, rows):
-            return Step("replay the worst failure", self.replays[run.name])
-        if self._campaign.interrupted or not results:
+        results, rows = outcome.results, outcome.table()
+        if self._campaign.interrupted or not results or any(run.violation for run in results):
             return None
         ranked = sorted(rows, key=lambda row: row.weakness.is_single_replica)
         values: list[str] = []
@@ -150,24 +144,24 @@ class Commands:
             values += row.weakness.remedy.values if is_promising else ()
         if values:
             settings = [word for value in dict.fromkeys(values) for word in ("--set", value)]
-            return Step("test again with the suggested fix", self._again(settings))
+            return NextCommand("test again with the suggested fix", self._again(settings))
         outage_s = next((row.weakness.outage_s for row in ranked if row.weakness.outage_s), 0)
         if outage_s and self._options["max_outage"] is None:
             limit_s = next(limit_s for limit_s in _OUTAGE_LIMITS_S if limit_s < outage_s)
-            return Step(
+            return NextCommand(
                 "set a limit, so that such an outage fails the test",
                 self._again(["--max-outage", f"{limit_s}s"]),
             )
         if self._campaign.report is None and not chaos.headline(results, rows)[1]:
-            return Step("see timelines and logs", self._again(["--report", "chaos-report"]))
+            return NextCommand("see timelines and logs", self._again(["--report", "chaos-report"]))
         if any(map(is_given, _NARROWING)):
             return self._all_faults()
         first = max(result.seed for result in results) + 1
         more = ["--seed", str(first), "--runs", str(_MORE_RUNS), "--no-sweep"]
         replaced = ("seed", "seeds", "runs", "sweep")
-        return Step("try more combinations of faults", self._again(more, replaced))
+        return NextCommand("try more combinations of faults", self._again(more, replaced))
 
-    def _all_faults(self) -> Step:
+    def _all_faults(self) -> NextCommand:
         """Return the test with all faults, and without limits that suit only the chosen faults.
 
         Requests to a dead node fail whatever the manifests say, so only long outages are limited.
@@ -175,9 +169,9 @@ class Commands:
         purpose, outage_s = "repeat the test with all kinds of fault", self._options["max_outage"]
         is_lenient = outage_s is None or outage_s >= _ANY_FAULT_OUTAGE_S
         if is_lenient and self._options["max_errors"] is None:
-            return Step(purpose, self._again([], _NARROWING))
+            return NextCommand(purpose, self._again([], _NARROWING))
         limit = ["--max-outage", f"{max(outage_s or 0, _ANY_FAULT_OUTAGE_S):g}s"]
-        return Step(
+        return NextCommand(
             f"{purpose}, and a limit that allows for a dead node",
             self._again(limit, (*_NARROWING, "max_errors", "max_outage")),
         )

@@ -5,6 +5,7 @@ import math
 import pytest
 
 from kube_actors import chaos, faults
+from kube_actors.chaos.judge import RunVerdict
 from kube_actors.chaos.judge.causes import Signal, diagnose, signals_of
 from kube_actors.chaos.judge.causes.obstacles import find_obstacles
 from kube_actors.chaos.plan.application import (
@@ -21,9 +22,9 @@ from kube_actors.chaos.record.record import Record
 from kube_actors.chaos.record.traffic import Failure, Traffic
 from kube_actors.chaos.report import remedies
 from kube_actors.chaos.report.causes.settings import quote
-from kube_actors.chaos.report.causes.weaknesses import label, weaknesses_of
 from kube_actors.chaos.report.hazards import find_hazards
 from kube_actors.chaos.report.result import Result
+from kube_actors.chaos.report.weaknesses import label, weaknesses_of
 from kube_actors.chaos.search.moves import kills_after_moves
 from tests.chaos.test_verdict import SLEEP, SLOW, app, plan_of
 
@@ -73,8 +74,7 @@ def record_of(found, changes, hits=(), **fields):
 
 def result_of(found, changes, hits=(), **fields):
     record = record_of(found, changes, hits, **fields)
-    fields |= {"diagnoses": tuple(diagnose(record, ())), "end_s": record.end_s}
-    return Result(0, application=found, pods=record.pods, hits=list(hits), **fields)
+    return Result(record, RunVerdict(diagnoses=tuple(diagnose(record, ()))))
 
 
 def kill(node, begin_s, end_s):
@@ -179,7 +179,7 @@ def test_a_pre_stop_hook_and_shutdown_longer_than_the_grace_period_get_a_warning
     workload = found.workloads[WEB]
     workload.object["spec"]["strategy"] = {}
     workload.pods[0]["metadata"]["annotations"] = {"simulate.kube-actors.dev/stop-s": str(stop_s)}
-    causes = [hazard.cause for hazard in find_hazards(found, {}, lambda *_: True, ())]
+    causes = [hazard.cause for hazard in find_hazards(Record(0, application=found))]
     assert ["terminationGracePeriodSeconds: 30" in cause for cause in causes] == (
         [True] if is_cut else []
     )

@@ -8,9 +8,11 @@ from pathlib import Path
 import pytest
 
 from kube_actors import chaos
+from kube_actors.chaos.judge import RunVerdict
 from kube_actors.chaos.plan import Workload
+from kube_actors.chaos.record import Record
 from kube_actors.chaos.report import remedies
-from kube_actors.chaos.report.causes import Weakness
+from kube_actors.chaos.report.weaknesses import Weakness
 from tests.chaos.test_verdict import app
 from tests.support.programs import HELM
 
@@ -59,7 +61,9 @@ def advice(chart, name, remedy):
     obj["spec"]["template"]["metadata"]["labels"] = {"app.kubernetes.io/name": name}
     weakness = Weakness(name, "outage", "", "", remedy(Workload(obj, [obj["spec"]["template"]])))
     plan = chaos.Plan([], charts=[chaos.Chart(chart, "shop", [], range(0))])
-    (row,) = chaos.with_chart_values(plan, [chaos.Row(weakness, chaos.Result(0), helps=True)])
+    (row,) = chaos.with_chart_values(
+        plan, [chaos.Row(weakness, chaos.Result(Record(0), RunVerdict()), helps=True)]
+    )
     return row.advice
 
 

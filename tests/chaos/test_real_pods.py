@@ -7,13 +7,13 @@ import pytest
 from attrs import evolve
 
 from kube_actors import NodeSpec, chaos, faults
+from kube_actors.chaos.judge import RunVerdict, find_dependencies
 from kube_actors.chaos.plan.application import Application, state_of
 from kube_actors.chaos.plan.experiments import combination, sweep
 from kube_actors.chaos.plan.visits import Page, Visit
 from kube_actors.chaos.record.events import Hit, Injection, NoDisks
 from kube_actors.chaos.record.record import Record
 from kube_actors.chaos.record.traffic import Failure, Traffic
-from kube_actors.chaos.report.dependencies import find_dependencies
 from kube_actors.chaos.run.placement import Placement, Rehearsal
 from kube_actors.chaos.run.real_pods import spared_volumes
 from kube_actors.chaos.search.seeds import conclude
@@ -117,23 +117,25 @@ def outage(hit, down):
         for name, workloads in services.items()
     }
     targets = tuple(services[f"service/default/{name}"][0] for name in hit.split())
-    return evolve(baseline(), hits=[Hit(1, 41, faults.Pause("pod/*"), targets)], traffic=traffic)
+    pause = Injection(Hit(1, 41, faults.Pause("pod/*"), targets))
+    return evolve(baseline().record, injections=(pause,), traffic=traffic)
 
 
 @pytest.mark.parametrize(
-    ("runs", "lines"),
+    ("runs", "counts"),
     [
-        ([("db", "db web")] * 2, ["web is down whenever db is (2 of 2 outages)"]),
-        ([("db", "db web"), ("db", "db")], ["web is sometimes down when db is (1 of 2 outages)"]),
+        ([("db", "db web")] * 2, [(2, 2)]),
+        ([("db", "db web"), ("db", "db")], [(1, 2)]),
         ([("db web", "db web")], []),
         ([("db cache", "db cache web")], []),
         ([("db", "web")], []),
     ],
 )
 def test_a_service_dependency_is_inferred_only_if_nothing_else_explains_a_shared_outage(
-    runs, lines
+    runs, counts
 ):
-    assert list(map(str, find_dependencies([outage(*run) for run in runs]))) == lines
+    expected = [("service/default/web", "service/default/db", *count) for count in counts]
+    assert find_dependencies([outage(*run) for run in runs]) == expected
 
 
 @pytest.mark.parametrize(
@@ -143,10 +145,11 @@ def test_a_service_dependency_is_inferred_only_if_nothing_else_explains_a_shared
 def test_a_warning_is_given_if_the_probed_pages_of_a_site_work_while_its_database_is_down(
     down, talks, is_warned
 ):
-    result, web, db = outage("db", down), "service/default/web", "service/default/db"
-    result.visits = {web: Visit((Page("/", usual_statuses=frozenset({200})),)), db: Visit()}
-    services = result.application.services
-    result.links = {services[web][0]: services[db]} if talks else {}
+    record, web, db = outage("db", down), "service/default/web", "service/default/db"
+    visits = {web: Visit((Page("/", usual_statuses=frozenset({200})),)), db: Visit()}
+    services = record.application.services
+    links = {services[web][0]: services[db]} if talks else {}
+    result = chaos.Result(evolve(record, visits=visits, links=links), RunVerdict())
     warning = "warning: web talks to db, but its pages worked while db was down"
     assert any(line.startswith(warning) for line in chaos.remarks([result], [])) == is_warned
 

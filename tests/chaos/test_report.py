@@ -114,7 +114,7 @@ def test_a_write_from_an_earlier_run_counts_in_a_later_run_only_if_it_is_lost_th
 @pytest.mark.parametrize(
     ("ending", "counts"),
     [
-        ({}, 'failures="1" errors="0" skipped="0"'),
+        ({}, 'failures="0" errors="1" skipped="0"'),
         ({"is_out_of_time": True}, 'failures="0" errors="0" skipped="1"'),
     ],
 )

@@ -3,13 +3,11 @@
 import re
 import zlib
 
-from attrs import evolve
-
 from kube_actors import chaos
-from kube_actors.chaos.judge import HistoryAudit
+from kube_actors.chaos.judge import HistoryAudit, RunFinding, RunVerdict
 from kube_actors.chaos.search import conclude
 from kube_actors.checkers.consistency import Anomaly, Call, write_history
-from tests.chaos.judge.records import PLAN, record
+from tests.chaos.judge.records import PLAN, WEB, record
 
 CALLS = (
     Call(0, "write", 1, 2, 0, "client 0 at a", "ok", None, 2, began_s=0.5, ended_s=0.502),
@@ -19,11 +17,10 @@ CALLS = (
 
 
 def results_with(anomaly, calls=CALLS):
-    run = evolve(
-        conclude(PLAN, record(seed=1)),
-        history=HistoryAudit("register", 2, 0, 1, 1, anomaly),
-        history_file=zlib.compress(write_history(calls).encode()),
-    )
+    audit = HistoryAudit("register", 2, 0, 1, 1, anomaly)
+    findings = (RunFinding("consistency", WEB, 90, audit),) if anomaly else ()
+    run = chaos.Result(record(seed=1), RunVerdict(findings, history=audit))
+    run.history_file = zlib.compress(write_history(calls).encode())
     return [conclude(PLAN, record()), run]
 
 
@@ -40,7 +37,7 @@ def test_the_report_draws_the_operations_of_a_consistency_anomaly_in_time_order(
         "operation",
     ]
     assert "read on key 2 → &#39;&lt;b&gt;&#39; (client 1 at b)" in drawing
-    assert "<pre>first\n&lt;second&gt;</pre>" in page
+    assert '<pre class="explanation">&lt;second&gt;</pre>' in page
     assert "The operations that show the anomaly (red)" in page
     assert page.index("seed 1: ") < page.index("seed 0: ")
 

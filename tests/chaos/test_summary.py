@@ -4,9 +4,10 @@ from attrs import evolve
 
 from kube_actors import chaos, faults
 from kube_actors.campaign.report.templates import round_up, ticks
+from kube_actors.chaos.judge import RunVerdict
+from kube_actors.chaos.record import Silence
 from kube_actors.chaos.record.traffic import Traffic
-from kube_actors.chaos.report.phrases import event_lines
-from kube_actors.chaos.report.result import Hazard, Result
+from kube_actors.chaos.report.weaknesses import Weakness
 from kube_actors.chaos.search.seeds import conclude
 from kube_actors.node.images import ImagePolicy
 from tests.chaos.judge import records
@@ -28,18 +29,25 @@ def test_the_summary_headline_reports_an_outage_even_if_it_breaks_no_limit(tmp_p
     assert [each.split()[0] for each in chaos.outages(result)] == ["a", "b", "c"]
     about = {"involvedObject": {"kind": "Pod", "name": "a"}, "reason": "Killing", "message": "now"}
     events = [about | {"lastTimestamp": f"1970-01-01T00:00:{second}Z"} for second in (10, 30)]
-    result.event_lines = event_lines(events, 20)
+    record = evolve(result.record, objects={"events": events}, epoch_s=20)
+    result = evolve(result, record=record)
     assert result.event_lines == [(10, "pod/a", "Killing: now")]
     page = chaos.write_report([result], {}, tmp_path, name="shop").read_text("utf-8")
     assert all(each in page for each in ("Chaos run of shop", "pill bad", "<h3>Events"))
     assert page.count('class="cell down"') == 3
 
-    quiet = evolve(result, traffic={"service/default/a": Traffic.of((), 9, 1, {})})
-    assert chaos.headline([quiet], []) == ("no outage in 1 run", True)
-    warned = chaos.worst_rows([Result(0, hazards=[Hazard("job/default/a", "no Secret", "")])])
-    text = "no outage in 1 run; 1 warning about a real cluster"
-    assert chaos.headline([quiet], warned) == (text, False)
-    for unknown in (evolve(quiet, unmeasured={"service/n/b": "?"}), evolve(quiet, injected=[])):
+
+def test_the_headline_is_green_only_if_everything_was_measured_and_nothing_is_to_fix():
+    def result_with(**fields):
+        traffic = {records.WEB: Traffic.of((), 9, 1, {})}
+        return chaos.Result(records.record(traffic=traffic, **fields), RunVerdict())
+
+    quiet = result_with()
+    assert chaos.headline([quiet], [])[1]
+    warning = chaos.Row(Weakness("job/default/a", "warning", "", "no Secret"), quiet)
+    assert not chaos.headline([quiet], [warning])[1]
+    silences = {"service/n/b": Silence("timed out", 0, 1, False)}
+    for unknown in (result_with(silences=silences), result_with(injections=())):
         assert not chaos.headline([unknown], [])[1]
     assert not chaos.headline([quiet], [], is_complete=False)[1]
 

@@ -6,48 +6,58 @@ import pytest
 from attrs import evolve
 
 from kube_actors import chaos, faults
+from kube_actors.chaos.judge import RunFinding, RunVerdict
 from kube_actors.chaos.plan import Application, Page, Visit, Workload
-from kube_actors.chaos.record import Holdup, Traffic
-from kube_actors.chaos.report import compared
-from kube_actors.chaos.report.causes import Weakness
-from kube_actors.chaos.report.causes.weaknesses import label
+from kube_actors.chaos.record import CheckFails, Holdup, NotReady, Record, Stop, Traffic
 from kube_actors.chaos.report.remedies import Remedy
+from kube_actors.chaos.report.run_remarks import Remark
+from kube_actors.chaos.report.weaknesses import Weakness, label
+from kube_actors.chaos.search.remedies import compared
 from kube_actors.checkers import ReadAudit, Write, WriteAudit
-from kube_actors.invariants import Violation
 from tests.chaos.judge.records import WEB, down, ended, injected
 
 DEPLOYMENT = "deployment/default/web"
 LABELS = {f"app.kubernetes.io/{key}": "web" for key in ("instance", "name", "managed-by")}
+POD_SPEC = {"containers": [{"name": "main", "image": "web"}]}
 WORKLOAD = Workload(
     {
         "kind": "Deployment",
         "metadata": {"namespace": "default", "name": "web"},
-        "spec": {"template": {"metadata": {"labels": LABELS}}},
-    }
+        "spec": {
+            "replicas": 1,
+            "strategy": {},
+            "template": {"metadata": {"labels": LABELS}, "spec": POD_SPEC},
+        },
+    },
+    ({"metadata": {"namespace": "default", "name": "web-0", "labels": LABELS}, "spec": POD_SPEC},),
 )
 POD_KILL = faults.PodKill(f"1 of {WORKLOAD.selector}")
 TITLE = f"pod-kill 1 of pods in {DEPLOYMENT}"
 LOG = ("opening <data>", "fatal: the lock is held")
 
 
-def run(fault=POD_KILL, **fields):
-    result = chaos.Result(
+def run(fault=POD_KILL, verdict=None, **fields):
+    record = Record(
         0,
         faults.Schedule([faults.Entry(1, fault)]),
-        injected=[(1, 1, str(fault))],
-        hits=[injected(fault).hit],
+        injections=(injected(fault),),
         group=fault.name,
         application=Application({DEPLOYMENT: WORKLOAD}, {WEB: (DEPLOYMENT,)}),
         traffic={WEB: Traffic.of((), 9, 1, {})},
-        pod_logs=[(2, "web-0/main", "started")],
+        pod_logs=((2, "web-0/main", "started"),),
     )
-    return evolve(result, **fields)
+    return chaos.Result(evolve(record, **fields), verdict or RunVerdict())
 
 
-def stuck(fault=POD_KILL, time_s=90, log=LOG):
-    text = f"it is not ready after {time_s} s; its last lines: {' | '.join(log)}"
-    violation = Violation("recovery", text, time_s, object=DEPLOYMENT, faults=(str(fault),))
-    return run(fault, violation=violation, crashes=[ended(5, workload=DEPLOYMENT, lines=log)])
+def failure(check, text, subject=WEB):
+    return RunFinding(check, subject, 9, Stop(CheckFails(text), subject, "recovery", 9))
+
+
+def stuck(fault=POD_KILL, time_s=90, log=LOG, **fields):
+    stop = Stop(NotReady(0, 1, None), DEPLOYMENT, "recovery", time_s, time_s, faults=(str(fault),))
+    finding = RunFinding("recovery", DEPLOYMENT, time_s, stop)
+    crashes = (ended(5, workload=DEPLOYMENT, lines=log),)
+    return run(fault, RunVerdict((finding,), crashes=crashes), **fields)
 
 
 def single_replica(name, result):
@@ -66,7 +76,7 @@ def test_a_repeated_failure_is_printed_in_one_line_unless_its_container_log_diff
     first = log.lines(stuck(), "again")
     assert first[:4] == [
         f"{TITLE}: FAILED",
-        f"recovery: violated at 90.000 s by {DEPLOYMENT}: it is not ready after 90 s",
+        f"recovery: violated at 90.000 s by {DEPLOYMENT}: 0 of 1 replicas are ready after 90 s",
         *(f"  | {line}" for line in LOG),
     ]
     assert first[-1] == "replay: again"
@@ -77,14 +87,14 @@ def test_a_repeated_failure_is_printed_in_one_line_unless_its_container_log_diff
 
 
 def test_each_run_that_loses_data_prints_its_own_replay_command():
-    log, lost = chaos.RunLog(), Violation("lost-writes", "1 write was lost", object=WEB)
+    log, lost = chaos.RunLog(), RunVerdict((failure("lost-writes", "1 write was lost"),))
     for fault in (POD_KILL, faults.Kill("node/a")):
-        assert log.lines(run(fault, violation=lost), "again")[-1] == "replay: again"
+        assert log.lines(run(fault, lost), "again")[-1] == "replay: again"
 
 
 def test_outages_of_single_replica_workloads_are_summarized_in_one_line_after_other_failures():
-    exceeded = [Violation("max-outage", "too long", object=f"service/default/{n}") for n in "ab"]
-    killed = run(faults.Kill("node/a"), violation=exceeded[0], further_violations=exceeded[1:])
+    exceeded = tuple(failure("max-outage", "too long", f"service/default/{n}") for n in "ab")
+    killed = run(faults.Kill("node/a"), RunVerdict(exceeded))
     results = [killed, stuck()]
     rows = [single_replica(name, killed) for name in "ab"]
     assert screen(results, rows)[1:-3] == [
@@ -92,7 +102,7 @@ def test_outages_of_single_replica_workloads_are_summarized_in_one_line_after_ot
         "2 single replicas had an outage of up to 400 s",
         "",
         f"FAILED recovery of deployment/web under {TITLE}",
-        "  it is not ready after 90 s",
+        "  0 of 1 replicas are ready after 90 s",
         "  | fatal: the lock is held",
         "FAILED max-outage of single replicas: a, b; down for up to 400 s, under kill node/a",
         "  remedy for a, b: replicas: 2 (untried)",
@@ -114,7 +124,7 @@ def test_findings_that_do_not_fit_on_the_screen_are_printed_above_the_verdict(co
 
 
 def test_the_html_report_starts_with_the_findings_and_no_report_shows_label_selectors(tmp_path):
-    result = evolve(stuck(), warnings=[f"{POD_KILL}: the machine was slow"])
+    result = evolve(stuck(), remarks=(Remark(f"{POD_KILL}: the machine was slow"),))
     page = chaos.write_report([result], {result.name: "again"}, tmp_path).read_text("utf-8")
     body = page[page.index("</header>") :]
     first = body[: body.index("</section>")]
@@ -150,11 +160,13 @@ HARMS = {
 
 @pytest.mark.parametrize("check", HARMS)
 def test_the_worst_failure_of_a_check_is_the_run_with_the_most_harm(check):
-    results = [
-        run(faults.Kill(f"node/{n}"), violation=Violation(check, f"{n} bad", object=WEB), **harm)
-        for n in (2, 7, 3)
-        for harm in [HARMS[check](n)]
-    ]
+    def harmed(size):
+        fields = HARMS[check](size)
+        audits = {name: fields.pop(name) for name in ("writes", "reads") if name in fields}
+        verdict = RunVerdict((failure(check, f"{size} bad"),), **audits)
+        return run(faults.Kill(f"node/{size}"), verdict, **fields)
+
+    results = [harmed(size) for size in (2, 7, 3)]
     rows = chaos.worst_rows(results)
     assert chaos.worst_failed_run(results, rows) is rows[0].result is results[1]
     assert "  7 bad" in screen(results, rows)
@@ -182,7 +194,7 @@ def test_the_result_of_a_tried_remedy_names_its_unit_as_requests(kind, failed, a
     ],
 )
 def test_a_run_that_restarts_everything_is_titled_as_a_restart_not_by_its_faults(group, title):
-    result = evolve(stuck(), group=group)
+    result = stuck(group=group)
     assert chaos.RunLog().lines(result, "")[0] == f"{title}: FAILED"
     assert f"FAILED recovery of deployment/web under {title}" in screen([result], [])
     assert (label(result, (), result.hits), result.name) == (title, str(POD_KILL))

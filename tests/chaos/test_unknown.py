@@ -6,7 +6,7 @@ from benchmarks.simulation.verdicts import judge
 from kube_actors import chaos, faults
 from kube_actors.chaos.plan.application import standby_services
 from kube_actors.chaos.record.traffic import WAITED, Failure, Traffic
-from kube_actors.chaos.report.unused_input import ignored_annotations
+from kube_actors.chaos.report.annotations import ignored_annotations
 from tests.chaos.test_verdict import SLEEP, app, plan_of
 
 PREFIX = "simulate.kube-actors.dev/"

@@ -5,7 +5,7 @@ import json
 import pytest
 from click.testing import CliRunner
 
-from kube_actors import chaos
+from kube_actors.chaos.search import campaign
 from kube_actors.cli import main
 from tests.chaos.test_verdict import app, chaos_run
 
@@ -37,7 +37,7 @@ def test_named_seeds_with_a_duration_replace_the_sweep(
         return run
 
     for part in ("sweep", "seeds"):
-        monkeypatch.setattr(chaos, f"run_{part}", stop_at(part))
+        monkeypatch.setattr(campaign, f"run_{part}", stop_at(part))
     path = tmp_path / "app.yaml"
     path.write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}")
     output = CliRunner().invoke(main, ["chaos", "run", "-f", str(path), *flags.split()]).output

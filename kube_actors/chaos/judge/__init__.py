@@ -5,6 +5,12 @@ becomes a finding, one of ``EXEMPTIONS``, or a problem of the host machine, such
 exemption is a reason why an observed failure does not fail the run.
 """
 
+from kube_actors.chaos.judge.dependencies import (
+    Dependency,
+    find_dependencies,
+    twins,
+    untested_stores,
+)
 from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART, SMALL_CLUSTER
 from kube_actors.chaos.judge.findings import (
     CutShort,
@@ -26,12 +32,35 @@ from kube_actors.chaos.judge.findings import (
     WrongHistory,
     WrongWrites,
 )
+from kube_actors.chaos.judge.gaps import Gap, unchecked_limit
 from kube_actors.chaos.judge.histories import INVALID_HISTORY, calls_of
+from kube_actors.chaos.judge.identity import (
+    DATA_CHECKS,
+    LIMIT_CHECKS,
+    READINESS_CHECKS,
+    crashes_behind,
+    crashes_of_unready_pods,
+    identity_of,
+    workloads_of,
+)
 from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES
 from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
 __all__ = [
+    "Dependency",
+    "find_dependencies",
+    "twins",
+    "untested_stores",
+    "Gap",
+    "unchecked_limit",
+    "DATA_CHECKS",
+    "LIMIT_CHECKS",
+    "READINESS_CHECKS",
+    "crashes_behind",
+    "crashes_of_unready_pods",
+    "identity_of",
+    "workloads_of",
     "INVALID_HISTORY",
     "calls_of",
     "FAILED_JOB",

@@ -220,21 +220,23 @@ class RunVerdict:
         history: The checker's result for the operations of the client file's workload.
         spared: The volumes that kept their unsynced writes, so that power cuts were only restarts.
         is_unread: True if the data could not be checked, because a damaged member stayed down.
+        outdated_images: Each image of which Docker or Podman may have a newer build, and why.
     """
 
-    findings: tuple[RunFinding, ...]
-    trouble: Trouble | None
-    exempted: tuple[Exempted, ...]
-    checked: tuple[str, ...]
-    crashes: tuple[Exit, ...]
-    writes: WriteAudit | None
-    starved: tuple[Starvation, ...]
-    is_history_undecided: bool
+    findings: tuple[RunFinding, ...] = ()
+    trouble: Trouble | None = None
+    exempted: tuple[Exempted, ...] = ()
+    checked: tuple[str, ...] = ()
+    crashes: tuple[Exit, ...] = ()
+    writes: WriteAudit | None = None
+    starved: tuple[Starvation, ...] = ()
+    is_history_undecided: bool = False
     reads: ReadAudit | None = None
     diagnoses: tuple[Diagnosis, ...] = ()
     history: HistoryAudit | None = None
     spared: tuple[SparedVolume, ...] = ()
     is_unread: bool = False
+    outdated_images: tuple[tuple[str, str], ...] = ()
 
 
 Observations = list[RunFinding | Exempted]

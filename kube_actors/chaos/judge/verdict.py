@@ -93,6 +93,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         history=history,
         spared=tuple(spared_by_power_cuts(plan, record)),
         is_unread=bool(plan.write_check) and record.lacks_majority and not is_read,
+        outdated_images=tuple(getattr(plan.cluster.get("local_images"), "doubts", ())),
     )
 
 

@@ -187,6 +187,11 @@ class WriteHistory:
     subject: str = ""
     largest_earlier_read: int = 0
 
+    @property
+    def own(self) -> tuple[Write, ...]:
+        """The writes of this run, without those of earlier runs."""
+        return self.writes[self.earlier :]
+
 
 # -- what ends a run early
 

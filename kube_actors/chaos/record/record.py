@@ -139,6 +139,11 @@ class Record:
         return [injection.hit for injection in self.injections]
 
     @property
+    def judged_traffic(self) -> Mapping[str, Traffic]:
+        """The ``traffic``, unless the run is a preparation, whose outages do not count."""
+        return {} if self.is_preparation else self.traffic
+
+    @property
     def sole_fault(self) -> Hit | None:
         """The run's only fault, or None if it had several.
 

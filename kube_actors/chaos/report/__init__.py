@@ -1,14 +1,18 @@
-"""Formats the results of chaos runs for the terminal, the HTML report, JUnit and JSON.
+"""Words the judged runs of a chaos test for the terminal, the HTML report, JUnit and JSON.
 
-All outputs are made from one ``Result`` for each run. Nothing here decides whether a run passes.
+A ``Result`` is a view of one run's record and verdict, and ``verdict_of`` sums all runs up in a
+``CampaignVerdict``. Nothing here decides whether a run passes, or changes a record.
 """
 
 from kube_actors.chaos.report.history_page import save_history
 from kube_actors.chaos.report.names import run_title
-from kube_actors.chaos.report.page import finding_of, total_evidence, write_report
+from kube_actors.chaos.report.outcome import Outcome, Stage
+from kube_actors.chaos.report.page import write_page, write_report
+from kube_actors.chaos.report.phrases import counted, seconds
 from kube_actors.chaos.report.remedies import Remedy, as_written
-from kube_actors.chaos.report.result import Result
-from kube_actors.chaos.report.rows import Row, compared, patches_of, worst_rows
+from kube_actors.chaos.report.result import Result, result_of
+from kube_actors.chaos.report.rows import OUTAGES, Row, patches_of, worst_rows
+from kube_actors.chaos.report.run_remarks import describe_no_disks
 from kube_actors.chaos.report.summary import (
     HEAD,
     exemptions_of,
@@ -24,40 +28,44 @@ from kube_actors.chaos.report.terminal import (
     verdict_screen,
     worst_failed_run,
 )
-from kube_actors.chaos.report.unused_input import (
-    describe_empty_sweep,
-    require_checked,
-    unused_faults,
-)
-from kube_actors.chaos.report.wording import describe_no_disks, result_of
+from kube_actors.chaos.report.unused_input import describe_empty_sweep, describe_gap, unused_faults
+from kube_actors.chaos.report.verdict import finding_of, total_evidence, verdict_of
+from kube_actors.chaos.report.weaknesses import weaknesses_of
 
 __all__ = [
     "HEAD",
+    "OUTAGES",
+    "Outcome",
     "Remedy",
     "Result",
     "Row",
     "RunLog",
+    "Stage",
     "as_written",
     "closing_notes",
-    "compared",
+    "counted",
     "describe_empty_sweep",
+    "describe_gap",
     "describe_no_disks",
     "exemptions_of",
     "finding_of",
     "headline",
-    "save_history",
     "outages",
     "patches_of",
     "remarks",
-    "require_checked",
     "result_of",
     "run_notes",
     "run_title",
+    "save_history",
+    "seconds",
     "table",
     "total_evidence",
     "unused_faults",
+    "verdict_of",
     "verdict_screen",
+    "weaknesses_of",
     "worst_failed_run",
     "worst_rows",
+    "write_page",
     "write_report",
 ]

@@ -1,23 +1,13 @@
 """Groups the violations of all runs by check and object, and ranks them. Pure."""
 
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
-from kube_actors.chaos.judge import INVALID_HISTORY
+from kube_actors.chaos.judge import DATA_CHECKS, LIMIT_CHECKS, crashes_behind, workloads_of
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, extent
 from kube_actors.invariants import Violation
-
-DATA_CHECKS: Final = (
-    "lost-writes",
-    "duplicate-writes",
-    "vanished-reads",
-    "linearizability",
-    INVALID_HISTORY,
-)
-READINESS_CHECKS: Final = ("start", "recovery")
-LIMIT_CHECKS: Final = ("max-outage", "max-errors", "max-drain")
 
 
 class FailedCheck(NamedTuple):
@@ -77,8 +67,8 @@ def _explains(row: Row, violation: Violation, result: Result) -> bool:
         return False
     weakness = row.weakness
     is_subject = weakness.subject == violation.object
-    is_related = is_subject or not workloads_of(weakness.subject, result).isdisjoint(
-        workloads_of(violation.object, result)
+    is_related = is_subject or not workloads_of(weakness.subject, result.record).isdisjoint(
+        workloads_of(violation.object, result.record)
     )
     match violation.invariant:
         case "max-outage":
@@ -92,24 +82,7 @@ def _explains(row: Row, violation: Violation, result: Result) -> bool:
     return False
 
 
-def workloads_of(name: str, result: Result) -> set[str]:
-    """Return the workloads behind the Service or ``--probe`` called ``name``.
-
-    Any other name is taken to be a workload, and is returned as it is.
-    """
-    return set(result.application.services.get(name.partition(":")[0], (name,)))
-
-
-def crashes_behind(violation: Violation, result: Result) -> list[Exit]:
-    """Return the last crash of each container that is involved in a violation.
-
-    A container is involved if the violation's message names it, or if its workload was not ready.
-    """
-    is_readiness = violation.invariant in READINESS_CHECKS
-    workloads = workloads_of(violation.object, result) if is_readiness else set()
-    last = {
-        (crash.workload, crash.container): crash
-        for crash in result.crashes
-        if crash.workload in workloads or crash.name in violation.text
-    }
-    return list(last.values())
+def quoted_crashes(violation: Violation, result: Result) -> list[Exit]:
+    """Return the crashes whose last log lines are quoted with a violation."""
+    finding = result.finding_behind(violation)
+    return crashes_behind(finding, result.record, result.verdict) if finding else []

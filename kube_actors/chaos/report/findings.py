@@ -8,18 +8,16 @@ import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
-from kube_actors.chaos.judge import INVALID_HISTORY
+from kube_actors.chaos.judge import INVALID_HISTORY, LIMIT_CHECKS, Dependency, find_dependencies
 from kube_actors.chaos.record import Exit
-from kube_actors.chaos.report.dependencies import Dependency, find_dependencies
 from kube_actors.chaos.report.disks import loss_lines
 from kube_actors.chaos.report.failed_checks import (
-    LIMIT_CHECKS,
     FailedCheck,
-    crashes_behind,
     failed_checks,
+    quoted_crashes,
 )
 from kube_actors.chaos.report.names import faults_of, short_object, with_names
-from kube_actors.chaos.report.phrases import counted, last_lines
+from kube_actors.chaos.report.phrases import counted, describe_dependency, last_lines
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row
 from kube_actors.chaos.report.summary import (
@@ -73,6 +71,7 @@ def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
     Each failed check, table row, crash and dependency appears in exactly one finding.
     """
     checks = failed_checks(results, rows)
+    rows = [row for row in rows if row.weakness.kind != "unmeasured"]  # The verdict lists these.
     own = [check for check in checks if not check.is_single_replica]
     explaining = {id(row) for check in own for row in check.rows}
     singles = [row for row in rows if row.weakness.is_single_replica]
@@ -82,7 +81,7 @@ def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
     quoted = {
         crash_key(crash)
         for check in own
-        for crash in crashes_behind(check.violation, check.runs[0])
+        for crash in quoted_crashes(check.violation, check.runs[0])
     }
     crashes = [each for each in crashes_of(results) if crash_key(each.first) not in quoted]
     groups = folded(weak)
@@ -91,7 +90,7 @@ def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
         *(_of_rows(group) for group in groups if group[0].weakness.kind != "warning"),
     ]
     ranked = [
-        *_with_dependencies(observed, find_dependencies(results)),
+        *_with_dependencies(observed, find_dependencies([run.record for run in results])),
         *(_of_crashes(each, rows) for each in crashes),
         *(_of_rows(group) for group in groups if group[0].weakness.kind == "warning"),
     ]
@@ -146,7 +145,7 @@ def _of_check(check: FailedCheck) -> FindingText:
             examples += "; …"
         lines.append(f"the same check failed in {counted(len(others), 'more run')}{examples}")
     log_lines = [line for row in rows for line in row.weakness.log_lines]
-    crashes = crashes_behind(violation, run)
+    crashes = quoted_crashes(violation, run)
     return FindingText(title, run, lines, log_lines or log_lines_of(crashes), check, rows, drawing)
 
 
@@ -175,10 +174,10 @@ def _with_dependencies(
     left = list(dependencies)
     for finding in findings:
         needy = {row.weakness.subject for row in finding.rows if row.weakness.kind == "dependency"}
-        own = [str(each) for each in left if each.subject in needy]
+        own = [describe_dependency(each) for each in left if each.subject in needy]
         left = [each for each in left if each.subject not in needy]
         yield finding._replace(lines=[*finding.lines, *own])
-    yield from (FindingText(str(dependency)) for dependency in left)
+    yield from (FindingText(describe_dependency(dependency)) for dependency in left)
 
 
 def _of_crashes(crashes: Crashes, rows: Sequence[Row]) -> FindingText:

@@ -5,6 +5,7 @@ weaknesses, and does not fail the run.
 """
 
 from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
 
 from kube_actors.api import SIMULATE_PREFIX, Object, containers_of
 from kube_actors.api.storage import (
@@ -22,8 +23,8 @@ from kube_actors.chaos.plan import (
     name_of,
     pods_by_workload,
 )
+from kube_actors.chaos.record import Record
 from kube_actors.chaos.report.remedies import pre_stop_sleep_s
-from kube_actors.chaos.report.result import Hazard
 from kube_actors.cluster.programs import Refusal
 from kube_actors.node.pods import missing_references, mounted_volumes
 from kube_actors.node.probes import liveness_sees_start, probe_of
@@ -34,14 +35,20 @@ _PROBES_WITH_PORT = {"httpGet", "tcpSocket", "grpc"}
 _Scripted = Callable[[Object, str], bool]
 
 
-def find_hazards(
-    app: Application, objects: Objects, is_scripted: _Scripted, refusals: Sequence[Refusal]
-) -> list[Hazard]:
-    """Return the risks in an application's manifests that this run could not show.
+class Hazard(NamedTuple):
+    """A risk that could hurt on a real cluster, but did not show in this run, and its fix."""
 
-    ``is_scripted(pod, image)`` says whether a container is simulated and runs no program.
-    """
-    found = [*_missing_objects(app, objects), *_refused(refusals, objects)]
+    subject: str
+    cause: str
+    remedy: str
+
+
+def find_hazards(record: Record) -> list[Hazard]:
+    """Return the risks in an application's manifests that this run could not show."""
+    objects, is_scripted = record.objects, record.is_scripted
+    # If the start failed, the record has no application, so use the final objects.
+    app = record.application if record.application.workloads else Application.of(objects)
+    found = [*_missing_objects(app, objects), *_refused(record.refusals, objects)]
     for workload in app.workloads.values():
         found += _early_probes(workload, is_scripted)
         found += _exclusive_volumes(workload, objects)

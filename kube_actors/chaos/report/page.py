@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from kube_actors.api.manifest import dump_yaml
-from kube_actors.campaign import Finding, describe_exemptions
+from kube_actors.campaign import CampaignVerdict, Ending, describe_exemptions
 from kube_actors.campaign.report import (
     Block,
     Code,
@@ -14,27 +14,23 @@ from kube_actors.campaign.report import (
     Section,
     Table,
     Text,
-    junit,
 )
+from kube_actors.chaos.judge import DATA_CHECKS, READINESS_CHECKS, workloads_of
 from kube_actors.chaos.plan import READY, short_name
 from kube_actors.chaos.record import write_record
-from kube_actors.chaos.report.disks import describe_loss, loss_lines
-from kube_actors.chaos.report.failed_checks import DATA_CHECKS, READINESS_CHECKS, workloads_of
+from kube_actors.chaos.report.disks import describe_loss
 from kube_actors.chaos.report.findings import FindingText, findings_of
 from kube_actors.chaos.report.history_page import history_blocks, save_history
 from kube_actors.chaos.report.logs import log_block, log_file, quoted_block
 from kube_actors.chaos.report.names import finding_with_names, run_title
+from kube_actors.chaos.report.outcome import Outcome
 from kube_actors.chaos.report.phrases import seconds
 from kube_actors.chaos.report.result import Result
-from kube_actors.chaos.report.rows import Row, patches_of, worst_rows
+from kube_actors.chaos.report.rows import Row, patches_of
 from kube_actors.chaos.report.summary import (
     HEAD,
     crashes_of,
-    exemptions_of,
     folded,
-    headline,
-    image_warnings,
-    notes,
     outage_text,
     outages,
     run_notes,
@@ -43,7 +39,7 @@ from kube_actors.chaos.report.summary import (
     table,
 )
 from kube_actors.chaos.report.timeline import timeline_of
-from kube_actors.faults import Evidence
+from kube_actors.chaos.report.verdict import finding_of, ranked_runs, verdict_of
 from kube_actors.serialization import output_kinds, write_attachment, write_remedies
 
 _COLUMNS_MAX: Final = 12
@@ -51,25 +47,6 @@ _WRITES_MAX: Final = 20
 _QUOTED_MAX: Final = 8
 _DETAILED_MAX: Final = 200
 """Beyond this many runs, a passing one is shown only if the verdict refers to it."""
-
-
-def finding_of(result: Result, replay: str) -> Finding:
-    """Return a failed run's violations, with its schedule and the command that repeats it."""
-    assert result.violation is not None
-    details = [f"  {entry}" for entry in result.schedule.entries]
-    details += (f"also {v.invariant}, by {v.object}: {v.text}" for v in result.further_violations)
-    details += loss_lines(result.losses)
-    if result.repeats:
-        details.append(result.recurrence)
-    return Finding.of(result.name, result.seed, result.violation, replay, details)
-
-
-def total_evidence(results: Sequence[Result]) -> Evidence:
-    """Add up the runs' counts of injected faults, affected targets and performed checks."""
-    evidence = Evidence()
-    for result in results:
-        evidence.add(result.evidence)
-    return evidence
 
 
 def write_report(
@@ -90,8 +67,20 @@ def write_report(
     test that is not complete fails in JUnit, unless ``is_out_of_time`` is set. ``error`` is the
     error that ended the test, if any. Returns the path of the HTML file. Raises OSError.
     """
-    rows = worst_rows(results) if rows is None else rows
+    ending = Ending.COMPLETE
+    if not (is_complete or error):
+        ending = Ending.OUT_OF_TIME if is_out_of_time else Ending.INTERRUPTED
+    outcome = Outcome(
+        list(results), None if rows is None else list(rows), ending=ending, error=error
+    )
     commands = {_run_name(key): text for key, text in replays.items()}
+    return write_page(outcome, verdict_of(outcome, commands), directory, name)
+
+
+def write_page(outcome: Outcome, verdict: CampaignVerdict, directory: Path, name: str) -> Path:
+    """Write the files of ``write_report`` for a test's verdict, and return the page's path."""
+    results, rows = outcome.results, outcome.table()
+    commands = {finding.scenario: finding.replay for finding in verdict.findings}
     anchors = {result.name: f"run-{number}" for number, result in enumerate(results)}
     histories = _write_run_files(results, directory)
     cells: list[Sequence[str | Text]] = [
@@ -102,23 +91,18 @@ def write_report(
     blocks.append(_overview(results, rows, anchors))
     if cells:
         blocks.append(Section("The worst case of each weakness", [Table(HEAD, cells)], folded=True))
-    about_test = [*notes(results, rows), describe_exemptions(exemptions_of(results))]
-    if any(about_test):
-        blocks.append(Section("Notes on the requests and the machine", about_test, folded=True))
     patches = "---\n".join(map(dump_yaml, patches_of([row for row in rows if row.helps])))
     if patches:
         blocks.append(
             Section("Manifest patches that helped", [Code(patches, copy=True)], folded=True)
         )
-    cases, cited = [], {row.result.name for row in rows}
+    cited = {row.result.name for row in rows}
     cited |= {crashes.run.name for crashes in crashes_of(results)}
-    for index, result in enumerate(sorted(results, key=_gravity)):
+    for index, result in enumerate(ranked_runs(results, rows)):
         found = None
         if result.violation:
             found = finding_with_names(finding_of(result, commands.get(result.name, "")), result)
         about_run = [*run_notes(result), *filter(None, [describe_exemptions(result.exempted)])]
-        details = [*(found.lines() if found else ()), *about_run, *image_warnings(result)]
-        cases.append(junit.Case(run_title(result), found.text if found else None, details=details))
         if found or index < _DETAILED_MAX or result.name in cited:
             title = f"{run_title(result)}: {_outcome(result)}"
             title += f"; down: {', '.join(down[:3])}" if (down := outages(result)) else ""
@@ -127,17 +111,10 @@ def write_report(
             parts += _observations(result, directory, anchor)
             is_open = index == 0 if found else result.name == (rows and rows[0].result.name)
             blocks.append(Section(title, parts, anchor, not is_open, "failed" if found else ""))
-    verdict, is_green = headline(results, rows, is_complete=is_complete)
-    if error:
-        verdict, is_green = f"ended by an error; {verdict}", False
-        blocks.insert(0, Code(error, "The error"))
     passed = sum(result.violation is None for result in results)
     facts = {"runs that passed their checks": f"{passed} of {len(results)}"}
     title = f"Chaos run of {name}" if name else "Chaos run"
-    report = Report(title, verdict, is_green, blocks, total_evidence(results), facts=facts)
-    if error or not is_complete:
-        cases.append(_remaining_runs(error, is_out_of_time=is_out_of_time))
-    page = report.write(directory, cases, "chaos run")
+    page = Report(title, verdict, blocks, facts=facts).write(directory, "chaos run")
     if patches:
         write_remedies(directory / "remedies.yaml", patches)
     return page
@@ -160,7 +137,7 @@ def _write_run_files(results: Sequence[Result], directory: Path) -> dict[str, st
     """
     histories = {}
     for number, result in enumerate(results):
-        if result.record:
+        if result.is_whole:
             write_record(directory / f"run-{number}.json.gz", result.record)
         histories[result.name] = save_history(result, number, directory)
     return histories
@@ -205,7 +182,7 @@ def _lines_near(finding: FindingText) -> list[tuple[str, str]]:
         ]
 
     if violation.invariant in (*READINESS_CHECKS, "unchecked-writes"):
-        timelines = (run.pods.get(name, ()) for name in workloads_of(violation.object, run))
+        timelines = (run.pods.get(name, ()) for name in workloads_of(violation.object, run.record))
         last = [pod for timeline in timelines if timeline for pod in timeline[-1][1]]
         unready = [pod for pod in last if pod.state != READY] or last
         return logged_by((pod.name for pod in unready), -math.inf)[-_QUOTED_MAX:]
@@ -215,25 +192,6 @@ def _lines_near(finding: FindingText) -> list[tuple[str, str]]:
         targets |= {pod.name for pod in states if pod.node in targets}
         return logged_by(targets, run.hits[0].begin_s)[:_QUOTED_MAX]
     return []
-
-
-def _remaining_runs(error: str, *, is_out_of_time: bool) -> junit.Case:
-    """Return a JUnit test case that stands for the planned runs that never started.
-
-    The case is marked as an error, as skipped or as failed, to agree with the command's exit code.
-    """
-    name = "the remaining runs"
-    if error:
-        return junit.Case(name, error=error)
-    if is_out_of_time:
-        return junit.Case(name, skipped="--time ended the test")
-    return junit.Case(name, "the test was stopped before its end")
-
-
-def _gravity(result: Result) -> tuple[bool, bool]:
-    """Return a sort key for runs: lost data and anomalies first, and then other failures."""
-    is_wrong = (result.writes and result.writes.lost) or (result.history and result.history.anomaly)
-    return not is_wrong, result.violation is None
 
 
 def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[str, str]) -> Table:
@@ -285,7 +243,7 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
 
 
 def _did_not_recover(subject: str, result: Result) -> bool:
-    names = {subject, *workloads_of(subject, result)}
+    names = {subject, *workloads_of(subject, result.record)}
     return any(each.invariant == "recovery" and each.object in names for each in result.violations)
 
 

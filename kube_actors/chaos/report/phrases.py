@@ -1,12 +1,13 @@
 """Formatting of durations, crashes and Events that all parts of a report share. Pure."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
-from kube_actors.api import Object
-from kube_actors.chaos.record import Exit
+from kube_actors.chaos.judge import Dependency
+from kube_actors.chaos.plan import short_name
+from kube_actors.chaos.record import Exit, Record
 from kube_actors.checkers import ReadAudit
 from kube_actors.serialization import printable
 
@@ -36,21 +37,32 @@ def describe_crash(crash: Exit) -> str:
     return f"{crash.name} exited with code {crash.code}{reason} {when}"
 
 
+def describe_dependency(dependency: Dependency) -> str:
+    """Say how often a Service went down with another."""
+    both = dependency.subject, dependency.needs
+    subject, needs = (short_name(name, both) for name in both)
+    count = f"{dependency.shared} of {counted(dependency.outages, 'outage')}"
+    if dependency.shared == dependency.outages:
+        return f"{subject} is down whenever {needs} is ({count})"
+    return f"{subject} is sometimes down when {needs} is ({count})"
+
+
 def last_lines(crash: Exit) -> str:
     """Quote the end of a container's log, or return ""."""
     quoted = " | ".join(printable(line.strip()) for line in crash.lines)
     return quoted and f"its last lines: {quoted}"
 
 
-def event_lines(events: Iterable[Object], epoch_s: float) -> list[tuple[float, str, str]]:
-    """Return (time, object, text) of each Warning, and of each Event since ``epoch_s``.
+def event_lines(record: Record) -> list[tuple[float, str, str]]:
+    """Return (time, object, text) of each Warning, and of each Event since time 0.
 
     If there are too many lines, Warnings are kept first, and then the earliest.
     """
     found = []
-    for event in events:
+    for event in record.objects.get("events", ()):
         stamp = event.get("lastTimestamp") or event["metadata"]["creationTimestamp"]
-        time_s, about = datetime.fromisoformat(stamp).timestamp() - epoch_s, event["involvedObject"]
+        time_s = datetime.fromisoformat(stamp).timestamp() - record.epoch_s
+        about = event["involvedObject"]
         if (is_warning := event.get("type") == "Warning") or time_s > -1:
             count = f" ({event['count']} times)" if event.get("count", 1) > 1 else ""
             text = f"{'Warning ' if is_warning else ''}{event.get('reason', '')}{count}"

@@ -1,145 +1,172 @@
-"""``Result``: the outcome of one chaos test run, in the form that the reports show."""
+"""``Result``: a view of one chaos test run's record and verdict, in the form that reports show."""
 
 from collections import Counter
-from typing import NamedTuple
+from collections.abc import Callable, Mapping
+from copy import deepcopy
+from typing import Any, Generic, TypeVar
 
-from attrs import Factory, define, field
+from attrs import Factory, define, evolve, field
 
-from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge import HistoryAudit
-from kube_actors.chaos.judge.causes import Diagnosis, Signal, pods_at
-from kube_actors.chaos.plan import Application, Group, PodState, Visit
-from kube_actors.chaos.record import Exit, Hit, Holdup, LogGap, Record, Traffic
-from kube_actors.checkers import ReadAudit, Write, WriteAudit
-from kube_actors.faults import Evidence, FileLoss, Schedule
+from kube_actors._base.compat_hooks import accepts_old_results
+from kube_actors.chaos.judge import RunFinding, RunVerdict
+from kube_actors.chaos.judge.causes import pods_at, signals_of
+from kube_actors.chaos.plan import Plan, PodState
+from kube_actors.chaos.record import Record
+from kube_actors.chaos.report import wording
+from kube_actors.chaos.report.audits import compressed_history
+from kube_actors.chaos.report.disks import ranked_losses, why_not_measured
+from kube_actors.chaos.report.hazards import find_hazards
+from kube_actors.chaos.report.phrases import event_lines
+from kube_actors.chaos.report.run_remarks import Remark, remarks_on
+from kube_actors.faults import Evidence
 from kube_actors.invariants import Violation
-from kube_actors.node.runtimes import Property
+
+T = TypeVar("T")
 
 
-class Hazard(NamedTuple):
-    """A risk that could hurt on a real cluster, but did not show in this run, and its fix."""
+class _View(Generic[T]):
+    """An attribute of ``Result`` that is computed on first use, and then kept."""
 
-    subject: str
-    cause: str
-    remedy: str
+    def __init__(self, compute: Callable[["Result"], T]) -> None:
+        self._compute = compute
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+
+    def __get__(self, result: "Result | None", owner: type | None = None) -> T:
+        if result is None:
+            return self  # type: ignore[return-value]
+        given = result.given
+        value: T = given[self._name] if self._name in given else self._compute(result)
+        vars(result)[self._name] = value
+        return value
 
 
-@define
+def _evidence(result: "Result") -> Evidence:
+    evidence = deepcopy(result.record.totals)
+    evidence.checked.update(result.verdict.checked)
+    return evidence
+
+
+@accepts_old_results
+@define(slots=False)
 class Result:
-    """The outcome of one chaos test run, with its observations and verdict ready for display.
+    """One run of a chaos test: what it observed, how that was judged, and views of both.
 
-    Times are seconds since the workloads were first ready.
+    A view has the meaning of the field with its name in ``Record`` or ``RunVerdict``, unless it
+    has a description of its own.
 
     Attributes:
-        injected: The begin, end and description of each fault.
-        skipped: The faults that had no target when they were due, with the reason.
-        ready: Each workload's ready replicas, as (time, count) at each change.
-        requests: The API's and each probe's requests, as (time, latency, succeeded).
-        log: The first errors that the cluster's components logged.
-        group: For a single-fault run, the kind of its experiment; otherwise empty.
-        traffic: The figures of each Service and probe, and of each workload without a Service.
-        pods: Each workload's pods, as (time, states) at each change.
-        signals: The Events and pod conditions of the workloads.
-        is_preparation: True if the faults only moved pods, or were so severe that no application
-            could keep serving. Such a run is judged by its data and its recovery, and has no
-            ``traffic``.
-        holdups: The longest that each workload held up a drain.
-        unfinished: The workloads whose rollout did not finish.
-        pod_logs: What each container and client wrote, as (time, container, line).
-        event_lines: The cluster's Events, as (time, object, text).
-        properties: What the pods reported.
-        hazards: The risks that the manifests show, but the run did not.
-        scripted: The images that were only simulated, and not really run.
-        warnings: What the run could not reach, measure or decide.
-        real_pod_faults: The names of the faults inside a pod that reach its real pods.
-        writes: Which of the client's writes were kept, lost or duplicated, if they were checked.
+        remarks: The warnings about the run, which also depend on its plan.
         repeats: How often the run was repeated because it failed.
         recurrences: How many of those repeats violated the same invariant.
-        unmeasured: Why each Service that has no ``traffic`` could not be measured.
-        set_up_error: The trouble with the machine that spoilt the run. It then has a violation,
-            which says nothing about the application.
-        further_violations: The run's violations besides ``violation``.
-        exempted: The observed failures that an exemption covers.
-        crashes: The containers that ended by themselves.
-        title: The name of its experiment, if its faults do not read well.
-        series: All faults since the application started, if it also served earlier runs.
-        groups: The pods that replicated among themselves before the faults, the primary first.
-        addresses: The name of the pod or Service that had each IP address.
-        log_gaps: The lines that are not in ``pod_logs``.
-        reads: What the reads during the faults showed, if any read succeeded.
-        sent: The writes that this run's client sent, without those of earlier runs.
-        outdated_images: Why Docker or Podman may have a newer build, by image.
-        has_skipped: True if the clock could jump over idle time.
-        visits: What the load sent to each Service that runs a program, and has no probe or writes.
-        starvation: The longest wait of its pods for a processor, and the warning about it.
-        links: The other workloads that each workload talked to before the faults.
-        diagnoses: The harms that the run did, and their causes.
-        history: The checker's result for the operations of the client file's workload.
-        history_file: Those operations as Jepsen's EDN, compressed with zlib.
-        losses: The data that the run's faults destroyed in files, the most relevant first.
-        refused_starts: The pods that refused to start on a damaged disk.
-        not_measured: Why the run could not check for data loss, although it was meant to.
-        record: All that the run observed, for saving with the report.
+        is_whole: False after ``drop_details``, when the record is no longer fit to be saved.
+        given: Values that replace views, from a program that passed them as arguments.
     """
 
-    seed: int
-    schedule: Schedule = Factory(Schedule)
-    violation: Violation | None = None
-    injected: list[tuple[float, float, str]] = Factory(list)
-    skipped: list[str] = Factory(list)
-    ready: dict[str, list[tuple[float, int]]] = Factory(dict)
-    requests: dict[str, list[tuple[float, float, bool]]] = Factory(dict)
-    end_s: float = 0.0
-    log: list[str] = Factory(list)
-    group: str = ""
-    application: Application = Factory(Application)
-    hits: list[Hit] = Factory(list)
-    traffic: dict[str, Traffic] = Factory(dict)
-    pods: dict[str, list[tuple[float, tuple[PodState, ...]]]] = Factory(dict)
-    holdups: dict[str, Holdup] = Factory(dict)
-    unfinished: list[str] = Factory(list)
-    pod_logs: list[tuple[float, str, str]] = Factory(list)
-    properties: list[Property] = Factory(list)
-    hazards: list[Hazard] = Factory(list)
-    scripted: set[str] = Factory(set)
-    warnings: list[str] = Factory(list)
-    evidence: Evidence = Factory(Evidence)
-    real_pod_faults: frozenset[str] = frozenset()
-    writes: WriteAudit | None = None
+    record: Record = field(repr=False)
+    verdict: RunVerdict
+    remarks: tuple[Remark, ...] = ()
     repeats: int = 0
     recurrences: int = 0
-    unmeasured: dict[str, str] = Factory(dict)
-    set_up_error: str = ""
-    event_lines: list[tuple[float, str, str]] = Factory(list)
-    signals: list[Signal] = Factory(list)
-    is_preparation: bool = False
-    further_violations: list[Violation] = Factory(list)
-    exempted: list[Exempted] = Factory(list)
-    crashes: list[Exit] = Factory(list)
-    title: str = ""
-    series: Schedule | None = None
-    groups: tuple[Group, ...] = ()
-    addresses: dict[str, str] = Factory(dict)
-    log_gaps: tuple[LogGap, ...] = ()
-    reads: ReadAudit | None = None
-    sent: tuple[Write, ...] = ()
-    has_skipped: bool = False
-    outdated_images: dict[str, str] = Factory(dict)
-    visits: dict[str, Visit] = Factory(dict)
-    starvation: tuple[float, str] | None = None
-    links: dict[str, tuple[str, ...]] = Factory(dict)
-    diagnoses: tuple[Diagnosis, ...] = ()
-    history: HistoryAudit | None = None
-    history_file: bytes = field(default=b"", repr=False)
-    losses: list[FileLoss] = Factory(list)
-    refused_starts: list[str] = Factory(list)
-    not_measured: str = ""
-    record: Record | None = field(default=None, eq=False, repr=False)
+    is_whole: bool = True
+    given: Mapping[str, Any] = field(default=Factory(dict), repr=False)
+
+    seed = _View(lambda run: run.record.seed)
+    schedule = _View(lambda run: run.record.schedule)
+    series = _View(lambda run: run.record.series)
+    group = _View(lambda run: run.record.group)
+    title = _View(lambda run: run.record.title)
+    is_preparation = _View(lambda run: run.record.is_preparation)
+    end_s = _View(lambda run: run.record.end_s)
+    application = _View(lambda run: run.record.application)
+    groups = _View(lambda run: run.record.groups)
+    links = _View(lambda run: run.record.links)
+    addresses = _View(lambda run: run.record.addresses)
+    hits = _View(lambda run: run.record.hits)
+    ready = _View(lambda run: run.record.ready)
+    pods = _View(lambda run: run.record.pods)
+    holdups = _View(lambda run: run.record.holdups)
+    unfinished = _View(lambda run: list(run.record.unfinished))
+    traffic = _View(lambda run: run.record.judged_traffic)
+    requests = _View(lambda run: run.record.requests)
+    visits = _View(lambda run: run.record.visits)
+    properties = _View(lambda run: list(run.record.properties))
+    pod_logs = _View(lambda run: list(run.record.pod_logs))
+    log_gaps = _View(lambda run: run.record.log_gaps)
+    scripted = _View(lambda run: set(run.record.scripted))
+    real_pod_faults = _View(lambda run: run.record.real_pod_faults)
+    has_skipped = _View(lambda run: run.record.has_skipped)
+    log = _View(lambda run: list(run.record.errors))
+    """The first errors that the cluster's components logged."""
+    refused_starts = _View(lambda run: [member.pod for member in run.record.refused_starts])
+    """The pods that refused to start on a damaged disk."""
+    sent = _View(lambda run: run.record.writes.own if run.record.writes else ())
+    """The writes that this run's client sent, without those of earlier runs."""
+
+    exempted = _View(lambda run: list(run.verdict.exempted))
+    crashes = _View(lambda run: list(run.verdict.crashes))
+    writes = _View(lambda run: run.verdict.writes)
+    reads = _View(lambda run: run.verdict.reads)
+    history = _View(lambda run: run.verdict.history)
+    diagnoses = _View(lambda run: run.verdict.diagnoses)
+    outdated_images = _View(lambda run: dict(run.verdict.outdated_images))
+
+    _violations = _View(lambda run: wording.violations(run.record, run.verdict))
+    violation = _View[Violation | None](lambda run: next(iter(run._violations), None))
+    """The verdict's first finding in words, or else the ``set_up_error``."""
+    further_violations = _View[list[Violation]](lambda run: run._violations[1:])
+    set_up_error = _View(lambda run: wording.set_up_error(run.record, run.verdict))
+    """The trouble with the machine that spoilt the run, and says nothing about the application."""
+    warnings = _View(lambda run: [remark.text for remark in run.remarks])
+    injected = _View(lambda run: wording.injected(run.record))
+    """The begin, end and description of each fault."""
+    skipped = _View(lambda run: [f"{each.entry}: {each.message}" for each in run.record.withheld])
+    """The faults that had no target when they were due, with the reason."""
+    unmeasured = _View(lambda run: wording.unmeasured(run.record))
+    """Why each Service that has no ``traffic`` could not be measured."""
+    not_measured = _View(lambda run: why_not_measured(run.verdict))
+    """Why the run could not check for data loss, although it was meant to."""
+    starvation = _View(lambda run: wording.longest_starvation(run.verdict))
+    """The longest wait of the pods for a processor, and the warning about that wait."""
+    evidence = _View(_evidence)
+    hazards = _View(lambda run: find_hazards(run.record))
+    """The risks that the manifests show, but the run did not."""
+    signals = _View(lambda run: signals_of(run.record))
+    """The Events and pod conditions of the workloads."""
+    event_lines = _View(lambda run: event_lines(run.record))
+    """The cluster's Events, as (time, object, text)."""
+    history_file = _View(lambda run: compressed_history(run.record.operations))
+    """The client's operations as Jepsen's EDN, compressed with zlib."""
+    losses = _View(lambda run: ranked_losses(run.record))
+    """The data that the run's faults destroyed in files, the most relevant first."""
 
     @property
     def violations(self) -> list[Violation]:
         """All violations of the run."""
         return [self.violation, *self.further_violations] if self.violation else []
+
+    def finding_behind(self, violation: Violation) -> RunFinding | None:
+        """Return the typed finding that one of the ``violations`` words; None for set-up errors."""
+        pairs = zip(self.violations, self.verdict.findings, strict=False)
+        return next((finding for worded, finding in pairs if worded is violation), None)
+
+    def drop_details(self, log_lines_max: int | None = None) -> None:
+        """Free the memory of the objects and operations that only the judge needs.
+
+        With ``log_lines_max``, only that many of the last lines of the logs are kept.
+        """
+        for name, attribute in vars(Result).items():
+            if isinstance(attribute, _View):
+                getattr(self, name)
+        if log_lines_max:
+            del self.pod_logs[:-log_lines_max]
+        self.is_whole = False
+        # The objects explain a finding, for which the last screen quotes the pods' crashes.
+        objects = self.record.objects if self.violation else {}
+        self.record = evolve(
+            self.record, objects=objects, operations=None, writes=None, history="", pod_logs=()
+        )
 
     @property
     def recurrence(self) -> str:
@@ -168,3 +195,8 @@ class Result:
     def pods_at(self, workloads: tuple[str, ...], time_s: float) -> list[PodState]:
         """Return the states of the pods that ``workloads`` had just before ``time_s``."""
         return pods_at(self.pods, workloads, time_s)
+
+
+def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
+    """Return the view of a judged run, from which the terminal, HTML, JUnit and JSON are made."""
+    return Result(record, verdict, remarks_on(plan, record, verdict))

@@ -4,19 +4,18 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, get_args
 
-from attrs import evolve, frozen
+from attrs import frozen
 
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge import RESTART
+from kube_actors.chaos.judge import RESTART, twins
 from kube_actors.chaos.record import WAITED
-from kube_actors.chaos.report.causes import Kind, Weakness, weaknesses_of
-from kube_actors.chaos.report.phrases import counted, seconds
 from kube_actors.chaos.report.remedies import Remedy
 from kube_actors.chaos.report.result import Result
+from kube_actors.chaos.report.weaknesses import Kind, Weakness, weaknesses_of
 from kube_actors.invariants import Violation
 
-_OUTAGES: Final = ("outage", "strategy")
+OUTAGES: Final = ("outage", "strategy")
 _KINDS: Final = get_args(Kind)
 
 
@@ -62,7 +61,7 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
     """Return the worst case of each weakness per Service or workload, the most harmful first."""
     found: dict[str, list[Row]] = {}
     for result in results:
-        hidden = twins(result)
+        hidden = twins(result.record)
         for weakness in weaknesses_of(result):
             if weakness.subject in hidden and weakness.failed:
                 continue
@@ -81,7 +80,7 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
             found.setdefault(name, []).append(Row(weakness, result))
     cases = [(each, result) for result in results for each in result.violations]
     for result in results:
-        for name in result.traffic.keys() - found.keys() - twins(result).keys():
+        for name in result.traffic.keys() - found.keys() - twins(result.record).keys():
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
             if any(Exempted(RESTART, name) in run.exempted for run in results):
                 cause += ", except under faults during which no system can stay available"
@@ -124,24 +123,6 @@ def _harm(row: Row) -> tuple[int, int, int]:
     return -int(found.outage_s), _KINDS.index(found.kind), -found.failed
 
 
-def twins(result: Result) -> dict[str, str]:
-    """Map each headless Service that need not be reported to the normal Service that covers it.
-
-    The normal Service has the same pods, and its outage is at most a second shorter.
-    """
-    app, found = result.application, dict[str, str]()
-    services = {name: each for name, each in result.traffic.items() if app.spec_of(name)}
-    headless = {name for name in services if app.spec_of(name).get("clusterIP") == "None"}
-    for name in sorted(headless):
-        one = services[name]
-        for twin in sorted(services.keys() - headless):
-            other = services[twin]
-            is_alike = (one.workloads, one.endpoints) == (other.workloads, other.endpoints)
-            if is_alike and one.outage_s <= other.outage_s + 1:
-                found.setdefault(name, twin)
-    return found
-
-
 def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
     """Yield a warning row for each risk that the manifests show but no run demonstrated.
 
@@ -151,7 +132,7 @@ def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
     for (name, cause, remedy), result in sorted(first.items(), key=lambda item: item[0]):
         served = (found for found, behind in result.application.services.items() if name in behind)
         subject = next(served, name)
-        subject = twins(result).get(subject, subject)
+        subject = twins(result.record).get(subject, subject)
         weakness = Weakness(subject, "warning", "", f"warning: {cause}", Remedy(remedy))
         yield Row(weakness, result)
 
@@ -176,46 +157,7 @@ def _distinct(rows: list[Row]) -> Iterator[Row]:
         if quoted - seen or (key not in seen and kind != "blocked"):
             yield row
             seen |= quoted
-        seen |= {key, (kind, ""), ("errors", "") if kind in _OUTAGES else key}
-
-
-def compared(row: Row, reruns: Sequence[Result]) -> Row:
-    """Return a row of the table of weaknesses, with a note on whether its suggested fix helped.
-
-    ``reruns`` are the runs that repeated the row's faults on the patched manifests.
-    """
-    before = row.weakness
-    traffic = [run.traffic[before.subject] for run in reruns if before.subject in run.traffic]
-    if error := next(filter(None, (run.set_up_error for run in reruns)), ""):
-        return evolve(row, after=f"not tried: {error}")
-    if not reruns or len(traffic) < len(reruns):
-        return evolve(row, helps=False, after="the application does not start with the patch")
-    failed_runs = [run for run in reruns if run.violation and run.violation.invariant == "recovery"]
-    if any(before.kind != "rollout" or not run.unfinished for run in failed_runs):
-        return evolve(
-            row, after="unknown, because the application did not recover in the repeated run"
-        )
-    if before.kind in _OUTAGES:
-        outage_s = max(found.outage_s for found in traffic)
-        helps = outage_s <= before.outage_s / 2
-        after = seconds(outage_s) if outage_s else "no outage"
-        if not outage_s and (failed := max(found.failed for found in traffic)):
-            after += f", but {_failing(failed)}"
-    elif before.kind in ("drain", "rollout", "margin"):
-        weaknesses = (found for run in reruns for found in weaknesses_of(run))
-        helps = (before.subject, before.kind) not in {(w.subject, w.kind) for w in weaknesses}
-        after = "it finishes" if helps else "the rollout does not finish"
-        if before.kind == "margin":
-            after = "enough pods stay ready" if helps else "too few pods stay ready"
-    else:
-        failed = max(found.failed for found in traffic)
-        helps, after = failed <= before.failed / 2, _failing(failed)
-    return evolve(row, helps=helps, after=after if helps else f"no help: {after}")
-
-
-def _failing(count: int) -> str:
-    requests = counted(count, "request") if count else "no request"
-    return f"{requests} {'fail' if count > 1 else 'fails'}"
+        seen |= {key, (kind, ""), ("errors", "") if kind in OUTAGES else key}
 
 
 def patches_of(rows: Sequence[Row]) -> list[Object]:

@@ -4,21 +4,22 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge import LIMIT_CHECKS, find_dependencies, twins, untested_stores
 from kube_actors.chaos.plan import Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.audits import summarize_operations
-from kube_actors.chaos.report.dependencies import find_dependencies, untested_stores
 from kube_actors.chaos.report.failed_checks import failed_checks
 from kube_actors.chaos.report.names import run_title, short_object, with_names
 from kube_actors.chaos.report.phrases import (
     counted,
     describe_crash,
+    describe_dependency,
     describe_reads,
     last_lines,
     seconds,
 )
 from kube_actors.chaos.report.result import Result
-from kube_actors.chaos.report.rows import Row, twins
+from kube_actors.chaos.report.rows import Row
 from kube_actors.checkers import WriteAudit
 
 HEAD: Final = ("Service", "worst outage", "under", "cause", "remedy", "with it")
@@ -58,7 +59,7 @@ def row_outage(row: Row) -> str:
 
 def outages(result: Result) -> list[str]:
     """Return "NAME for DURATION" for each Service or workload that was down, the longest first."""
-    hidden, names = twins(result), list(result.traffic)
+    hidden, names = twins(result.record), list(result.traffic)
     ranked = sorted(names, key=lambda name: -result.traffic[name].outage_s)
     return [
         f"{short_name(name, names)} for {text}"
@@ -127,7 +128,7 @@ def headline(
         longest = row_outage(max(singles, key=lambda row: row.weakness.outage_s))
         parts.append(f"{counted(count, 'single replica')} had an outage of up to {longest}")
     if not is_complete:
-        parts.append(f"stopped early, after {counted(len(results), 'run')}")
+        parts.insert(0, "stopped early")
     elif not (failed or any(result.injected for result in results)):
         parts.append("no fault was injected")
     elif not (failed or any(result.traffic for result in results)):
@@ -265,23 +266,40 @@ def summarize_writes(audits: Sequence[WriteAudit]) -> str:
     )
 
 
-def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
+def remarks(
+    results: Sequence[Result], rows: Sequence[Row], more_warnings: Sequence[str] = ()
+) -> list[str]:
     """Return the summary's remarks: dependencies between Services, crashes, and test notes."""
     crashes = (
         "; ".join(filter(None, (each.text, last_lines(each.first)))) for each in crashes_of(results)
     )
-    return [*map(str, find_dependencies(results)), *crashes, *notes(results, rows)]
+    dependencies = find_dependencies([run.record for run in results])
+    return [*map(describe_dependency, dependencies), *crashes, *notes(results, rows, more_warnings)]
 
 
-def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
+def notes(
+    results: Sequence[Result],
+    rows: Sequence[Row],
+    more_warnings: Sequence[str] = (),
+    *,
+    with_details: bool = True,
+) -> list[str]:
     """Return the notes and warnings on how the test ran, such as what load it sent.
 
-    They are not findings about the application.
+    They are not findings about the application. The details are the notes that help nobody to
+    choose the next step, such as those about the machine.
     """
-    warnings = [with_names(text, result) for result in results for text in result.warnings]
     starvations = sorted(result.starvation for result in results if result.starvation)
-    lesser = {text for _, text in starvations} - {text for _, text in starvations[-1:]}
-    warnings = [text for text in warnings if text not in lesser]
+    hidden = {text for _, text in starvations} - {text for _, text in starvations[-1:]}
+    if not with_details:
+        hidden |= {each.text for result in results for each in result.remarks if each.is_detail}
+    warnings = [
+        with_names(text, result)
+        for result in results
+        for text in result.warnings
+        if text not in hidden
+    ]
+    warnings += more_warnings
     warnings += (text for result in results for text in image_warnings(result))
     properties = [found for result in results for found in result.properties]
     met = {(found.kind, found.message) for found in properties if not found.missed}
@@ -299,12 +317,12 @@ def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
         lines.append(f"reads: {text}")
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings))
     checked = {name for run in results for name in run.evidence.checked}
-    limited = checked & {"max-outage", "max-errors", "max-drain"}
+    limited = checked.intersection(LIMIT_CHECKS)
     if not limited and any(row.weakness.under and row.weakness.kind != "rollout" for row in rows):
         lines.append(
             "note: only --max-outage, --max-errors or --max-drain make these rows fail a run."
         )
-    if any(result.has_skipped and result.injected for result in results):
+    if with_details and any(result.has_skipped and result.injected for result in results):
         lines.append(
             "note: TIME_WAIT, conntrack and ARP entries expire on the machine's clock: if an "
             "outage may depend on one, repeat this command with --no-jumps"
@@ -350,7 +368,7 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
                 f"warning: {service} gave only errors to visitors before any fault, so its row "
                 "proves little; correct it, or name a page that works with --probe"
             )
-    for pair in untested_stores(results):
+    for pair in untested_stores([run.record for run in results]):
         site, store = (short_name(name, list(visits)) for name in (pair.subject, pair.needs))
         yield (
             f"warning: {site} talks to {store}, but its pages worked while {store} was down; "

@@ -5,16 +5,16 @@ The lines contain the application's own text, and are not yet escaped.
 
 import math
 import textwrap
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from typing import Final
 
-from kube_actors.campaign import describe_exemptions
+from kube_actors.campaign import CampaignVerdict
+from kube_actors.campaign.report import closing
+from kube_actors.chaos.judge import LIMIT_CHECKS, identity_of
 from kube_actors.chaos.report.disks import loss_lines
 from kube_actors.chaos.report.failed_checks import (
-    DATA_CHECKS,
-    LIMIT_CHECKS,
-    crashes_behind,
     failed_checks,
+    quoted_crashes,
 )
 from kube_actors.chaos.report.findings import (
     FindingText,
@@ -29,12 +29,10 @@ from kube_actors.chaos.report.rows import Row
 from kube_actors.chaos.report.summary import (
     CrashKey,
     crash_key,
-    exemptions_of,
     notes,
     outages,
     run_notes,
 )
-from kube_actors.invariants import Violation
 
 _SCREEN_LINES: Final = 23
 """The height of the verdict: a screen of 24 lines, minus one for the shell's prompt."""
@@ -48,7 +46,7 @@ class RunLog:
     """
 
     def __init__(self) -> None:
-        self._first_runs: dict[tuple[str, ...], str] = {}
+        self._first_runs: dict[Hashable, str] = {}
         self._crashed: set[CrashKey] = set()
 
     def lines(self, result: Result, replay: str, check: str = "") -> list[str]:
@@ -82,7 +80,8 @@ class RunLog:
             heading = f"{violation.invariant}: violated at {violation.time_s:.3f} s{culprit}"
             if violation is not result.violation:
                 heading = f"also {violation.invariant}, by {violation.object}"
-            key = _identity(violation, result)
+            finding = result.finding_behind(violation)
+            key = identity_of(finding, result.record, result.verdict) if finding else violation
             if key in self._first_runs and violation.invariant in LIMIT_CHECKS:
                 # Print this run's own numbers, since even its cause may differ.
                 yield f"{heading}: {text.partition('. ')[0]}"
@@ -92,22 +91,12 @@ class RunLog:
                 continue
             self._first_runs[key], has_news = run_title(result), True
             yield from f"{heading}: {text}".split("\n")
-            crashes = crashes_behind(violation, result)
+            crashes = quoted_crashes(violation, result)
             self._crashed.update(map(crash_key, crashes))
             yield from _quoted(log_lines_of(crashes))
         if has_news and result.violation:
             yield from (with_names(line, result) for line in _circumstances(result))
             yield f"replay: {replay}"
-
-
-def _identity(violation: Violation, result: Result) -> tuple[str, ...]:
-    """Return a key that is equal for two runs that show the same failure."""
-    # Two faults can lose data through different bugs, although the texts are alike.
-    if violation.invariant in DATA_CHECKS:
-        return violation.invariant, violation.object, result.name
-    # Times, counts and the generated names of pods differ between runs.
-    words = (word for word in violation.text.split() if not any(map(str.isdigit, word)))
-    return violation.invariant, violation.object, *words
 
 
 def _circumstances(result: Result) -> Iterator[str]:
@@ -123,12 +112,11 @@ def _quoted(log_lines: Sequence[tuple[str, str]]) -> Iterator[str]:
     return (f"  | {without_colours(line).rstrip()}" for _, line in log_lines)
 
 
-def closing_notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
-    """Return the notes that end a chaos test's output.
-
-    They cover the load, the host machine, the excused failures, and how many runs passed.
-    """
-    lines = [*notes(results, rows), describe_exemptions(exemptions_of(results))]
+def closing_notes(
+    results: Sequence[Result], rows: Sequence[Row], more_warnings: Sequence[str] = ()
+) -> list[str]:
+    """Return the notes that precede the verdict: on the load, and on how many runs passed."""
+    lines = notes(results, rows, more_warnings, with_details=False)
     for noun, is_sweep in (("runs of the sweep", True), ("seeds", False)):
         if runs := [result for result in results if bool(result.group) == is_sweep]:
             passed = [run for run in runs if not run.violation]
@@ -149,11 +137,11 @@ def worst_failed_run(results: Sequence[Result], rows: Sequence[Row]) -> Result |
 def verdict_screen(
     results: Sequence[Result],
     rows: Sequence[Row],
-    headline: str,
+    headline: str | CampaignVerdict,
     ending: Sequence[str],
     columns: int | None = None,
 ) -> list[str]:
-    """Return the final screen: the headline, the findings and the ``ending``.
+    """Return the final screen: the verdict's line, the findings and the ``ending``.
 
     Findings that do not fit on the screen are printed before the headline. Lines are wrapped only
     if ``columns`` is given, so that a log stays searchable. The ``ending`` is never wrapped.
@@ -167,9 +155,10 @@ def verdict_screen(
 
     findings = findings_of(results, rows)
     blocks = [wrapped(_finding_lines(finding)) for finding in findings.ranked]
-    top = wrapped([f"verdict: {headline}"])
-    if blocks and findings.ranked[0].title == headline:
-        top += blocks.pop(0)[len(wrapped([headline])) :]
+    verdict = CampaignVerdict(headline) if isinstance(headline, str) else headline
+    top = wrapped([closing.verdict_line(verdict)])
+    if blocks and findings.ranked[0].title == verdict.headline:
+        top += blocks.pop(0)[len(wrapped([verdict.headline])) :]
     single = findings.single_replicas
     bottom = wrapped([single.title] if single else [])
     remedies = wrapped([f"  {line}" for line in single.lines] if single else [])
@@ -196,7 +185,7 @@ def verdict_screen(
 def _finding_lines(finding: FindingText) -> list[str]:
     log_lines = finding.log_lines
     if check := finding.check:
-        printed_with_run = log_lines_of(crashes_behind(check.violation, check.runs[0]))
+        printed_with_run = log_lines_of(quoted_crashes(check.violation, check.runs[0]))
         if set(log_lines) <= set(printed_with_run):
             log_lines = log_lines[-1:]
     lines = [f"  {line}" for line in finding.lines]

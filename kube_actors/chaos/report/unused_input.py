@@ -1,43 +1,31 @@
-"""Warnings about input that a chaos test does not understand, or does not use. Pure."""
+"""Messages about the faults and limits that a chaos test was given, but did not use. Pure."""
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Sequence
 from difflib import get_close_matches
 from typing import Final
 
 from attrs import evolve
 
-from kube_actors.api import SIMULATE_PREFIX, Object, annotation_problem
-from kube_actors.chaos.judge import LEFT_OUT
-from kube_actors.chaos.plan import Limits, Plan, sweep
+from kube_actors.chaos.judge import Gap
+from kube_actors.chaos.plan import Plan, sweep
 from kube_actors.chaos.report.result import Result
 from kube_actors.faults import CATALOGUE
 
 _NO_POD: Final = "the manifests have no running pod"
-_OF_SCRIPTS: Final = ("ready-s", "live-s", "stop-s", "run-s", "exit-code", "unhealthy-after-s")
-"""The annotations that script a container's behaviour. A real program ignores them."""
-
-
-def ignored_annotations(manifests: Iterable[Object], runs: Callable[[str], bool]) -> Iterator[str]:
-    """Yield a warning for each ``simulate`` annotation that is invalid or will have no effect.
-
-    ``runs`` tests whether a program runs for an image.
-    """
-    for obj in manifests:
-        name = f"{obj['kind'].lower()}/{_field(obj, 'metadata').get('name', '')}"
-        spec = _field(obj, "spec")
-        template = _field(_field(_field(spec, "jobTemplate"), "spec") or spec, "template")
-        for kind, part in ((obj["kind"], obj), ("Pod", template)):
-            for key, text in _field(_field(part, "metadata"), "annotations").items():
-                if problem := annotation_problem(kind, key, str(text)):
-                    yield f"{name}: {problem}"
-                elif key in (SIMULATE_PREFIX + each for each in _OF_SCRIPTS):
-                    containers = _field(part, "spec").get("containers") or ()
-                    if containers and all(runs(found.get("image", "")) for found in containers):
-                        yield f"{name}: the annotation {key} has no effect on a real program"
-
-
-def _field(obj: Object, key: str) -> Object:
-    return value if isinstance(value := obj.get(key), dict) else {}
+_GAPS: Final = {
+    Gap.NO_FAULT: "no fault was injected: raise --duration, or allow more faults with --fault",
+    Gap.NO_DRAIN: "--max-drain checked nothing: no run had a drain",
+    Gap.NO_READ: "--max-stale checked nothing: no read succeeded during a fault",
+    Gap.NO_POD: f"--max-outage checked nothing: {_NO_POD}",
+    Gap.ALL_PODS_LEFT_OUT: (
+        "--max-outage checked nothing: all Services and pods are left out (see --exclude)"
+    ),
+    Gap.NO_SERVICE: "--max-errors checked nothing: the manifests have no Service",
+    Gap.ALL_SERVICES_LEFT_OUT: (
+        "--max-errors checked nothing: all Services are left out, "
+        "by --exclude or because they lead to no pod"
+    ),
+}
 
 
 def unused_faults(wanted: Collection[str], results: Sequence[Result]) -> list[str]:
@@ -77,19 +65,6 @@ def describe_empty_sweep(plan: Plan, baseline: Result) -> str:
     return f"there is no single fault to try: {'; '.join(reasons)}"
 
 
-def require_checked(limits: Limits, results: Sequence[Result]) -> None:
-    """Raise ValueError if the user set a limit, such as ``--max-outage``, that no run measured."""
-    subjects = {name.partition("/")[0] for result in results for name in result.traffic}
-    is_excluding = any(each.exemption == LEFT_OUT for result in results for each in result.exempted)
-    if limits.drain_s is not None and not any(result.holdups for result in results):
-        raise ValueError("--max-drain checked nothing: no run had a drain")
-    if limits.stale_s is not None and not any(result.reads for result in results):
-        raise ValueError("--max-stale checked nothing: no read succeeded during a fault")
-    if limits.outage_s is not None and not subjects:
-        why = "all Services and pods are left out (see --exclude)" if is_excluding else _NO_POD
-        raise ValueError(f"--max-outage checked nothing: {why}")
-    if (limits.errors, limits.error_share) != (None, None) and "service" not in subjects:
-        why = "the manifests have no Service"
-        if is_excluding:
-            why = "all Services are left out, by --exclude or because they lead to no pod"
-        raise ValueError(f"--max-errors checked nothing: {why}")
+def describe_gap(gap: Gap) -> str:
+    """Say why a test without a failure proves nothing."""
+    return _GAPS[gap]

@@ -1,21 +1,17 @@
-"""Executes the runs of a chaos test: single faults, random faults, and reruns that test fixes."""
+"""Executes the runs of a chaos test: each single fault, and random combinations of faults."""
 
-from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator
 from contextlib import closing
 from functools import partial
 from typing import Final
 
-from attrs import evolve
-
-from kube_actors.api import StatusError
 from kube_actors.campaign import Budget, Round, StatefulPool, run_rounds
 from kube_actors.campaign.runner import Forks
-from kube_actors.chaos.plan import Experiment, Plan, patched, sweep
-from kube_actors.chaos.report import Result, Row, as_written, compared, patches_of
+from kube_actors.chaos.plan import Experiment, Plan, sweep
+from kube_actors.chaos.report import Result
 from kube_actors.chaos.search.moves import MOVED, kills_after_moves, more_rollouts, moves_pods
 from kube_actors.chaos.search.seeds import conclude, new_run, repeated, run_seed
 from kube_actors.chaos.search.series import serve_series
-from kube_actors.client import objects_of
 from kube_actors.faults import Schedule
 
 Runs = Generator[Result, None, None]
@@ -102,42 +98,3 @@ def run_sweep(
             yield done[-1]
     if budget and len(done) == sum(sizes) and not any(each.tasks for each in remaining):
         budget.reached = None
-
-
-def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]:
-    """Apply all suggested fixes, repeat the faults, and note in each row whether its fix helped.
-
-    The fixes may place pods differently, so a single fault that hit one node or zone is repeated on
-    every node or zone. The user's checks are left out, because they may count replicas.
-    """
-    patches = patches_of(rows)
-    manifests = patched(objects_of(plan.manifests), patches, plan.namespace)
-    plan = evolve(plan, manifests=manifests, patches=patches, always=(), expect=(), repeats=0)
-    runs = {
-        row.result.group or row.result.name: row.result for row in rows if row.weakness.remedy.patch
-    }
-    swept = [result for result in runs.values() if result.group]
-    reruns: list[Result] = []
-    try:
-        if swept:
-            reruns += run_sweep(plan, swept[0].seed, jobs=jobs, groups=runs.keys())
-        seeded = [(result.seed, result.schedule) for result in runs.values() if not result.group]
-        reruns += (run for _, run in run_rounds(partial(_repeat, plan), [Round(seeded, jobs)]))
-    except (StatusError, ValueError) as error:
-        return [
-            evolve(r, after=f"not tried: {error}") if r.weakness.remedy.patch else r for r in rows
-        ]
-
-    def judge(row: Row) -> Row:
-        remedy = row.weakness.remedy
-        remedy = remedy._replace(patch=remedy.patch and as_written(remedy.patch, manifests))
-        row = evolve(row, weakness=row.weakness._replace(remedy=remedy))
-        key = (row.result.group, row.result.seed)
-        return compared(row, [run for run in reruns if (run.group, run.seed) == key])
-
-    return [judge(row) if row.weakness.remedy.patch else row for row in rows]
-
-
-def _repeat(plan: Plan, run: tuple[int, Schedule]) -> Result:
-    plan = evolve(plan, schedule=run[1])
-    return conclude(plan, new_run(plan, run[0]).execute(), may_miss=True)

@@ -8,11 +8,13 @@ import pytest
 from click.testing import CliRunner
 
 from kube_actors import chaos
+from kube_actors.chaos.record import NotReady, Stop
+from kube_actors.chaos.search import campaign, conclude
 from kube_actors.cli import main, pod_programs
 from kube_actors.cli.pod_programs.choice import Machine
 from kube_actors.cli.pod_programs.scripting import script_unknown
-from kube_actors.invariants import Violation
 from kube_actors.node.images import SCRIPTED_IMAGE
+from tests.chaos.judge.records import PLAN, WEB, record
 
 IMAGES = "py: {python: src}\ngo: [sleep, '9']"
 
@@ -47,10 +49,10 @@ def plans(monkeypatch) -> list[chaos.Plan]:
         if not plan.real_time and plan.recover_s < 600:
             yield from real_run(plan, seeds, **options)
         else:
-            yield chaos.Result(0, violation=Violation("start", "it failed"))
+            yield conclude(PLAN, record(stop=Stop(NotReady(0, 1, None), WEB, "start", 9, 9)))
 
-    monkeypatch.setattr(chaos, "run_seeds", run)
-    monkeypatch.setattr(chaos, "confirm", lambda *_: ())  # It would start the real pods.
+    monkeypatch.setattr(campaign, "run_seeds", run)
+    monkeypatch.setattr(campaign, "confirm", lambda *_: ())  # It would start the real pods.
     return seen
 
 

@@ -3,8 +3,7 @@
 Nothing here decides on a cause. For a harm without a known cause, only the evidence is described.
 """
 
-from kube_actors.chaos.report.causes.sentences import describe_state
-from kube_actors.chaos.report.causes.settings import why_not_ready
-from kube_actors.chaos.report.causes.weaknesses import Kind, Weakness, weaknesses_of
+from kube_actors.chaos.report.causes.sentences import describe_state, word_cause, word_wait
+from kube_actors.chaos.report.causes.settings import budget_terms, quote, why_not_ready
 
-__all__ = ["Kind", "Weakness", "describe_state", "weaknesses_of", "why_not_ready"]
+__all__ = ["budget_terms", "describe_state", "quote", "why_not_ready", "word_cause", "word_wait"]

@@ -7,11 +7,11 @@ from typing import Final, assert_never
 from kube_actors.api import Object
 from kube_actors.chaos.judge.causes import Blocker, kinds
 from kube_actors.chaos.plan import PodState, Workload, majority, short_name, why_together
+from kube_actors.chaos.record import Record
 from kube_actors.chaos.report import remedies
 from kube_actors.chaos.report.causes.settings import budget_terms, fields
 from kube_actors.chaos.report.phrases import seconds
 from kube_actors.chaos.report.remedies import Remedy
-from kube_actors.chaos.report.result import Result
 
 _LINGER_MIN_S: Final = 10.0
 _WAITS: Final = {
@@ -23,16 +23,16 @@ _WAITS: Final = {
 }
 
 
-def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tuple[str, Remedy]:
+def word_cause(diagnosis: kinds.Diagnosis, record: Record, evidence: str) -> tuple[str, Remedy]:
     """Describe a cause and its remedy. ``evidence`` describes the failed requests."""
     if (cause := diagnosis.cause) is None:
         return evidence, Remedy()
-    workload = result.application.workloads[diagnosis.workloads[0]]
+    workload = record.application.workloads[diagnosis.workloads[0]]
     match cause:
         case kinds.SingleReplica():
             floor = workload.autoscaler and fields(workload.autoscaler["spec"], "minReplicas")
             text = f"1 replica (its autoscaler has {floor})" if floor else "1 replica"
-            ports = result.application.spec_of(diagnosis.subject).get("ports", ())
+            ports = record.application.spec_of(diagnosis.subject).get("ports", ())
             numbers = (port.get(key) for port in ports for key in ("port", "targetPort"))
             return text, remedies.add_replica(workload, numbers)
         case kinds.SingleEndpoint(pods):
@@ -45,7 +45,7 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
             text = f"its strategy stops every pod before a new pod is ready ({_pace(workload)})"
             return text, remedies.roll(workload, unavailable=0)
         case kinds.Colocated():
-            return _colocated(cause, workload, result)
+            return _colocated(cause, workload, record)
         case kinds.SeveralHit(pods, by_nodes):
             text = f"the nodes that run all {pods} replicas" if by_nodes else f"{pods} of its pods"
             return f"{text} were hit", Remedy()
@@ -61,7 +61,7 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
             advice = "let the liveness probe check only its own process" if is_restarted else ""
             return _dependency(cause, diagnosis.subject, evidence), Remedy(advice)
         case kinds.EarlyStop():
-            text = evidence + _assumption(workload, result.scripted)
+            text = evidence + _assumption(workload, record.scripted)
             return text, remedies.sleep_before_stop(workload)
         case kinds.EarlyStart():
             return evidence, remedies.probe_readiness(workload)
@@ -116,8 +116,8 @@ def _dependency(cause: kinds.Dependency, subject: str, evidence: str) -> str:
     return text
 
 
-def _colocated(cause: kinds.Colocated, workload: Workload, result: Result) -> tuple[str, Remedy]:
-    zones, noun = result.application.zones, "zone" if cause.is_zone else "node"
+def _colocated(cause: kinds.Colocated, workload: Workload, record: Record) -> tuple[str, Remedy]:
+    zones, noun = record.application.zones, "zone" if cause.is_zone else "node"
     text = f"{cause.pods} replicas {'in one zone' if cause.is_zone else 'on one node'}"
     if why := why_together(workload, is_zone=cause.is_zone, has_moved=cause.has_moved):
         text += f" ({why})"

@@ -7,8 +7,13 @@ from typing import Final, Literal, NamedTuple, assert_never
 from kube_actors.chaos.judge.causes import Diagnosis, kinds, victims
 from kube_actors.chaos.plan import majority
 from kube_actors.chaos.record import NODE_DOWN, Hit, Holdup
-from kube_actors.chaos.report.causes.sentences import describe_state, word_cause, word_wait
-from kube_actors.chaos.report.causes.settings import budget_terms, quote
+from kube_actors.chaos.report.causes import (
+    budget_terms,
+    describe_state,
+    quote,
+    word_cause,
+    word_wait,
+)
 from kube_actors.chaos.report.phrases import seconds
 from kube_actors.chaos.report.remedies import Remedy, unless_followed
 from kube_actors.chaos.report.result import Result
@@ -116,8 +121,8 @@ def _of_requests(result: Result, diagnosis: Diagnosis, harm: kinds.FailedRequest
     counted = plain = "no pod was ready and reachable"
     if subject.startswith("service/"):
         counted, plain = _count_requests(result, subject, harm), harm.reason
-    text, remedy = word_cause(diagnosis, result, counted)
-    gist, _ = word_cause(diagnosis, result, plain)
+    text, remedy = word_cause(diagnosis, result.record, counted)
+    gist, _ = word_cause(diagnosis, result.record, plain)
     keys = [each.key for each in diagnosis.obstacles]
     keys += cause.needs if isinstance(cause, kinds.Dependency) else ()
     return Weakness(
@@ -151,7 +156,7 @@ def _count_requests(result: Result, subject: str, harm: kinds.FailedRequests) ->
 
 def _of_workload(result: Result, diagnosis: Diagnosis) -> Weakness:
     harm, name = diagnosis.harm, diagnosis.subject
-    cause, remedy = word_cause(diagnosis, result, "")
+    cause, remedy = word_cause(diagnosis, result.record, "")
     quoted = [quote(each, result.application).text for each in diagnosis.obstacles]
     keys = [each.key for each in diagnosis.obstacles]
     under = label(result, (name,), diagnosis.faults)

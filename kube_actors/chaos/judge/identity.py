@@ -1,0 +1,105 @@
+"""Decides which findings of different runs show the same failure, and which crashes explain one."""
+
+from collections.abc import Hashable
+from typing import Final
+
+from kube_actors.chaos.judge.causes import final_obstacles
+from kube_actors.chaos.judge.findings import RunFinding, RunVerdict, StuckRollout
+from kube_actors.chaos.judge.histories import INVALID_HISTORY
+from kube_actors.chaos.plan import READY, state_of
+from kube_actors.chaos.record import (
+    CheckFails,
+    Exit,
+    HookFails,
+    NoFirstResponse,
+    NotReady,
+    Record,
+    RequestsFail,
+    Stop,
+)
+from kube_actors.invariants import Violation
+from kube_actors.node.runtimes import Property
+
+DATA_CHECKS: Final = (
+    "lost-writes",
+    "duplicate-writes",
+    "vanished-reads",
+    "linearizability",
+    INVALID_HISTORY,
+)
+"""The checks of the application's data, the most serious first."""
+READINESS_CHECKS: Final = ("start", "recovery")
+LIMIT_CHECKS: Final = ("max-outage", "max-errors", "max-drain")
+
+
+def identity_of(finding: RunFinding, record: Record, verdict: RunVerdict) -> Hashable:
+    """Return a key that is equal for the findings of two runs that show the same failure.
+
+    Times, counts and the generated names of pods differ between runs, and are no part of the key.
+    """
+    check = finding.invariant, finding.object
+    if finding.invariant in DATA_CHECKS:
+        # Two faults can lose data in the same way through different bugs.
+        return check, record.seed, record.schedule.to_text()
+    crashes = frozenset(
+        (crash.workload, crash.container, crash.code, _without_numbers(" ".join(crash.lines)))
+        for crash in crashes_behind(finding, record, verdict)
+    )
+    return check, _kind_of(finding, record), crashes
+
+
+def _kind_of(finding: RunFinding, record: Record) -> Hashable:
+    detail = finding.detail
+    problem = detail.problem if isinstance(detail, Stop) else detail
+    match problem:
+        case NotReady(pod=pod) | StuckRollout(pod=pod):
+            _, obstacles, _ = final_obstacles(finding.object, record)
+            return type(problem), pod and pod.state, frozenset(each.key for each in obstacles)
+        case RequestsFail(reason):
+            return RequestsFail, reason
+        case NoFirstResponse(request, rejection):
+            return NoFirstResponse, request, rejection.reason
+        case Property(kind=kind, message=message):
+            return Property, kind, message
+        case CheckFails(text) | HookFails(text) | Violation(text=text):
+            # These texts come from the user's check, from Helm and from the store's monitor.
+            return type(problem), _without_numbers(text)
+    return type(problem).__name__
+
+
+def _without_numbers(text: str) -> tuple[str, ...]:
+    return tuple(word for word in text.split() if not any(map(str.isdigit, word)))
+
+
+def workloads_of(name: str, record: Record) -> set[str]:
+    """Return the workloads behind the Service or ``--probe`` called ``name``.
+
+    Any other name is taken to be a workload, and is returned as it is.
+    """
+    return set(record.application.services.get(name.partition(":")[0], (name,)))
+
+
+def crashes_of_unready_pods(record: Record, verdict: RunVerdict) -> list[Exit]:
+    """Return the last crash of each workload that has a crashed and unready pod at the end."""
+    pods = map(state_of, record.objects.get("pods", ()))
+    unready = {pod.name for pod in pods if pod.state != READY}
+    return list({each.workload: each for each in verdict.crashes if each.pod in unready}.values())
+
+
+def crashes_behind(finding: RunFinding, record: Record, verdict: RunVerdict) -> list[Exit]:
+    """Return the last crash of each container that the run waited for in vain."""
+    detail = finding.detail
+    is_readiness = finding.invariant in READINESS_CHECKS
+    workloads = workloads_of(finding.object, record) if is_readiness else set()
+    pods: set[str] = set()
+    match detail:
+        case Stop(HookFails(pods=hook_pods)):
+            pods = {state_of(pod).name for pod in hook_pods[-1:]}
+        case StuckRollout() | Stop(waited_s=float() | int()):
+            pods = {crash.pod for crash in crashes_of_unready_pods(record, verdict)}
+    last = {
+        (crash.workload, crash.container): crash
+        for crash in verdict.crashes
+        if crash.workload in workloads or crash.pod in pods
+    }
+    return list(last.values())

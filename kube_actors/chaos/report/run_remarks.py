@@ -1,0 +1,171 @@
+"""Words the warnings about one run: where it differed from its plan or a real cluster. Pure."""
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple, assert_never
+
+from kube_actors.api.storage import SIMULATED_VOLUMES
+from kube_actors.chaos.judge import CLUSTER_NOTICES, FAILED_JOB, SMALL_CLUSTER, RunVerdict
+from kube_actors.chaos.plan import DEFAULT_CLASS, Plan, defined_workloads
+from kube_actors.chaos.record import (
+    Misplaced,
+    NoDisks,
+    Note,
+    Notice,
+    Record,
+    ScriptedProbe,
+    SimulatedClass,
+    SparedVolume,
+    Unloaded,
+    UnreadWorkload,
+)
+from kube_actors.chaos.report.annotations import ignored_annotations
+from kube_actors.chaos.report.wording import (
+    UNDECIDED,
+    describe_rejection,
+    describe_silence,
+    describe_stall,
+    longest_starvation,
+)
+from kube_actors.client import objects_of
+
+_REAL_VOLUMES: Final = {
+    "disk": "disk volumes, each on the node of its first pod",
+    "directory": "directories, each on the node of its first pod",
+    "shared directory": "directories that all nodes share",
+}
+_NO_DISKS: Final = {
+    "real time": "in real time, claims are plain directories",
+    "own class": f"the manifests define the StorageClass {DEFAULT_CLASS}",
+    "runtime": "disk volumes need the runtime process or oci, with isolation",
+    "machine": "disk volumes need ",
+    "no check": "without root, claims are plain directories unless the run checks data",
+    "no claim": "that volume is not a PersistentVolumeClaim",
+    "other class": "its StorageClass does not provide disk volumes",
+}
+
+
+class Remark(NamedTuple):
+    """A warning about a run.
+
+    A *detail* does not help the user to choose the next step, so only the page and JSON show it.
+    """
+
+    text: str
+    is_detail: bool = False
+
+
+def remarks_on(plan: Plan, record: Record, verdict: RunVerdict) -> tuple[Remark, ...]:
+    """Return the warnings about a run."""
+    return (
+        *map(Remark, _on_the_plan(plan, record)),
+        *_on_notes(plan, record),
+        *map(Remark, _on_the_run(plan, record, verdict)),
+        *(Remark(text, is_detail=True) for text in _on_the_machine(record, verdict)),
+    )
+
+
+def _on_notes(plan: Plan, record: Record) -> Iterator[Remark]:
+    """Word the record's notes. Volumes that were spared for one reason share one warning."""
+    kills = (hit for hit in record.hits if hit.fault.name in ("kill", "crash"))
+    has_power_cut = any(record.application.zones.keys() & hit.targets for hit in kills)
+    spared: dict[object, list[SparedVolume]] = {}
+    for note in record.notes:
+        if not isinstance(note, SparedVolume):
+            yield Remark(_note(note, plan), is_detail=isinstance(note, Notice))
+        elif has_power_cut:
+            spared.setdefault(note.cause, []).append(note)
+    for volumes in spared.values():
+        if len(volumes) > 1:
+            yield Remark(_spared(f"{len(volumes)} volumes", volumes[0]))
+        yield from (Remark(_note(volume, plan), is_detail=len(volumes) > 1) for volume in volumes)
+
+
+def _spared(volumes: str, note: SparedVolume) -> str:
+    cause = note.cause
+    why = describe_no_disks(cause) if isinstance(cause, NoDisks) else _NO_DISKS[cause]
+    return f"killing a node loses no unsynced write in {volumes}: {why}"
+
+
+def _on_the_machine(record: Record, verdict: RunVerdict) -> Iterator[str]:
+    events = record.objects.get("events", ()) if record.real_nodes else ()
+    yield from (event["message"] for event in events if event.get("reason") in CLUSTER_NOTICES)
+    yield from (describe_stall(*stall) for stall in record.stalls[:1])
+    if starvation := longest_starvation(verdict):
+        yield starvation[1]
+
+
+def _on_the_plan(plan: Plan, record: Record) -> Iterator[str]:
+    if plan.rate and plan.rate != plan.load_rate:
+        yield f"--rate {plan.rate:g} could miss an outage, so --max-outage sends 1 request a second"
+    yield from ignored_annotations(
+        objects_of(plan.manifests),
+        lambda image: bool(record.real_nodes) or image in record.programs,
+    )
+    is_one_read = record.writes and not any(read.replica for read in record.writes.before)
+    if plan.client and record.groups and is_one_read:
+        yield "read() may reach only one member: add read_member(address) to check each member"
+    if plan.client and plan.workload and record.groups and not plan.client.takes_address:
+        yield "all clients may reach the same member: define connect(address) to spread the clients"
+    if plan.client and not plan.workload:
+        for name in defined_workloads(plan.client.functions):
+            yield f"only write and read are checked; add --model {name} to use the other functions"
+    for name, silence in record.silences.items():
+        if silence.answering:
+            yield f"{name}: {describe_silence(silence)}"
+
+
+def _on_the_run(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[str]:
+    for each in record.injections:
+        # A generated fault may well affect nothing.
+        warnings = each.warnings if plan.schedule is not None or record.group else ()
+        yield from (f"{each.hit.fault}: {text}" for text in (*warnings, each.refusal) if text)
+    if verdict.is_history_undecided:
+        yield UNDECIDED
+    jobs = (each.subject for each in verdict.exempted if each.exemption == FAILED_JOB)
+    yield from (f"{job} has not succeeded; use --expect to make that a failure" for job in jobs)
+    for name in (each.subject for each in verdict.exempted if each.exemption == SMALL_CLUSTER):
+        yield (
+            f"the rollout of {name} was not tested to its end: the test cluster has no room for "
+            "its new pod; raise --nodes, or give larger nodes in --config"
+        )
+
+
+def describe_no_disks(obstacle: NoDisks) -> str:
+    """Say why PVCs cannot get volumes that lose unsynced writes in a simulated power cut."""
+    return _NO_DISKS[obstacle.cause] + obstacle.lacking
+
+
+def _note(note: Note, plan: Plan) -> str:
+    match note:
+        case Notice(text):
+            return text
+        case Unloaded(service, ""):
+            return f"{service} gets no load: it leads to none of the application's pods"
+        case Unloaded():
+            return f"{note.service} gets no load: {note.standby} is meant to have no pod"
+        case ScriptedProbe(probe):
+            return f"--probe {probe} only connects: its pods are scripted (see --images)"
+        case SimulatedClass(name, provisioner, kind):
+            volumes = _REAL_VOLUMES.get(kind, f"simulated {kind} volumes")
+            if not provisioner:
+                return f"the manifests do not define the StorageClass {name}, so it gets {volumes}"
+            text = f"{provisioner} does not run, so the StorageClass {name} gets {volumes}"
+            hint = f"; its annotation {SIMULATED_VOLUMES} chooses the kind of volume"
+            return text if kind in _REAL_VOLUMES else text + hint
+        case UnreadWorkload(name, rejection) if plan.workload:
+            return (
+                f"the pods of {name} do not count as members of the store, "
+                f"because operations on them {describe_rejection(rejection)}"
+            )
+        case UnreadWorkload(name, rejection):
+            why = describe_rejection(rejection)
+            return f"the pods of {name} are not checked one by one: read_member {why}"
+        case Misplaced(name):
+            return (
+                f"the pods of {name} do not follow the seed's choice of nodes, so a node "
+                "fault may miss its pods"
+            )
+        case SparedVolume(name, volume):
+            return _spared(f"the volume {volume} of {name}", note)
+        case _:
+            assert_never(note)

@@ -1,0 +1,108 @@
+"""Turns the outcome of a chaos test into the verdict that all bug finders share. Pure."""
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from kube_actors.campaign import (
+    CampaignVerdict,
+    Finding,
+    NextCommand,
+    RunSummary,
+    Share,
+    describe_exemptions,
+)
+from kube_actors.chaos.report.disks import loss_lines
+from kube_actors.chaos.report.failed_checks import failed_checks
+from kube_actors.chaos.report.names import finding_with_names, run_title, short_object
+from kube_actors.chaos.report.outcome import Outcome, Stage
+from kube_actors.chaos.report.phrases import counted
+from kube_actors.chaos.report.result import Result
+from kube_actors.chaos.report.rows import Row
+from kube_actors.chaos.report.summary import (
+    exemptions_of,
+    headline,
+    image_warnings,
+    notes,
+    run_notes,
+)
+from kube_actors.faults import Evidence
+
+
+def verdict_of(
+    outcome: Outcome, replays: Mapping[str, str], suggestion: NextCommand | None = None
+) -> CampaignVerdict:
+    """Return the verdict on a chaos test. ``replays`` has each failed run's command, by name."""
+    results, rows = outcome.results, outcome.table()
+    text, is_green = headline(results, rows)
+    ranked = ranked_runs(results, rows)
+    return CampaignVerdict(
+        text,
+        runs=[_summarize(run, replays.get(run.name, "")) for run in ranked],
+        findings=[finding_of(run, replays.get(run.name, "")) for run in ranked if run.violation],
+        exemptions=exemptions_of(results),
+        not_measured=list(_not_measured(results)),
+        searched=list(_searched(outcome)),
+        evidence=total_evidence(results),
+        notes=notes(results, rows, outcome.warnings),
+        ending=outcome.ending,
+        error=outcome.error,
+        has_weaknesses=not is_green,
+        suggestion=suggestion,
+    )
+
+
+def ranked_runs(results: Sequence[Result], rows: Sequence[Row]) -> list[Result]:
+    """Return the runs with the most serious failure first, and the runs that passed last."""
+    failed = (run for check in failed_checks(results, rows) for run in check.runs)
+    return list({id(run): run for run in (*failed, *results)}.values())
+
+
+def finding_of(result: Result, replay: str) -> Finding:
+    """Return a failed run's violations, with its schedule and the command that repeats it."""
+    assert result.violation is not None
+    details = [f"  {entry}" for entry in result.schedule.entries]
+    details += (f"also {v.invariant}, by {v.object}: {v.text}" for v in result.further_violations)
+    details += loss_lines(result.losses)
+    if result.repeats:
+        details.append(result.recurrence)
+    return Finding.of(result.name, result.seed, result.violation, replay, details)
+
+
+def total_evidence(results: Sequence[Result]) -> Evidence:
+    """Add up the runs' counts of injected faults, affected targets and performed checks."""
+    evidence = Evidence()
+    for result in results:
+        evidence.add(result.evidence)
+    return evidence
+
+
+def _summarize(result: Result, replay: str) -> RunSummary:
+    details = [*run_notes(result), describe_exemptions(result.exempted), *image_warnings(result)]
+    details = list(filter(None, details))
+    if result.violation is None:
+        return RunSummary(run_title(result), details=details)
+    finding = finding_with_names(finding_of(result, replay), result)
+    return RunSummary(run_title(result), finding.text, details=[*finding.lines(), *details])
+
+
+def _not_measured(results: Sequence[Result]) -> Iterator[str]:
+    reasons = {
+        short_object(service, run): reason
+        for run in results
+        for service, reason in run.unmeasured.items()
+    }
+    for reason in dict.fromkeys(reasons.values()):
+        names = ", ".join(name for name in reasons if reasons[name] == reason)
+        yield f"not measured: {names}: {reason}"
+    if unchecked := [run for run in results if run.not_measured and not run.violation]:
+        runs = counted(len(unchecked), "run")
+        yield f"not measured: lost data in {runs}; in the first, {unchecked[0].not_measured}"
+
+
+def _searched(outcome: Outcome) -> Iterator[Share]:
+    swept = sum(bool(result.group) for result in outcome.results)
+    if total := outcome.planned.get(Stage.SWEEP):
+        # The first run of the sweep has no fault.
+        yield Share(swept - 1, total - 1, "single faults")
+    if Stage.SEEDS in outcome.planned:
+        seeds = len(outcome.results) - swept
+        yield Share(seeds, outcome.planned[Stage.SEEDS] or seeds, "seeds")

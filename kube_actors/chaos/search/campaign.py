@@ -1,0 +1,193 @@
+"""The policy of ``chaos run``: which runs a whole chaos test makes, and in which order."""
+
+from collections.abc import Callable, Generator, Sequence
+from contextlib import closing
+from typing import Protocol
+
+from attrs import evolve, frozen
+
+from kube_actors.campaign import Budget, Ending
+from kube_actors.chaos.judge import Gap, unchecked_limit
+from kube_actors.chaos.plan import Limits, Plan
+from kube_actors.chaos.report import (
+    Outcome,
+    Result,
+    Stage,
+    describe_empty_sweep,
+    describe_gap,
+    unused_faults,
+    worst_rows,
+)
+from kube_actors.chaos.search.chart_values import with_chart_values
+from kube_actors.chaos.search.remedies import try_remedies
+from kube_actors.chaos.search.seeds import Interrupted, confirm
+from kube_actors.chaos.search.sweep import run_seeds, run_sweep
+
+
+@frozen(kw_only=True)
+class SearchOptions:
+    """How the user wants a plan to be searched. None leaves a choice to the search.
+
+    Attributes:
+        seeds: The first seed is also the seed of the sweep.
+        are_seeds_endless: True if the seeds go on for as long as the time allows.
+        asks_for_seeds: True if the user chose both the seeds and the duration of their runs.
+        expired: Returns True once the time is up, or the user has interrupted the search.
+        interrupted: Returns True once the user has interrupted the search.
+    """
+
+    seeds: Sequence[int]
+    are_seeds_endless: bool = False
+    asks_for_seeds: bool = False
+    jobs: int = 1
+    sweep: bool | None = None
+    sweep_only: bool = False
+    shrink: bool = True
+    remedies: bool | None = None
+    expired: Callable[[], bool] = lambda: False
+    interrupted: Callable[[], bool] = lambda: False
+
+
+class SpoiltRun(Exception):
+    """Trouble with the machine spoilt the run ``result``, so the search cannot go on."""
+
+    def __init__(self, result: Result) -> None:
+        super().__init__(result.set_up_error)
+        self.result = result
+
+
+class Progress(Protocol):
+    """Hears of each step of a search. An exception from a method ends the search."""
+
+    def planned(self, stage: Stage, runs: int) -> None:
+        """A stage has begun, or has grown to this number of runs; 0 if that is unknown."""
+
+    def left_out_sweep(self) -> None:
+        """The seeds that the user chose take the place of the sweep."""
+
+    def ran(self, result: Result) -> None:
+        """A run has ended, and is the last of the outcome's results."""
+
+    def confirmed(self, result: Result) -> None:
+        """A failed run was repeated on a newly deployed application."""
+
+    def trying_remedies(self, count: int) -> None:
+        """The suggested fixes are about to be tried."""
+
+
+def require_checked(limits: Limits, results: Sequence[Result]) -> None:
+    """Raise ValueError if the user set a limit, such as ``--max-outage``, that no run measured."""
+    if gap := unchecked_limit(limits, [(run.record, run.verdict) for run in results]):
+        raise ValueError(describe_gap(gap))
+
+
+class Search:
+    """Makes the runs of a chaos test, and keeps what it has found so far in ``outcome``."""
+
+    def __init__(
+        self, plan: Plan, options: SearchOptions, outcome: Outcome, progress: Progress
+    ) -> None:
+        self._plan, self._options = plan, options
+        self._outcome, self._progress = outcome, progress
+        self._results = outcome.results
+        # On skipped time, repeats take long, so they follow when every finding has been printed.
+        self._first_pass = evolve(plan, repeats=0) if plan.skip_idle else plan
+        self._budget = Budget(expired=lambda: options.expired() and bool(self._results[-1].hits))
+
+    def run(self) -> None:
+        """Make the sweep and the seeds' runs, confirm the failures, and try the suggested fixes.
+
+        Raises:
+            ValueError: The plan is invalid, or the runs tested nothing.
+            SpoiltRun: A run says nothing about the application.
+        """
+        plan, options, outcome = self._plan, self._options, self._outcome
+        if self._wants_sweep():
+            self._sweep()
+        is_baseline_broken = any(result.violation for result in self._results[:1])
+        if options.sweep_only and len(self._results) == 1 and not is_baseline_broken:
+            raise ValueError(describe_empty_sweep(plan, self._results[0]))
+        if self._budget.reached:
+            outcome.cut_stage = Stage.SWEEP
+        elif not (options.sweep_only or is_baseline_broken):
+            self._try_seeds()
+        if plan.skip_idle:
+            self._confirm()
+        if not any(result.violation for result in self._results):
+            self._require_evidence()
+        if not is_baseline_broken:
+            outcome.warnings += unused_faults(plan.faults, self._results)
+        outcome.rows = worst_rows(self._results)
+        if options.interrupted():
+            return
+        outcome.ending = Ending.OUT_OF_TIME if outcome.cut_stage else Ending.COMPLETE
+        outcome.rows = with_chart_values(plan, outcome.rows)
+        count = sum(row.weakness.remedy.patch is not None for row in outcome.rows)
+        if count and (not plan.real_time if options.remedies is None else options.remedies):
+            self._progress.trying_remedies(count)
+            outcome.rows = try_remedies(plan, outcome.rows, jobs=options.jobs)
+
+    def _wants_sweep(self) -> bool:
+        plan, options = self._plan, self._options
+        if options.sweep_only or options.sweep is not None:
+            return options.sweep_only or bool(options.sweep)
+        if plan.schedule or (plan.real_time and not plan.skip_idle):
+            return False
+        # A limit is a claim about each single fault, which only the sweep is sure to try.
+        if options.asks_for_seeds and plan.limits == Limits():
+            self._progress.left_out_sweep()
+            return False
+        return True
+
+    def _sweep(self) -> None:
+        options = self._options
+        self._announce(Stage.SWEEP, 0)
+        runs = run_sweep(
+            self._first_pass,
+            options.seeds[0],
+            jobs=options.jobs,
+            budget=self._budget,
+            planned=lambda count: self._announce(Stage.SWEEP, count),
+        )
+        self._collect(runs)
+
+    def _try_seeds(self) -> None:
+        options = self._options
+        self._announce(Stage.SEEDS, 0 if options.are_seeds_endless else len(options.seeds))
+        if len(self._results) > 1 and options.expired():
+            self._outcome.cut_stage = Stage.SEEDS
+            return
+        plan, jobs, shrink = self._first_pass, options.jobs, options.shrink
+        self._collect(run_seeds(plan, options.seeds, jobs=jobs, shrink=shrink, budget=self._budget))
+
+    def _announce(self, stage: Stage, runs: int) -> None:
+        self._outcome.planned[stage] = runs
+        self._progress.planned(stage, runs)
+
+    def _collect(self, runs: Generator[Result, None, None]) -> None:
+        try:
+            with closing(runs):
+                for result in runs:
+                    self._add(result)
+        except Interrupted as interrupt:
+            self._add(interrupt.result)
+            raise
+
+    def _add(self, result: Result) -> None:
+        if result.set_up_error:
+            raise SpoiltRun(result)
+        self._results.append(result)
+        self._progress.ran(result)
+
+    def _confirm(self) -> None:
+        """Repeat the failures on a new application. Without ``repeats``, the time limit applies."""
+        plan, expired = self._plan, self._options.expired
+        wanted = (result for result in self._results if plan.repeats or not expired())
+        for result in confirm(plan, wanted):
+            self._progress.confirmed(result)
+
+    def _require_evidence(self) -> None:
+        require_checked(self._plan.limits, self._results)
+        has_injected = any(result.hits for result in self._results)
+        if self._plan.schedule is None and not (has_injected or self._options.interrupted()):
+            raise ValueError(describe_gap(Gap.NO_FAULT))

@@ -1,0 +1,55 @@
+"""The wording of ``chaos run``, as whole outputs on virtual time and of saved real runs."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from kube_actors import chaos
+from kube_actors.campaign import Ending
+from kube_actors.campaign.report import closing
+from kube_actors.chaos.report import Outcome, verdict_of
+from kube_actors.chaos.search import conclude
+from tests.chaos.judge.test_saved_runs import PLAN, saved
+from tests.chaos.test_verdict import app, chaos_run
+from tests.support.transcripts import check_transcript
+
+TRANSCRIPTS = Path(__file__).with_name("transcripts")
+READY = {"readinessProbe": {"tcpSocket": {"port": 80}}}
+SLOW_START = {"simulate.kube-actors.dev/ready-s": "5"}
+SCENARIOS = {
+    "pass": (app("web", 2), "--fault pod-kill --duration 20"),
+    "out-of-time": (app("web", 2), "--fault drain --sweep-only --time 0.001s"),
+    "outage-without-limit": (app("web"), "--fault drain --sweep-only"),
+    "exceeded-limit": (
+        app("web", 2, container=READY, annotations=SLOW_START, strategy={"type": "Recreate"}),
+        "--fault rollout-restart --sweep-only --max-outage 1s --report out",
+    ),
+    "failed-start": (app("web", pod={"nodeSelector": {"disk": "fast"}}), "--recover 20s"),
+    "unchecked-limit": (app("web", 2), "--fault pod-kill --sweep-only --max-drain 1m"),
+}
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_the_output_of_a_command_matches_its_transcript(name, tmp_path, monkeypatch):
+    manifests, flags = SCENARIOS[name]
+    monkeypatch.chdir(tmp_path)
+    Path("app.yaml").write_text("\n---\n".join(map(json.dumps, manifests)))
+    words = f"-f app.yaml --nodes 2 --jobs 1 --no-skip-idle {flags}"
+    result = chaos_run(words)
+    text = f"$ kube-actors chaos run {words}\n{result.stdout}exit code {result.exit_code}\n"
+    check_transcript(TRANSCRIPTS / f"{name}.txt", text)
+
+
+@pytest.mark.parametrize("name", ["locked-file", "paused-worker"])
+def test_the_output_for_a_saved_run_matches_its_transcript(name):
+    result = conclude(PLAN, saved(name))
+    outcome = Outcome([result], ending=Ending.COMPLETE)
+    verdict, rows = verdict_of(outcome, {result.name: "REPLAY"}), outcome.table()
+    lines = [
+        *chaos.RunLog().lines(result, "REPLAY"),
+        *chaos.closing_notes([result], rows),
+        *chaos.verdict_screen([result], rows, verdict, closing.last_lines(verdict)),
+        f"exit code {verdict.exit_code}\n",
+    ]
+    check_transcript(TRANSCRIPTS / f"{name}.txt", "\n".join(lines))
