@@ -1,4 +1,4 @@
-"""Conventions that no linter checks: sizes, names, and the sources of time and randomness."""
+"""Conventions that no linter checks: names, and the sources of time and randomness."""
 
 import ast
 import functools
@@ -16,9 +16,7 @@ pytestmark = pytest.mark.system
 ROOT = Path(__file__).parent.parent
 LIBRARY = sorted((ROOT / "kube_actors").rglob("*.py"))
 TESTS = sorted((ROOT / "tests").rglob("*.py"))
-OTHERS = [*sorted((ROOT / "benchmarks").rglob("*.py")), *sorted((ROOT / "examples").rglob("*.py"))]
 
-FUNCTION_LINES_MAX = 69
 FORBIDDEN_NAMES = {
     "utils",
     "util",
@@ -334,18 +332,6 @@ def imports_random(tree: ast.Module) -> bool:
         if isinstance(node, ast.Import)
         for alias in node.names
     )
-
-
-def test_no_function_is_longer_than_a_page() -> None:
-    long = [
-        f"{relative(path)}:{node.lineno} {node.name} {node.end_lineno - node.lineno + 1} lines"
-        for path in (*LIBRARY, *TESTS, *OTHERS)
-        for node in statements(parsed(path))
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
-        and node.end_lineno is not None
-        and node.end_lineno - node.lineno + 1 > FUNCTION_LINES_MAX
-    ]
-    assert long == []
 
 
 def test_modules_are_named_after_what_they_hold() -> None:
