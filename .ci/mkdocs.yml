@@ -27,9 +27,7 @@ nav:
           - replicated.md
           - maelstrom.md
           - consensus.md
-          - simulation.md
       - Operate a cluster: [operations.md, observability.md, etcd.md]
-      - contributing.md
   - Explanation:
       - concepts.md
       - operator-verdicts.md
@@ -44,7 +42,6 @@ nav:
           - experiments/three-protocols.md
           - experiments/epaxos.md
           - experiments/kubernetes.md
-      - Internals: [architecture.md, packages.md, invariants.md, design.md]
   - Reference:
       - Commands: [cli.md, run-reference.md, chaos-reference.md, operator-reference.md, lab-reference.md, campaigns.md]
       - reference.md
@@ -57,6 +54,18 @@ nav:
       - benchmarks.md
       - Security policy: security-policy.md
       - credits.md
+  - For contributors:
+      - contributing.md
+      - architecture.md
+      - internals/packages.md
+      - internals/invariants.md
+      - internals/design.md
+      - internals/simulation.md
+      - internals/fidelity.md
+      - internals/bug-finders.md
+      - internals/security.md
+      - internals/platforms.md
+      - internals/benchmarks.md
 plugins:
   - search
   - mkdocstrings:

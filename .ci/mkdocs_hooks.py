@@ -34,6 +34,7 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
 def on_page_markdown(markdown: str, **_: object) -> str:
     """Point links to top-level pages at their copies, and fill in the package list."""
     for source, page in TOP_LEVEL.items():
+        markdown = markdown.replace(f"](../../{source}", f"](../{page}")
         markdown = markdown.replace(f"](../{source}", f"]({page}")
         markdown = markdown.replace(f"]({source}", f"]({page}")
     if "<!-- packages -->" in markdown:

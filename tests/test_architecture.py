@@ -12,9 +12,17 @@ def read(*pages: str) -> str:
     return "".join((ROOT / page).read_text(encoding="utf-8") for page in pages)
 
 
-INVARIANTS = read("docs/invariants.md")
-TEXT = INVARIANTS + read("ARCHITECTURE.md", "docs/design.md", "docs/packages.md")
-WHERE = read("CONTRIBUTING.md", "docs/security.md", "docs/benchmarks.md", "docs/differences.md")
+INVARIANTS = read("docs/internals/invariants.md")
+TEXT = INVARIANTS + read(
+    "ARCHITECTURE.md", "docs/internals/design.md", "docs/internals/packages.md"
+)
+_METHODS = ("benchmarks", "bug-finders", "fidelity", "platforms", "security")
+WHERE = read(
+    "CONTRIBUTING.md",
+    "docs/benchmarks.md",
+    "docs/differences.md",
+    *(f"docs/internals/{page}.md" for page in _METHODS),
+)
 
 
 def named(ending: str, text: str = TEXT) -> list[str]:

@@ -18,8 +18,8 @@ NAMES = sorted(
 
 
 def test_the_manual_names_benchmarks_that_exist() -> None:
-    page = (ROOT / "docs/benchmarks.md").read_text(encoding="utf-8")
-    named = set(re.findall(r"benchmarks\.\w+\.\w+", page))
+    text = "".join(page.read_text(encoding="utf-8") for page in ROOT.glob("docs/**/*.md"))
+    named = set(re.findall(r"benchmarks\.\w+\.\w+", text))
     assert len(named) > 5
     assert named <= set(NAMES)
 

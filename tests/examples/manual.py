@@ -83,11 +83,12 @@ def blocks_in(page: str, text: str) -> list[Block]:
 
 def read_blocks() -> list[Block]:
     """Return the code blocks of the README and of all pages that are not generated."""
+    pages = (*ROOT.glob("docs/*.md"), *ROOT.glob("docs/internals/*.md"))
     blocks = [
         block
-        for page in (ROOT / "README.md", *sorted(ROOT.glob("docs/*.md")))
+        for page in (ROOT / "README.md", *sorted(pages))
         if GENERATED not in (text := page.read_text(encoding="utf-8"))
-        for block in blocks_in(page.name, text)
+        for block in blocks_in(page.relative_to(ROOT).as_posix().removeprefix("docs/"), text)
     ]
     assert [each for each in blocks if not _NOTE.fullmatch(each.note)] == []
     return blocks
@@ -121,7 +122,7 @@ class Terminal:
     def __init__(
         self, directory: Path, blocks: list[Block], kubeconfig: Path, path: Sequence[str]
     ) -> None:
-        directory.mkdir(exist_ok=True)
+        directory.mkdir(parents=True, exist_ok=True)
         for block in blocks:
             if block.file:
                 (directory / block.file).write_text(block.text, encoding="utf-8")

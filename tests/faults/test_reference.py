@@ -26,7 +26,7 @@ This page lists every fault that kube_actors can inject; `kube-actors chaos list
 | System | Meaning |
 |---|---|
 | cluster | a `Cluster` in real or virtual time, `kube-actors chaos`, the dashboard, and [`chaos run`](chaos-run.md) |
-| cluster-sim, store-sim, raft-sim | a [simulation](simulation.md) that replays a schedule |
+| cluster-sim, store-sim, raft-sim | a [simulation](internals/simulation.md) that replays a schedule |
 | lab | a protocol in the [consensus lab](lab.md) |
 | operator-test | an [operator test](operators.md) |
 
@@ -70,7 +70,7 @@ def targets_text(spec: FaultSpec) -> str:
     # For these faults, the catalogue names simulations in place of kinds of target.
     if not any(field.name == "targets" for field in spec.fields):
         return "none"
-    return "[the simulation's](simulation.md#replay-with-catalogue-faults)"
+    return "[the simulation's](internals/simulation.md#replay-with-catalogue-faults)"
 
 
 def row(spec: FaultSpec, supported: Mapping[str, Collection[str]], meanings: dict[str, str]) -> str:

@@ -8,7 +8,7 @@ import pytest
 from kube_actors.operators import InjectionPoint, run_once, search
 from tests.operators.corpus import FOLDER, NAMES, example_test
 
-PAGE = (FOLDER.parents[1] / "docs" / "operator-reference.md").read_text(encoding="utf-8")
+PAGE = (FOLDER / "README.md").read_text(encoding="utf-8")
 TABLE = {
     name: (fault, invariant, 0 if run == "none" else int(run))
     for name, fault, invariant, run in re.findall(

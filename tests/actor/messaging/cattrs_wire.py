@@ -4,7 +4,7 @@ A message is the tuple ``(tag, field, …)``, nested ones likewise, in the order
 nothing is coerced, but a whole number is a float to its sender; a ``Blob`` leaves its length and
 crosses beside the tuple. cattrs writes the functions over fields (``make_hetero_tuple_…_fn``),
 hooks say what a value of each annotation is. It shares no line with ``codec``, and has the same
-two methods, so that either can stand in ``wire``; docs/benchmarks.md has its cost there.
+two methods, so that either can stand in ``wire``; docs/internals/design.md has its cost there.
 """
 
 import enum
