@@ -47,10 +47,12 @@ nav:
       - reference.md
       - low-level.md
       - fault-reference.md
+      - checks.md
       - file-formats.md
       - Kubernetes behaviour: [differences.md, pod-lifecycle.md]
       - limits.md
       - compatibility.md
+      - changelog.md
       - benchmarks.md
       - Security policy: security-policy.md
       - credits.md

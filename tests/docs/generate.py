@@ -3,9 +3,13 @@
 import sys
 from pathlib import Path
 
-from tests.docs import api_reference, command_reference
+from tests.docs import api_reference, check_reference, command_reference
 
-PAGES = {"cli.md": command_reference.page, "reference.md": api_reference.page}
+PAGES = {
+    "checks.md": check_reference.page,
+    "cli.md": command_reference.page,
+    "reference.md": api_reference.page,
+}
 
 if __name__ == "__main__":
     for name, page in PAGES.items():

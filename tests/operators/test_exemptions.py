@@ -4,7 +4,6 @@ A case is a function of one flag, which turns the false alarm into the bug.
 """
 
 import json
-import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -677,13 +676,6 @@ def test_the_real_bug_that_resembles_each_false_alarm_is_not_exempted(
 def test_every_exemption_is_listed_and_has_a_test_case() -> None:
     defined = {each for each in vars(exemptions).values() if isinstance(each, Exemption)}
     assert defined == set(exemptions.EXEMPTIONS) == {exemption for exemption, _ in CASES}
-
-
-def test_the_manual_lists_every_exemption_with_its_reason() -> None:
-    page = (Path(__file__).parents[2] / "docs" / "operator-verdicts.md").read_text("utf-8")
-    section = page.partition("## Exemptions")[2].partition("\n#")[0]
-    rows = re.findall(r"(?m)^\| `([a-z-]+)` \| ([^|]+) \|", section)
-    assert [(name, reason.replace("`", "")) for name, reason in rows] == [*exemptions.EXEMPTIONS]
 
 
 def test_two_identical_runs_produce_neither_a_finding_nor_an_exemption() -> None:

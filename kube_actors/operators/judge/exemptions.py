@@ -115,3 +115,40 @@ EXEMPTIONS: Final = (
     OTHER_INPUT,
     NEVER_REPAIRED,
 )
+
+STILL_FINDINGS: Final = {
+    ISSUED: (
+        "a time from your manifests; an expiry date that is wrong by days; a missed rollout; an "
+        "outdated generation; copies of a generated value that differ"
+    ),
+    VARIES: (
+        "any other field; a race; copies of a generated value that differ; an object that outlives "
+        "its owner"
+    ),
+    REPORTED: "any other field",
+    HISTORY: (
+        "another newest entry; a repeated entry outside a status; the order of a list in a spec"
+    ),
+    BOOKKEEPING: "a handler's result, if both runs handled the same versions",
+    LAPSED: "a condition that was never True; `Ready`, `Available`, `Reconciled` or `Synced`",
+    IGNORED: "any other field; a container that keeps crashing",
+    OPAQUE_FILE: "other text files; a missing binary file",
+    OUTLIVES: "a leak of another resource",
+    RESTARTED: "the third exit, not counting three for each fault",
+    SLOW: "a violation that outlasts the longer wait",
+    NOT_REPEATED: (
+        "a violation of `always`, `no-loss` or `no-secret-logged`; other violations are warnings"
+    ),
+    NOT_SECRET: "a URL with a password; a generated value, whatever its key",
+    OPTIONAL: "a forbidden write in a step; a forbidden read that leaves a step undone",
+    NEEDS_SERVER: "a difference with only a log line about a connection",
+    BY_DESIGN: (
+        "a condition's status; a stuck deletion, unless another of your objects names the deleted "
+        "object; a single ignored field"
+    ),
+    OTHER_INPUT: (
+        "a difference although direct creation did all its work, and only logged an error"
+    ),
+    NEVER_REPAIRED: "an object that only a restart repairs",
+}
+"""For the manual: the most similar observations that each exemption does not excuse."""

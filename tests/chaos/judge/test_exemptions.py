@@ -2,7 +2,6 @@
 
 import json
 from collections import Counter
-from pathlib import Path
 
 import pytest
 from attrs import evolve
@@ -307,12 +306,10 @@ def test_an_exempted_false_alarm_passes_but_a_similar_real_bug_still_fails(
     assert outcome(*bug) == [failure]
 
 
-def test_every_exemption_has_a_test_case_and_is_documented_in_the_manual():
+def test_every_exemption_has_a_test_case():
     defined = [each for each in vars(exemptions).values() if isinstance(each, exemptions.Exemption)]
     assert defined == list(exemptions.EXEMPTIONS)
     assert {each.name for each in defined} == {case[0] for case in CASES}
-    manual = (Path(__file__).parents[3] / "docs" / "chaos-reference.md").read_text("utf-8")
-    assert [each for each in defined if f"| `{each.name}` | {each.reason} |" not in manual] == []
 
 
 @pytest.mark.parametrize(
