@@ -62,6 +62,7 @@ nav:
       - internals/packages.md
       - internals/invariants.md
       - internals/design.md
+      - internals/formats.md
       - internals/simulation.md
       - internals/fidelity.md
       - internals/bug-finders.md

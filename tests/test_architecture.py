@@ -16,7 +16,7 @@ INVARIANTS = read("docs/internals/invariants.md")
 TEXT = INVARIANTS + read(
     "ARCHITECTURE.md", "docs/internals/design.md", "docs/internals/packages.md"
 )
-_METHODS = ("benchmarks", "bug-finders", "fidelity", "platforms", "security")
+_METHODS = ("benchmarks", "fidelity", "platforms", "security")
 WHERE = read(
     "CONTRIBUTING.md",
     "docs/benchmarks.md",
