@@ -49,7 +49,7 @@ def runs_by_yield(fault_free: Record, runs: Runs) -> int:
     plans = [Plan(0, (point,), f"--point {n}", origin="point") for n, point in enumerate(runs, 1)]
     queue, count = PlanQueue(plans, fault_free, lambda run: 0), 1
     assert queue.adapts, "the queue keeps the order of the numbers"
-    while not (record := runs[(plan := queue.pop()).faults[0]]).violations:
+    while not (record := runs[(plan := queue.pop()).faults[0]]).symptoms:
         queue.observe(plan, record, 0)
         count += 1
     return count
@@ -58,11 +58,11 @@ def runs_by_yield(fault_free: Record, runs: Runs) -> int:
 def summarize(explored: Mapping[str, tuple[Record, Runs]]) -> list[Row]:
     rows = []
     for name, (fault_free, runs) in explored.items():
-        number = next(n for n, record in enumerate(runs.values(), 1) if record.violations)
+        number = next(n for n, record in enumerate(runs.values(), 1) if record.symptoms)
         rows.append(Row(name, runs_by_yield(fault_free, runs), f"runs (by number: {number})"))
     outcomes = [item for _, runs in explored.values() for item in runs.items() if item[0].step]
     made = Counter(kind_of(point) for point, _ in outcomes)
-    failed = Counter(kind_of(point) for point, record in outcomes if record.violations)
+    failed = Counter(kind_of(point) for point, record in outcomes if record.symptoms)
     return rows + [Row(" ".join(k), failed[k], f"of {made[k]} runs fail") for k in sorted(made)]
 
 

@@ -6,7 +6,7 @@ either a ``Command`` in any language, which runs in real time, or an unmodified 
 which runs on virtual time. Only faults that Kubernetes allows are injected.
 
 ``search`` connects four stages: ``plan`` chooses the faults, ``run`` writes a ``record``, ``judge``
-derives differences and exemptions from records, and ``report`` shows them.
+derives symptoms and exemptions from records, and ``report`` shows them.
 """
 
 from typing import TYPE_CHECKING
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from kube_actors._base.compat_hooks import old_names
 from kube_actors.campaign import Check, check_failure, find_unknown_name, read_checks
 from kube_actors.operators.deployment import Deployment, read_deployment
-from kube_actors.operators.judge import Mask, Trigger
+from kube_actors.operators.judge import JudgedRecord, Mask, Trigger
 from kube_actors.operators.plan import (
     FAULTS,
     InjectionPoint,
@@ -30,14 +30,13 @@ from kube_actors.operators.record import (
     Difference,
     Key,
     Moment,
-    Record,
     Remark,
     redact_secret,
 )
 from kube_actors.operators.report import (
-    Diagnosis,
     OperatorBroken,
     Verdict,
+    WordedFailure,
     junit_xml,
     operator_name,
     regression_tests,
@@ -55,6 +54,10 @@ from kube_actors.operators.search import (
     run_once,
     search,
 )
+
+# The released names of the two classes that programs see.
+Record = JudgedRecord
+Diagnosis = WordedFailure
 
 __all__ = [
     "Check",

@@ -24,9 +24,9 @@ from kube_actors.operators import (
     add_accepted,
     operator_name,
 )
+from kube_actors.operators.judge import RunResult
 from kube_actors.operators.judge.failures import Trigger
 from kube_actors.operators.plan.injection_points import parse_point
-from kube_actors.operators.report.verdict import RunResult
 from kube_actors.operators.search.acceptance import conclude, is_accepted, read_accepted
 from tests.operators.corpus import FOLDER, RESIZE, SETUP
 from tests.operators.never_run import never_run

@@ -6,10 +6,17 @@ from unittest.mock import Mock
 import pytest
 from anyio._backends import _asyncio
 
-from kube_actors.operators import Command, InjectionPoint, OperatorTest, read_deployment, run_once
+from kube_actors.operators import (
+    Command,
+    InjectionPoint,
+    OperatorTest,
+    Record,
+    read_deployment,
+    run_once,
+)
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.plan import Step
-from kube_actors.operators.record import Record, Timing
+from kube_actors.operators.record import Timing
 from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.scenarios.probe import Prober
 from kube_actors.operators.search import checkpoints, confirmation

@@ -62,7 +62,7 @@ def test_python_operator_runs_as_a_process_with_an_accelerated_cluster_clock() -
     command = Command([sys.executable, FOLDER / "hot_loop.py"], {"MENDED": "1"}, pace=2)
     expect = "{kind: Database, status: {size: 1}}"
     record = run_once(OperatorTest(command, setup=SETUP, expect=expect, without="idempotent"), 0)
-    assert record.violations == {}
+    assert record.symptoms == {}
     assert {line.user for line in record.lines} == {"system:serviceaccount:default:operator"}
 
 

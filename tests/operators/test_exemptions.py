@@ -18,7 +18,7 @@ from attrs import evolve
 import kube_actors
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.faults import Traced
-from kube_actors.operators import InjectionPoint, Mask, OperatorTest, Scenario
+from kube_actors.operators import InjectionPoint, Mask, OperatorTest, Record, Scenario
 from kube_actors.operators.deployment.volumes import hash_volumes, read_volumes, summarize
 from kube_actors.operators.judge import Drift, Expectations, exemptions
 from kube_actors.operators.judge.goal import optional_failures, unfinished_work
@@ -36,7 +36,6 @@ from kube_actors.operators.record import (
     Key,
     LogLine,
     Moment,
-    Record,
     SecretValue,
     Started,
     StepTaken,
@@ -45,7 +44,7 @@ from kube_actors.operators.record import (
     is_plain_name,
     public_values,
 )
-from kube_actors.operators.report import Verdict, judged
+from kube_actors.operators.report import Verdict
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.scenarios.probe import Probe, Prober
@@ -253,7 +252,7 @@ def ledger_as_after_direct_creation_or_without_its_newest_entry(bug: bool) -> Ju
     record, fault_free = charging(1 if bug else 3), charging(1, 3 if bug else 5)
     baseline = Baseline.__new__(Baseline)
     verdict = Verdict(fault_free, Mask())
-    vars(baseline).update(test=a_test(), verdict=verdict, _direct_creation_run=charging(3))
+    vars(baseline).update(test=a_test(), tally=verdict, _direct_creation_run=charging(3))
     baseline.path_dependence(record)
     return compared(record, fault_free, verdict.mask)
 
@@ -491,7 +490,7 @@ def two_exits_or_a_crash_loop(bug: bool) -> Judged:
             await supervisor.run()
 
     kube_actors.run(supervise)
-    record = judged(record, Expectations.of(a_test()))
+    record = Expectations.of(a_test()).judge(record)
     return Judged("alive" in record.violations, exempted_in(record, Mask()))
 
 
@@ -614,7 +613,7 @@ def stuck_deletion_of_an_object_in_use_or_of_another(bug: bool) -> Judged:
     record = writing(status(), (user, {"spec": {"uses": "other" if bug else WIDGET.name}}))
     record.supplied = {WIDGET, user}
     record.incidents.append(Incident(IncidentType.DELETION_AWAITED, stuck=WIDGET))
-    return probed(judged(record, Expectations.of(a_test())), writing(status()))
+    return probed(Expectations.of(a_test()).judge(record), writing(status()))
 
 
 @case_of(exemptions.OTHER_INPUT)

@@ -17,7 +17,7 @@ def test_a_failing_run_is_not_counted_if_the_user_interrupts_while_it_is_being_c
     verdict = Verdict(writing(data(size="3")), Mask(), test=test)
     record, faults = writing(data(size="1")), (InjectionPoint("kill:operator", 1),)
     record.violate("final-state", "the size differs")
-    baseline = Mock(test=test, verdict=verdict, excuses=Mock(side_effect=KeyboardInterrupt))
+    baseline = Mock(test=test, tally=verdict, excuses=Mock(side_effect=KeyboardInterrupt))
     outcome = Outcome(record, [Diagnosis("final-state", faults, record)])
     with pytest.raises(KeyboardInterrupt):
         _Runs(baseline, 1, Mock())._add(Plan(0, faults, ""), outcome)

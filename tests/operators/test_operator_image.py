@@ -84,7 +84,7 @@ def image_test(*settings: str) -> OperatorTest:
 
 def test_the_operator_image_runs_with_its_init_container_sidecar_and_volumes() -> None:
     record = run_once(image_test(), 0)
-    assert record.violations == {}, record.log
+    assert record.symptoms == {}, record.log
     (data,) = (obj["data"] for key, obj in record.end.items() if str(key) == "configmaps shop/a")
     assert data == {
         "color": "blue",

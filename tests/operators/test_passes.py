@@ -15,13 +15,14 @@ from kube_actors.operators import (
     Mask,
     OperatorTest,
     Program,
+    Record,
     Verdict,
     junit_xml,
     write_report,
 )
+from kube_actors.operators.judge import RunResult
 from kube_actors.operators.judge.review import Gap, find_gap, hides_all_work
-from kube_actors.operators.record import COUNT, Record
-from kube_actors.operators.report.verdict import RunResult
+from kube_actors.operators.record import COUNT
 from kube_actors.testing.operator_search import OperatorSearch
 from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, data, status, writing

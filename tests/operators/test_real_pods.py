@@ -14,7 +14,7 @@ from kube_actors.faults import Traced
 from kube_actors.node.images import ImagePolicy, ImageStore, load
 from kube_actors.operators import Command, InvalidTest, OperatorTest, Record, run_once
 from kube_actors.operators import search as search_test
-from kube_actors.operators.judge import Mask, Sign, outside_calls, unfinished_work
+from kube_actors.operators.judge import Mask, UnmetType, outside_calls, unfinished_work
 from kube_actors.operators.plan import ImageUnusable
 from kube_actors.operators.record import Change, Key, Moment, Remark, RestartRequested
 from kube_actors.operators.report import Verdict, regression_tests
@@ -164,7 +164,7 @@ def test_a_call_that_matches_a_mock_rule_is_mocked_and_other_calls_reach_the_rea
     expect = READY.replace("ready", "scripted real idp ready")
     options: Any = {"setup": POD, "expect": expect, "stand_ins": rules, "without": "idempotent"}
     record = run_once(OperatorTest(Command(CALLER), runtime="oci", **options), 0)
-    assert record.violations == {}, record.log
+    assert record.symptoms == {}, record.log
     assert record.images == {"site:1": next(iter(ImageStore().names().values()))}
 
 
@@ -270,19 +270,19 @@ def test_a_bad_image_is_a_setup_error_only_if_no_injected_fault_caused_it(
 @pytest.mark.parametrize(
     ("phase", "ready", "signs"),
     [
-        ("Running", "False", [Sign.BAD_CONDITION]),
+        ("Running", "False", [UnmetType.BAD_CONDITION]),
         ("Running", "True", []),
         ("Succeeded", "False", []),
     ],
 )
 def test_a_real_pod_that_never_gets_ready_is_unfinished_work(
-    phase: str, ready: str, signs: list[Sign]
+    phase: str, ready: str, signs: list[UnmetType]
 ) -> None:
     key = Key("", "pods", "default", "db")
     status = {"phase": phase, "conditions": [{"type": "Ready", "status": ready}]}
     obj = pod(RUNNING) | {"status": status}
     record = Record(0, [Moment(0, 0, Change(1, key, None, obj))], {key: obj}, images={})
-    assert [each.sign for each in unfinished_work(record, 0)] == signs
+    assert [each.kind for each in unfinished_work(record, 0)] == signs
 
 
 @pytest.mark.system("runc", "busybox", "nft", "kubectl")
@@ -297,8 +297,8 @@ def test_failing_connections_to_a_real_pod_are_reported_for_the_operator_but_not
     setup = POD.replace("}]}", f", {probe}}}]}}")
     test = OperatorTest(Command(script), setup=setup, runtime="oci", without="idempotent")
     record = run_once(test, 0)
-    signs = [each.sign for each in unfinished_work(record, 0)]
-    assert (signs, outside_calls(record)) == ([Sign.FAILING_CONNECTION] * is_calling, set())
+    signs = [each.kind for each in unfinished_work(record, 0)]
+    assert (signs, outside_calls(record)) == ([UnmetType.FAILING_CONNECTION] * is_calling, set())
 
 
 @pytest.mark.system("runc", "busybox", "nft", "kubectl")

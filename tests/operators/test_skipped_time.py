@@ -37,7 +37,7 @@ def test_leader_election_acquires_and_keeps_the_lease_while_idle_time_is_skipped
         expect=LEASE % "{leaseTransitions: 1}",
     )
     record = run_once(test, 0)
-    assert record.violations == {}
+    assert record.symptoms == {}
     assert remarks(record, "operator") == ["starts", "is killed", "starts"]
     assert "idle time was skipped" in remarks(record, "note")
     assert record.log.count("successfully acquired lease") == 2

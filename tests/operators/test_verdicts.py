@@ -20,7 +20,6 @@ from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.client.remote import connect
 from kube_actors.operators import OperatorTest, Program, Verdict, run_once, search, write_report
-from kube_actors.operators.judge import symptom_of
 from tests.operators.clusters import without_workloads
 from tests.operators.corpus import RESIZE, SETUP
 
@@ -314,7 +313,7 @@ def test_logged_passwords_are_a_violation_but_a_logged_user_name_is_not() -> Non
         print("password-a password-b\npassword-c administrator")
 
     record = run_once(OperatorTest(Program(polling(reconcile)), setup=SETUP, settle_s=3), 0)
-    logged = symptom_of(record.violations["no-secret-logged"]).logged
+    logged = record.symptoms["no-secret-logged"].logged
     assert [value.secret.name for value in logged] == ["a", "b"]
     assert [value.name for value in record.logged_names] == ["username"]
 

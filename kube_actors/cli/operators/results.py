@@ -18,6 +18,7 @@ from kube_actors.cli.output import echo, echo_report, show_progress
 from kube_actors.cli.progress import ProgressBar
 
 if TYPE_CHECKING:
+    from kube_actors.campaign import CampaignVerdict, NextCommand
     from kube_actors.operators import Diagnosis, Trigger, Verdict
 
 _NOT_REPLAYED = {"seeds", "seed", "explore", "place", "inject", "budget", "findings", "report"}
@@ -32,7 +33,6 @@ class SearchOutput:
 
     def __init__(self, context: click.Context, deadline_s: float = math.inf) -> None:
         self.verdict: Verdict | None = None
-        self.is_complete = False
         self._context, self._options = context, dict(context.params)
         self._options["runtime"] = context.meta.get(DROPPED_RUNTIME, self._options["runtime"])
         self._bar: ProgressBar | None = None
@@ -66,14 +66,18 @@ class SearchOutput:
                 echo(f"found {finding.invariant}: {finding.text}", err=True)
         self._announced = len(verdict.findings)
 
-    def finish(self, campaign: CampaignOptions) -> None:
-        """Print the coverage and the findings, and end with the verdict and the next command."""
-        from kube_actors.campaign import exemptions_to_data
+    def finish(self, campaign: CampaignOptions, error: str = "") -> int:
+        """Print the findings and the verdict, write the reports, and return the exit code.
+
+        ``error`` is the error that ended the search, if any.
+        """
+        from kube_actors.campaign import CampaignVerdict
+        from kube_actors.campaign.report import closing
         from kube_actors.operators.report import notes
 
         show_progress("", err=True)
         if self.verdict is None:
-            return
+            return CampaignVerdict("", ending=campaign.ending, error=error).exit_code
         verdict = evolve(
             self.verdict,
             findings=list(map(self._with_commands, self.verdict.findings)),
@@ -82,46 +86,47 @@ class SearchOutput:
         )
         is_dropped = DROPPED_RUNTIME in self._context.meta
         left_out = [f"not measured: the real pods: {SIMULATED}"] if is_dropped else []
-        verdict.notes = [*verdict.notes, *left_out]
-        not_measured = [*verdict.not_measured, *left_out]
-        echo(verdict.headline, *(line for line in verdict.coverage if line not in not_measured))
-        if (test := verdict.test) and self.is_complete:
+        shared = evolve(
+            verdict.for_campaign(campaign.ending),
+            not_measured=[*verdict.not_measured, *left_out],
+            error=error,
+            suggestion=self._next_command(verdict),
+        )
+        found = {
+            kind: [
+                each.to_finding().to_data() | {"ids": each.ids} for each in getattr(verdict, kind)
+            ]
+            for kind in ("findings", "warnings", "accepted")
+        }
+        learned = notes.learned_fields(verdict.mask)
+        campaign.finish(shared, runs=verdict.runs, learned=learned, **found)
+        injected, *_ = verdict.evidence.lines()
+        echo(injected, *verdict.advice)
+        if (test := verdict.test) and not (error or campaign.interrupted):
             has_stand_ins = bool(test.stand_ins or test.images)
             suggest_stand_ins(
                 verdict.fault_free, has_stand_ins=has_stand_ins, has_runtime=is_dropped
             )
-        campaign.finish(
-            verdict.evidence,
-            (),
-            passed=self.is_complete and verdict.passed,
-            runs=verdict.runs,
-            exemptions=exemptions_to_data(verdict.exemptions),
-            not_measured=not_measured,
-            learned=notes.learned_fields(verdict.mask),
-        )
         echo_report("".join(f"\n{detail}" for detail in verdict.details))
-        stopped = "" if self.is_complete else "the search was stopped; until then, "
-        ending = ["", f"verdict: {stopped}{verdict.headline}", *not_measured]
+        files: list[str] = []
         try:
-            files = list(self._write_files(verdict, campaign.report))
-        except OSError:
-            echo(*ending)
-            raise
-        echo(*ending, *files, self._next_step(verdict))
-        if campaign.result is not None:
-            for kind in ("findings", "warnings", "accepted"):
-                found = getattr(verdict, kind)
-                campaign.result[kind] = [f.to_finding().to_data() | {"ids": f.ids} for f in found]
+            files += self._write_files(verdict, shared, campaign.report)
+        finally:  # The verdict is shown even if the report cannot be written.
+            echo("", closing.verdict_line(shared), *closing.last_lines(shared, files))
+        return shared.exit_code
 
-    def _write_files(self, verdict: "Verdict", report: Path | None) -> Iterator[str]:
+    def _write_files(
+        self, verdict: "Verdict", shared: "CampaignVerdict", report: Path | None
+    ) -> Iterator[str]:
         """Write the report and the pytest tests of the findings; yield a line for each file."""
         from kube_actors import operators
         from kube_actors.cli.operators.regression_file import write_regression_tests
+        from kube_actors.operators.report import write_files
 
         if report:
             title = operators.operator_name(verdict.test) if verdict.test else "operator"
-            page = operators.write_report(verdict, report, title, is_complete=self.is_complete)
-            if not (self.is_complete and verdict.passed):
+            page = write_files(verdict, shared, report, title)
+            if not shared.passed:
                 self._context.meta[OUTDATED_REPORT] = None
             yield f"report: {page}"
         if verdict.test and (tests := operators.regression_tests(verdict.test, verdict.findings)):
@@ -132,15 +137,18 @@ class SearchOutput:
             else:
                 yield f"pytest tests: {path}"
 
-    def _next_step(self, verdict: "Verdict") -> str:
+    def _next_command(self, verdict: "Verdict") -> "NextCommand":
         """Return the command that a user most likely wants after this verdict."""
+        from kube_actors.campaign import NextCommand
+
         if verdict.findings:
             commands = " && ".join(self._checks_of_fix(verdict.findings[0]))
-            return f"next, after a fix, repeat finding 1: {commands}"
+            return NextCommand("after a fix, repeat finding 1", commands)
         search = [*([] if self._options["example"] else ["--explore"]), *self._accepted()]
         if verdict.is_exhaustive:
-            return f"next, keep this search in CI: {self._command_with(*search, '--report', 'out')}"
-        return f"next, search further: {self._command_with(*search, '--time', '30m')}"
+            command = self._command_with(*search, "--report", "out")
+            return NextCommand("keep this search in CI", command)
+        return NextCommand("search further", self._command_with(*search, "--time", "30m"))
 
     def _checks_of_fix(self, finding: "Diagnosis") -> Iterator[str]:
         """Yield commands that find a bug again after an edit has moved its injection point.

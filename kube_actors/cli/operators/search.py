@@ -232,6 +232,7 @@ def test(
     Exit codes: 0 no bug found, 1 bug found, 2 set-up error or nothing tested, 130 interrupted.
     """
     from kube_actors import operators
+    from kube_actors.operators.report import notes
 
     if listing:
         _list_faults_and_oracles()
@@ -263,23 +264,20 @@ def test(
             return
         with campaign.until_interrupt():
             shown.verdict = search(test, progress=shown.hear)
-        if campaign.interrupted or shown.verdict is None:
-            return
-        shown.is_complete = True
-        if update:
+        if update and shown.verdict and not campaign.interrupted:
             added = operators.add_accepted(accepted, shown.verdict.findings)
-            shown.verdict.notes.append(f"finding ids added to {accepted}: {added}")
+            shown.verdict.notes.append(notes.Advice(f"finding ids added to {accepted}: {added}"))
     except operators.StartFailure as error:
         show_progress("", err=True)
         echo(*f"error: {error}".splitlines(), err=True)
-        sys.exit(2)
+        sys.exit(shown.finish(campaign, str(error)))
     except (ValueError, OSError) as error:
+        shown.finish(campaign, str(error))
         raise click.UsageError(_with_advice(str(error))) from None
-    finally:
-        shown.finish(campaign)
-    if shown.verdict.findings:
-        sys.exit(1)
-    sys.exit(0 if shown.verdict.passed else 2)
+    except BaseException as error:
+        shown.finish(campaign, str(error) or repr(error))
+        raise
+    sys.exit(shown.finish(campaign))
 
 
 def _list_faults_and_oracles() -> None:

@@ -11,8 +11,9 @@ from kube_actors.api import BUILTIN, Object
 from kube_actors.campaign.charts import defined_kinds
 from kube_actors.faults import Traced
 from kube_actors.operators.judge import (
-    Sign,
+    JudgedRecord,
     Unmet,
+    UnmetType,
     Work,
     outside_calls,
     real_work,
@@ -20,17 +21,17 @@ from kube_actors.operators.judge import (
     without_probes,
 )
 from kube_actors.operators.record import NOISE, Record, is_write, key_of, last_error
-from kube_actors.operators.report import describe_unmet
+from kube_actors.operators.report import describe, describe_unmet
 
 _NOT_FOUND = re.compile(r"""(\w+)(?:\.[\w.-]+)? \\*["']([a-z\d][a-z\d.-]*)\\*["'] not found""")
 _INSTALLATION = re.compile("customresourcedefinitions|.*webhookconfigurations")
 _PROBE = re.compile("(list|watch) customresourcedefinitions")
 _STUCK = (
-    Sign.UNSCHEDULABLE,
-    Sign.NOT_STARTING,
-    Sign.FAILING_HANDLER,
-    Sign.FAILING_REQUEST,
-    Sign.LOGGED_GIVING_UP,
+    UnmetType.UNSCHEDULABLE,
+    UnmetType.NOT_STARTING,
+    UnmetType.FAILING_HANDLER,
+    UnmetType.FAILING_REQUEST,
+    UnmetType.LOGGED_GIVING_UP,
 )
 
 
@@ -129,7 +130,7 @@ class Reaction(NamedTuple):
 
     grade: Grade
     text: str
-    record: Record
+    record: JudgedRecord
     complaint: str = ""
 
 
@@ -148,12 +149,12 @@ def denied_requests(record: Record) -> list[Traced]:
     return [line for line in denied if not _PROBE.fullmatch(line.about)]
 
 
-def assess(record: Record) -> Reaction:
+def assess(record: JudgedRecord) -> Reaction:
     """Grade the operator's reaction, from the part of a run after sample objects were applied."""
     work = work_in(record)
     step = record.moments[-1].step if record.moments else 0
-    goals = [unmet for unmet in unmet_goals(record, step) if unmet.sign is not Sign.NO_WRITE]
-    violations = [violation.text for violation in record.violations.values()]
+    goals = [unmet for unmet in unmet_goals(record, step) if unmet.kind is not UnmetType.NO_WRITE]
+    violations = list(map(describe, record.symptoms.values()))
     forbidden = denied_requests(record)
     denials = [f"`{line.about}` is forbidden to the operator" for line in forbidden[:1]]
     if work and not work[0].is_status:
@@ -188,7 +189,7 @@ def _is_stuck(unmet: Unmet) -> bool:
     Work that needs an external server does not count.
     """
     is_claim = unmet.key is not None and unmet.key.resource == "persistentvolumeclaims"
-    return unmet.sign in _STUCK or is_claim or "not found" in unmet.message
+    return unmet.kind in _STUCK or is_claim or "not found" in unmet.message
 
 
 def missing_objects(record: Record, kinds: Sequence[Served]) -> Iterator[Missing]:

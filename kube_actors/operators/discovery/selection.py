@@ -26,8 +26,9 @@ from kube_actors.operators.discovery.observation import (
 from kube_actors.operators.discovery.python import to_process
 from kube_actors.operators.discovery.repository import Choice, NotDiscovered
 from kube_actors.operators.discovery.trial import Trial
+from kube_actors.operators.judge import JudgedRecord
 from kube_actors.operators.plan import NeedsProcess, OperatorTest, has_custom_group
-from kube_actors.operators.record import Record, last_error
+from kube_actors.operators.record import last_error
 from kube_actors.operators.report import describe_start_cause, describe_start_failure
 
 _RUNS_MAX, _REPAIRS_MAX, _STARTED_MAX = 24, 8, 3
@@ -258,7 +259,7 @@ class Selection:
     def _run(self, search: "_InputSearch") -> str:
         """Start the operator in one trial run; return why it did not start, or "" if it did."""
         self._runs += 1
-        test, record = None, Record(0)
+        test, record = None, JudgedRecord(0)
         try:
             test = self._make_test(search.candidate.choices)
             trial = Trial(test, search)
@@ -335,7 +336,7 @@ class _InputSearch:
         self._seen: Observation | None = None
         self._start: Reaction | None = None
 
-    def propose(self, choices: Iterator[Choice], record: Record) -> None:
+    def propose(self, choices: Iterator[Choice], record: JudgedRecord) -> None:
         """Add new test options for the next trial run.
 
         Options that would override an environment variable that the user set, or hide an error in
@@ -358,11 +359,11 @@ class _InputSearch:
                 self.defects.found[f"{text}: give that CRD with --setup FILE"] = None
                 self.lacks_definition = True
 
-    def propose_definitions(self, record: Record) -> None:
+    def propose_definitions(self, record: JudgedRecord) -> None:
         """Propose the CRDs that the operator asked for and did not find."""
         self.propose(repairs.missing_definitions(record, self._candidates.repository), record)
 
-    def note_denials(self, record: Record, namespaces: Sequence[str] = ()) -> bool:
+    def note_denials(self, record: JudgedRecord, namespaces: Sequence[str] = ()) -> bool:
         """Record a run's 403 responses as errors in the operator's RBAC roles, if it has roles.
 
         With ``namespaces``, only requests in those namespaces count. Returns True if an error is
@@ -376,7 +377,7 @@ class _InputSearch:
                 ] = None
         return len(self.defects.found) > count
 
-    def next_input(self, seen: Observation, record: Record) -> Input | None:
+    def next_input(self, seen: Observation, record: JudgedRecord) -> Input | None:
         """Return the most promising untried sample objects; None if more tries would not help."""
         self._seen = seen
         if self._start is None:
@@ -416,7 +417,7 @@ class _InputSearch:
     def report(self, tried: Input, reaction: Reaction, seen: Observation) -> None:
         """Save the operator's reaction to ``tried``, and queue a retry with any missing objects."""
         has_roles = self.candidate.has_roles
-        is_our_doing = tried.is_made_up if reaction.record.violations else not has_roles
+        is_our_doing = tried.is_made_up if reaction.record.symptoms else not has_roles
         if reaction.grade is Grade.FAULTY and is_our_doing:
             reaction = reaction._replace(grade=Grade.FAILS)
         # A made-up field may name a namespace in which the operator is not meant to work.

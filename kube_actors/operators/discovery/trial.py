@@ -23,7 +23,7 @@ from kube_actors.operators.discovery.observation import (
     served_kinds,
     work_in,
 )
-from kube_actors.operators.judge import Expectations
+from kube_actors.operators.judge import Expectations, JudgedRecord
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected
 from kube_actors.operators.record import (
     INVARIANTS,
@@ -35,7 +35,6 @@ from kube_actors.operators.record import (
     split_log,
     with_spellings,
 )
-from kube_actors.operators.report import judged
 from kube_actors.operators.run import START_S, OperatorRun
 
 _CRASHES_MAX = 8
@@ -46,7 +45,7 @@ _IDLE_S, _POLL_S = 6.0, 65.0
 class Chooser(Protocol):
     """Decides which sample objects to apply in a trial run, to see whether the operator reacts."""
 
-    def next_input(self, seen: Observation, record: Record) -> Input | None:
+    def next_input(self, seen: Observation, record: JudgedRecord) -> Input | None:
         """Return the sample objects to apply next, given the run so far; None ends the run."""
 
     def report(self, tried: Input, reaction: Reaction, seen: Observation) -> None:
@@ -92,9 +91,9 @@ class Trial(OperatorRun):
             self._report(assess(self._recent()))
         return super().outcome()
 
-    def execute(self) -> Record:
-        """Perform the trial run, and return its record with any violations filled in."""
-        return judged(super().execute(), self._expectations)
+    def execute(self) -> JudgedRecord:
+        """Perform the trial run, and return its judged record."""
+        return self._expectations.judge(super().execute())
 
     def _note_watch(self, line: Traced, request: Request, revision: int) -> None:
         if line.verb in ("list", "watch"):
@@ -212,10 +211,10 @@ class Trial(OperatorRun):
         is_cheap = bool(self._test.operator.linger_s)
         return Observation(kinds, list(self._watches), self._test.namespace, polls and is_cheap)
 
-    def _recent(self) -> Record:
+    def _recent(self) -> JudgedRecord:
         return self._since(self._first_moment, self._first_byte)
 
-    def _since(self, moment: int, byte: int) -> Record:
+    def _since(self, moment: int, byte: int) -> JudgedRecord:
         """Return the run's record from event number ``moment`` and output offset ``byte`` on."""
         output = self._output.getvalue()[byte:]
         writes = [
@@ -227,7 +226,7 @@ class Trial(OperatorRun):
         redactions = {secret: f"‹{key}›" for secret, key in secrets.items()}
         moments = self.record.moments[moment:]
         return evolve(
-            judged(self.record, self._expectations),
+            self._expectations.judge(self.record),
             moments=moments,
             end=dict(self._observer.state),
             log=output.decode(errors="replace"),

@@ -1,5 +1,9 @@
 """Analyses recorded operator runs: finds violations, their causes, and reasons to excuse them.
 
+A ``Symptom`` is one way in which a run violated an invariant, and a ``JudgedRecord`` is a record
+with its symptoms. A ``Failure`` is one cause of failed runs, and a ``Tally`` holds the failures and
+counts of a whole search.
+
 Everything here is a pure function of records, so its tests need no cluster. The package imports
 neither ``run`` nor ``report``.
 """
@@ -16,6 +20,7 @@ from kube_actors.operators.judge.goal import (
     unmet_goals,
     without_probes,
 )
+from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.paths import (
     ORACLE,
@@ -23,19 +28,17 @@ from kube_actors.operators.judge.paths import (
     dependent_fields,
     judge_path_dependence,
 )
-from kube_actors.operators.judge.patterns import matched_patterns, unmatched_patterns
+from kube_actors.operators.judge.patterns import matched_patterns
 from kube_actors.operators.judge.review import Gap
 from kube_actors.operators.judge.runs import Expectations
-from kube_actors.operators.judge.signs import Sign, Unmet
 from kube_actors.operators.judge.symptoms import (
     Doubt,
-    Flaw,
-    JudgedViolation,
-    Ruling,
     Symptom,
-    symptom_of,
+    SymptomType,
 )
-from kube_actors.operators.judge.work import Work, has_done_main_job, real_work
+from kube_actors.operators.judge.tally import RunResult, Tally
+from kube_actors.operators.judge.unmet import Unmet, UnmetType
+from kube_actors.operators.judge.work import Work, real_work
 
 __all__ = [
     "Cause",
@@ -44,14 +47,15 @@ __all__ = [
     "Drift",
     "Expectations",
     "Failure",
-    "Flaw",
+    "SymptomType",
     "Gap",
-    "JudgedViolation",
+    "JudgedRecord",
     "Mask",
+    "RunResult",
+    "Tally",
     "Names",
     "ORACLE",
-    "Ruling",
-    "Sign",
+    "UnmetType",
     "Symptom",
     "Trigger",
     "Unmet",
@@ -60,7 +64,6 @@ __all__ = [
     "cannot_satisfy",
     "dependent_fields",
     "exemptions",
-    "has_done_main_job",
     "index_of_cause",
     "is_repaired",
     "judge_path_dependence",
@@ -72,9 +75,7 @@ __all__ = [
     "reruns",
     "review",
     "schedules",
-    "symptom_of",
     "unfinished_work",
-    "unmatched_patterns",
     "unmet_goals",
     "updates",
     "without_probes",

@@ -13,7 +13,7 @@ from attrs import frozen
 
 from kube_actors.faults import Traced
 from kube_actors.operators.judge.identifiers import field_signature, signature
-from kube_actors.operators.judge.symptoms import symptom_of
+from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.plan import InjectionPoint
 from kube_actors.operators.record import (
     SAFETY,
@@ -144,7 +144,7 @@ class Cause:
 
 def cause_of(
     invariant: str,
-    record: Record,
+    record: JudgedRecord,
     differences: Sequence[Difference],
     faults: tuple[InjectionPoint, ...],
 ) -> Cause:
@@ -155,7 +155,7 @@ def cause_of(
     exception = "" if invariant in SAFETY else _final_exception(errors)
     course = (faults, record.exited, interrupted, exception, bool(errors))
     if not differences:
-        symptom = symptom_of(record.violations[invariant])
+        symptom = record.symptoms[invariant]
         secrets = frozenset(str(value.secret) for value in symptom.logged)
         return Cause(invariant, "", signature(symptom), *course, secrets)
     resource = differences[0].key.resource

@@ -6,7 +6,7 @@ from attrs import evolve
 
 from kube_actors.api import Object
 from kube_actors.operators.judge.exemptions import NEVER_REPAIRED, SLOW
-from kube_actors.operators.judge.symptoms import Flaw, Ruling, Symptom
+from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.record import Change, Key, Record
 
 DRIFT = "drift"
@@ -38,19 +38,18 @@ def is_repaired(record: Record, drift: Drift, step: int, by_step: int) -> bool:
     return _count_intact(record, drift, by_step) >= _count_intact(record, drift, step - 1)
 
 
-def judge_repair(record: Record, drift: Drift, step: int, waited_s: float) -> Ruling:
+def judge_repair(record: Record, drift: Drift, step: int, waited_s: float) -> Symptom:
     """Judge whether the operator repaired drift after a long wait, only after a restart, or never.
 
     The test edited or deleted one of the operator's objects in ``step``.
     """
-    symptom = Symptom(DRIFT, Flaw.ONLY_RESTART_REPAIRS, ".".join(drift.path), key=drift.key)
+    symptom = Symptom(DRIFT, SymptomType.ONLY_RESTART_REPAIRS, ".".join(drift.path), key=drift.key)
     symptom = evolve(symptom, count=round(waited_s))
     if is_repaired(record, drift, step, step + 1):
-        return Ruling(exempted=frozenset([symptom.exempted_as(SLOW)]))
+        return evolve(symptom, exemption=SLOW)
     if is_repaired(record, drift, step, step + 2):
-        return Ruling(symptom)
-    exempted = frozenset([symptom.exempted_as(NEVER_REPAIRED)])
-    return Ruling(evolve(symptom, kind=Flaw.NEVER_REPAIRED), True, exempted)
+        return symptom
+    return evolve(symptom, kind=SymptomType.NEVER_REPAIRED).as_warning(NEVER_REPAIRED)
 
 
 def _count_intact(record: Record, drift: Drift, last_step: int) -> int:

@@ -3,16 +3,17 @@
 import re
 from collections.abc import Sequence
 from functools import cached_property
-from typing import NamedTuple, Self, TypeVar
+from typing import Any, NamedTuple, Self
 
 from attrs import evolve, field, frozen
 
 from kube_actors._base.compat_hooks import current_word
 from kube_actors.operators.judge.causes import Cause, cause_of, first_fault_s
 from kube_actors.operators.judge.goal import is_probe, unready_pods
+from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.paths import ORACLE
-from kube_actors.operators.judge.signs import Unmet
-from kube_actors.operators.judge.symptoms import Symptom, symptom_of
+from kube_actors.operators.judge.symptoms import Symptom
+from kube_actors.operators.judge.unmet import Unmet
 from kube_actors.operators.plan import InjectionPoint
 from kube_actors.operators.record import (
     INVARIANTS,
@@ -35,7 +36,8 @@ def _invariant_name(name: str) -> str:
 class Trigger(NamedTuple):
     """An additional failed run that has the same cause as an existing finding.
 
-    ``symptom`` is empty if the run also failed in the same way as the finding.
+    ``other_symptom`` is None if the run also failed in the same way as the finding. ``symptom`` is
+    the wording of ``other_symptom``, which the report fills in.
     """
 
     faults: tuple[InjectionPoint, ...]
@@ -44,6 +46,7 @@ class Trigger(NamedTuple):
     symptom: str = ""
     scenario: str = ""
     cause: Cause | None = None
+    other_symptom: Symptom | None = None
 
 
 @frozen
@@ -68,7 +71,7 @@ class Failure:
 
     invariant: str = field(converter=_invariant_name)
     faults: tuple[InjectionPoint, ...]
-    record: Record
+    record: JudgedRecord
     run: int = 0
     replay: str = ""
     repeats: bool = True
@@ -80,15 +83,23 @@ class Failure:
     revealed_by: tuple[InjectionPoint, ...] = field(default=(), kw_only=True)
     recurrence: tuple[int, int] | None = field(default=None, kw_only=True)
 
-    @property
-    def text(self) -> str:
-        """The violation in one line."""
-        return self.record.violations[self.invariant].text
+    @staticmethod
+    def of(symptom: Symptom, record: JudgedRecord, **details: Any) -> "Failure":
+        """Return the failure for a symptom in a run; ``details`` set the failure's other fields."""
+        if earlier := record.symptoms.get(symptom.invariant):
+            symptom = evolve(symptom, at_s=earlier.at_s, step=earlier.step)
+        else:
+            symptom = symptom.at_end_of(record)
+        record = evolve(record, symptoms=record.symptoms | {symptom.invariant: symptom})
+        # The id of this finding comes from its whole symptom, not from its first difference.
+        if symptom.invariant != "idempotent":
+            details["differences"] = symptom.differences
+        return Failure(symptom.invariant, details.pop("faults", ()), record, **details)
 
     @property
     def symptom(self) -> Symptom:
-        """The violation as structured data rather than text."""
-        return symptom_of(self.record.violations[self.invariant])
+        """The way in which the run violated the invariant."""
+        return self.record.symptoms[self.invariant]
 
     @cached_property
     def cause(self) -> Cause:
@@ -128,8 +139,10 @@ class Failure:
         """Return a copy of this finding that also lists another failed run with the same cause."""
         scenario = [f"scenario {other.scenario}"] if other.scenario else []
         description = "; ".join((*scenario, *other.record.injected))
-        symptom = "" if self.cause.same_symptom(other.cause) else other.text
-        run = Trigger(other.faults, description, other.replay, symptom, other.scenario, other.cause)
+        symptom = None if self.cause.same_symptom(other.cause) else other.symptom
+        run = Trigger(
+            other.faults, description, other.replay, "", other.scenario, other.cause, symptom
+        )
         return evolve(self, also=(*self.also, run))
 
     @property
@@ -156,9 +169,6 @@ class Failure:
         """The ``differences`` as report rows; a missing or extra subtree takes a single row."""
         expected = self.reference.end if self.reference else {}
         return collapse(self.differences, self.record.end, expected)
-
-
-_F = TypeVar("_F", bound=Failure)
 
 
 def index_of_cause(findings: Sequence[Failure], finding: Failure) -> int | None:
@@ -194,7 +204,7 @@ def _subject(finding: Failure) -> tuple[object, ...]:
     return key.resource, actual is None, expected is None, finding.scenario.startswith("rollback")
 
 
-def add_finding(findings: list[_F], finding: _F) -> int:
+def add_finding(findings: list[Failure], finding: Failure) -> int:
     """Add a finding, or list it under an earlier finding with the same cause; return the index."""
     if (index := index_of_cause(findings, finding)) is None:
         findings.append(finding)

@@ -19,7 +19,7 @@ from kube_actors.operators.judge.exemptions import OPTIONAL
 from kube_actors.operators.judge.permissions import forbidden_at_start
 from kube_actors.operators.judge.retries import endless_retries, is_still_retried
 from kube_actors.operators.judge.rollouts import rollouts
-from kube_actors.operators.judge.signs import Sign, Unmet
+from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     NOISE,
@@ -57,16 +57,16 @@ def unmet_goals(record: Record, steps: int) -> list[Unmet]:
     ]
     problems += _failing_requests(record, steps)
     if steps and not record.wrote:
-        problems.append(Unmet(Sign.NO_WRITE))
+        problems.append(Unmet(UnmetType.NO_WRITE))
     after_scenario = (index for index, moment in enumerate(record.moments) if moment.step > steps)
     end = next(after_scenario, sys.maxsize)
     lines = [line for line in record.output if line.position <= end]
     if permanent_failures := [line for line in lines if _GAVE_UP.search(line.text)]:
-        problems.append(Unmet(Sign.LOGGED_GIVING_UP, message=permanent_failures[-1].text))
+        problems.append(Unmet(UnmetType.LOGGED_GIVING_UP, message=permanent_failures[-1].text))
     writes = [at_s for at_s, _, event in record.moments[:end] if is_successful_write(event)]
     lines = without_probes(lines)
     if not problems and (error := last_error(lines, max(writes, default=0) + 1e-3)):
-        problems.append(Unmet(Sign.LOGGED_LAST, message=error.text))
+        problems.append(Unmet(UnmetType.LOGGED_LAST, message=error.text))
     return problems
 
 
@@ -77,14 +77,16 @@ def obstacles(record: Record, steps: int) -> list[Unmet]:
     is no other sign, and either no successful write followed the error, or it came in the last step
     and no real work followed.
     """
-    goals = [each for each in unmet_goals(record, steps) if each.sign is not Sign.LOGGED_GIVING_UP]
+    goals = [
+        each for each in unmet_goals(record, steps) if each.kind is not UnmetType.LOGGED_GIVING_UP
+    ]
     last_step = [index for index, moment in enumerate(record.moments) if moment.step == steps]
     if goals or not last_step:
         return goals
     lines = [line for line in record.output if last_step[0] < line.position <= last_step[-1] + 1]
     errors = [line for line in without_probes(lines) if is_error(line.text)]
     if errors and not any(real_work(record.moments[errors[-1].position : last_step[-1] + 1])):
-        return [Unmet(Sign.LOGGED_LAST, message=readable(errors[-1].text))]
+        return [Unmet(UnmetType.LOGGED_LAST, message=readable(errors[-1].text))]
     return []
 
 
@@ -112,7 +114,9 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
     if steps and not problems and not any(real_work(record.moments)):
         problems.append(_idleness(record))
     problems += (*_endless_rollouts(record, steps), *_collected_children(record))
-    problems += (Unmet(Sign.FORBIDDEN, subject=request) for request in forbidden_at_start(record))
+    problems += (
+        Unmet(UnmetType.FORBIDDEN, subject=request) for request in forbidden_at_start(record)
+    )
     return list(dict.fromkeys(problems))
 
 
@@ -124,7 +128,7 @@ def _endless_rollouts(record: Record, steps: int) -> Iterator[Unmet]:
         times_s[rollout.difference[:2]].append(rollout.at_s)
     for (key, path), times in times_s.items():
         if len(times) >= 3 and is_still_retried(times, end_s):
-            yield Unmet(Sign.ENDLESS_ROLLOUT, key, path)
+            yield Unmet(UnmetType.ENDLESS_ROLLOUT, key, path)
 
 
 def _collected_children(record: Record) -> Iterator[Unmet]:
@@ -140,7 +144,7 @@ def _collected_children(record: Record) -> Iterator[Unmet]:
             (each.get("uid"), scope) for each in references for scope in ("", work.key.namespace)
         }
         if references and work.key not in record.end and owners.isdisjoint(valid):
-            yield Unmet(Sign.INVALID_OWNER, work.key, references[0].get("name", ""))
+            yield Unmet(UnmetType.INVALID_OWNER, work.key, references[0].get("name", ""))
 
 
 def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
@@ -168,7 +172,7 @@ def _unready_real_pods(record: Record, known: Collection[Key | None]) -> list[Un
         return []
     changed = {change.key for change in record.changes} - _bystanders(record)
     return [
-        Unmet(Sign.BAD_CONDITION, key, "Ready=False", condition.get("message", ""))
+        Unmet(UnmetType.BAD_CONDITION, key, "Ready=False", condition.get("message", ""))
         for key, obj in sorted(record.end.items())
         if key[:2] == ("", "pods") and key in changed and key not in known
         if obj.get("status", {}).get("phase") == "Running"
@@ -188,7 +192,7 @@ def unready_pods(record: Record) -> list[Unmet]:
         ready = {each["type"]: each for each in status.get("conditions", ())}.get("Ready", {})
         if ready.get("status") != "True":
             reason = ready.get("message") or status.get("message") or ""
-            unready = Unmet(Sign.BAD_CONDITION, key, "Ready=False", reason)
+            unready = Unmet(UnmetType.BAD_CONDITION, key, "Ready=False", reason)
             problems.append(next(_readiness_problems(key, pod), unready))
     return problems
 
@@ -204,7 +208,7 @@ def _idleness(record: Record) -> Unmet:
         line for line in record.lines if line.verb == "get" and line.resource not in ("", *NOISE)
     ]
     absent = (line.about for line in reads if line.code == 404)
-    return Unmet(Sign.ONLY_BOOKKEEPING, subject=next(absent, ""))
+    return Unmet(UnmetType.ONLY_BOOKKEEPING, subject=next(absent, ""))
 
 
 def _is_ready(status: Any) -> bool:
@@ -273,7 +277,7 @@ def _failing_handlers(key: Key, obj: Object) -> Iterator[Unmet]:
         if isinstance(progress, dict) and progress.get("retries") and "success" in progress:
             message = str(progress.get("message") or "")
             if not progress["success"]:
-                yield Unmet(Sign.FAILING_HANDLER, key, name, message)
+                yield Unmet(UnmetType.FAILING_HANDLER, key, name, message)
 
 
 def _readiness_problems(key: Key, obj: Object) -> Iterator[Unmet]:
@@ -294,18 +298,18 @@ def _readiness_problems(key: Key, obj: Object) -> Iterator[Unmet]:
         kind, value = condition.get("type"), condition.get("status")
         if (kind in good and value == "False") or (kind in _BAD_CONDITIONS and value == "True"):
             reason = str(condition.get("message") or condition.get("reason") or "")
-            sign = Sign.UNSCHEDULABLE if kind == "PodScheduled" else Sign.BAD_CONDITION
-            yield Unmet(sign, key, f"{kind}={value}", reason)
+            unmet = UnmetType.UNSCHEDULABLE if kind == "PodScheduled" else UnmetType.BAD_CONDITION
+            yield Unmet(unmet, key, f"{kind}={value}", reason)
             return
     if (key.group, key.resource) == ("", "pods"):
         for container in status.get("containerStatuses", ()):
             if waiting := container.get("state", {}).get("waiting"):
                 reason = str(waiting.get("message") or waiting.get("reason") or "")
-                yield Unmet(Sign.NOT_STARTING, key, message=reason)
+                yield Unmet(UnmetType.NOT_STARTING, key, message=reason)
                 return
     phase = status.get("phase") or status.get("state")
     if str(phase).lower() in _BAD_PHASES:
-        yield Unmet(Sign.BAD_PHASE, key, str(phase))
+        yield Unmet(UnmetType.BAD_PHASE, key, str(phase))
 
 
 def _failing_requests(record: Record, steps: int) -> Iterator[Unmet]:
@@ -318,4 +322,4 @@ def _failing_requests(record: Record, steps: int) -> Iterator[Unmet]:
     last_writes = {line.about: line for line in requests if is_write(line)}
     for line in last_writes.values():
         if line.code >= 400 and line.code not in (404, 409):
-            yield Unmet(Sign.FAILING_REQUEST, None, line.about, str(line.code))
+            yield Unmet(UnmetType.FAILING_REQUEST, None, line.about, str(line.code))

@@ -8,11 +8,11 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from kube_actors.operators.judge.signs import Sign, Unmet
-from kube_actors.operators.judge.symptoms import Doubt, Flaw, Symptom
+from kube_actors.operators.judge.symptoms import Doubt, Symptom, SymptomType
+from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.record import COUNT, Difference, IncidentType, Repeated, truncated
 
-_KINDS: Final[Mapping[Flaw | IncidentType, str]] = {
+_KINDS: Final[Mapping[SymptomType | IncidentType, str]] = {
     IncidentType.HOT_LOOP: "`{s.subject}` came 0 times within 0 s",
     IncidentType.NO_QUIESCENCE: "there is no end of changes",
     IncidentType.LIVELOCK: "it spins without waiting for anything: {s.subject}",
@@ -22,45 +22,47 @@ _KINDS: Final[Mapping[Flaw | IncidentType, str]] = {
     IncidentType.WEBHOOK_SILENT: "webhook",
     IncidentType.STEP_TIMEOUT: "the step `{s.subject}` timed out",
     IncidentType.SECRET_LOGGED: "{s.logged[0].name} of {s.logged[0].secret} is in its output",
-    Flaw.CRASH_LOOP: "it has ended 0 times",
-    Flaw.STUCK_DELETION: "{s.key} does not go: its finalizers are {names}",
-    Flaw.DIFFERENCE: "{difference}",
-    Flaw.REPLACED_PASSWORD: "{difference}",
-    Flaw.REGENERATED_VALUE: "update {difference}",
-    Flaw.LEAK: "{s.key} is still there after the user deleted everything",
-    Flaw.LOSS: "{s.key} was deleted 0 times, not 0: what it held is lost",
-    Flaw.UNMET_GOALS: "{goals}",
-    Flaw.UNCOMPARED_WORK: (
+    SymptomType.CRASH_LOOP: "it has ended 0 times",
+    SymptomType.STUCK_DELETION: "{s.key} does not go: its finalizers are {names}",
+    SymptomType.DIFFERENCE: "{difference}",
+    SymptomType.REPLACED_PASSWORD: "{difference}",
+    SymptomType.REGENERATED_VALUE: "update {difference}",
+    SymptomType.LEAK: "{s.key} is still there after the user deleted everything",
+    SymptomType.LOSS: "{s.key} was deleted 0 times, not 0: what it held is lost",
+    SymptomType.UNMET_GOALS: "{goals}",
+    SymptomType.UNCOMPARED_WORK: (
         "it wrote {listed} only in the first fault-free run, so they are not compared"
     ),
-    Flaw.STALE_IMAGE: "the image {s.subject} may be outdated",
-    Flaw.UPDATE_STUCK: "{goals}, unlike after direct creation",
-    Flaw.ONLY_RESTART_REPAIRS: "only a restart of the operator repairs its {s.key.resource}",
-    Flaw.NEVER_REPAIRED: "not even a restart repairs its objects, which may be intended",
+    SymptomType.STALE_IMAGE: "the image {s.subject} may be outdated",
+    SymptomType.UPDATE_STUCK: "{goals}, unlike after direct creation",
+    SymptomType.ONLY_RESTART_REPAIRS: "only a restart of the operator repairs its {s.key.resource}",
+    SymptomType.NEVER_REPAIRED: "not even a restart repairs its objects, which may be intended",
 }
 """Templates for the signature that identifies a symptom, by the symptom's kind.
 
 For a kind that is not listed, the signature is the symptom's ``subject``.
 """
-_SIGNS: Final = {
-    Sign.FAILING_HANDLER: "{0} has a handler that is still failing, {1}: {2}",
-    Sign.UNSCHEDULABLE: "{0} is unschedulable: {2}",
-    Sign.BAD_CONDITION: "{0} has {1}: {2}",
-    Sign.NOT_STARTING: "{0} does not start: {2}",
-    Sign.BAD_PHASE: "{0} is still {1}",
-    Sign.FAILING_REQUEST: "`{1}` still fails with {2}",
-    Sign.FAILING_CONNECTION: "it keeps failing to connect to {1}",
-    Sign.FORBIDDEN: "`{1}` is forbidden to it",
-    Sign.NO_WRITE: "it writes nothing, so there is no final state to compare",
-    Sign.NO_READ: (
+_UNMET: Final = {
+    UnmetType.FAILING_HANDLER: "{0} has a handler that is still failing, {1}: {2}",
+    UnmetType.UNSCHEDULABLE: "{0} is unschedulable: {2}",
+    UnmetType.BAD_CONDITION: "{0} has {1}: {2}",
+    UnmetType.NOT_STARTING: "{0} does not start: {2}",
+    UnmetType.BAD_PHASE: "{0} is still {1}",
+    UnmetType.FAILING_REQUEST: "`{1}` still fails with {2}",
+    UnmetType.FAILING_CONNECTION: "it keeps failing to connect to {1}",
+    UnmetType.FORBIDDEN: "`{1}` is forbidden to it",
+    UnmetType.NO_WRITE: "it writes nothing, so there is no final state to compare",
+    UnmetType.NO_READ: (
         "it writes nothing, and never reads what the steps change: see its log in the report"
     ),
-    Sign.ONLY_BOOKKEEPING: "it writes only bookkeeping, such as finalizers or kopf's annotations",
-    Sign.LOGGED_GIVING_UP: "{2}",
-    Sign.LOGGED_LAST: "its last action was to log {2}",
-    Sign.LOGGED_REPEATEDLY: "it keeps logging {2}",
-    Sign.ENDLESS_ROLLOUT: "{0} rollout {1}",
-    Sign.INVALID_OWNER: "{0} owner",
+    UnmetType.ONLY_BOOKKEEPING: (
+        "it writes only bookkeeping, such as finalizers or kopf's annotations"
+    ),
+    UnmetType.LOGGED_GIVING_UP: "{2}",
+    UnmetType.LOGGED_LAST: "its last action was to log {2}",
+    UnmetType.LOGGED_REPEATEDLY: "it keeps logging {2}",
+    UnmetType.ENDLESS_ROLLOUT: "{0} rollout {1}",
+    UnmetType.INVALID_OWNER: "{0} owner",
 }
 _DOUBTS: Final = {
     Doubt.OFFLINE: "it may be waiting for its server",
@@ -81,7 +83,7 @@ def signature(symptom: Symptom) -> str:
     """Return a string that is equal for symptoms which differ only in names and numbers."""
     template = _KINDS.get(symptom.kind, "{s.subject}")
     if symptom.doubt in _DOUBTS:
-        separator = ", but " if symptom.kind is Flaw.ONLY_RESTART_REPAIRS else "; "
+        separator = ", but " if symptom.kind is SymptomType.ONLY_RESTART_REPAIRS else "; "
         template += separator + _DOUBTS[symptom.doubt]
     goals = [*map(_goal, symptom.goals[:_GOALS_MAX])]
     if len(symptom.goals) > _GOALS_MAX:
@@ -116,9 +118,11 @@ def _difference(difference: Difference) -> str:
 
 
 def _goal(unmet: Unmet) -> str:
-    sign, key, subject, message = unmet
-    if sign is not Sign.LOGGED_REPEATEDLY:
-        absent = "no message" if sign is Sign.FAILING_HANDLER else "no reason"
+    kind, key, subject, message = unmet
+    if kind is not UnmetType.LOGGED_REPEATEDLY:
+        absent = "no message" if kind is UnmetType.FAILING_HANDLER else "no reason"
         message = truncated(" ".join(message.split()), _MESSAGE_MAX) or absent
-    missing = f"; `{subject}` finds nothing" if sign is Sign.ONLY_BOOKKEEPING and subject else ""
-    return _SIGNS[sign].format(key, subject, message) + missing
+    missing = (
+        f"; `{subject}` finds nothing" if kind is UnmetType.ONLY_BOOKKEEPING and subject else ""
+    )
+    return _UNMET[kind].format(key, subject, message) + missing

@@ -21,7 +21,7 @@ from kube_actors.operators.judge.exemptions import (
 )
 from kube_actors.operators.judge.goal import obstacles
 from kube_actors.operators.judge.provenance import past_values
-from kube_actors.operators.judge.symptoms import Flaw, Ruling, Symptom
+from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     COUNT,
@@ -76,21 +76,29 @@ def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exem
 
 def judge_path_dependence(
     record: Record, fault_free: Record, direct: Record, mask: Mask
-) -> tuple[Ruling, Mask]:
+) -> tuple[Symptom | None, list[Exempted], Mask]:
     """Judge whether the wrong final state is the fault-free run's, rather than that of ``record``.
 
     ``record`` is a run with faults, and ``direct`` created the final spec at once. The fault-free
     run is wrong in the fields where these two agree. A fault can hide a step from the operator,
-    which must then reach the same state without the step. The returned mask marks the wrong fields
-    as reported.
+    which must then reach the same state without the step.
+
+    Returns the symptom if there is one, the tolerated differences, and a mask that marks the wrong
+    fields as reported.
     """
     if not (fields := _agreed_fields(record, fault_free, direct, mask)):
-        return Ruling(), mask
-    errors, doubtful = compare_paths(fault_free, direct, mask)
-    differences = (*errors, *doubtful)
-    symptom = Symptom(ORACLE, Flaw.UPDATE_DIFFERS, differences=differences) if differences else None
-    ruling = Ruling(symptom, not errors, frozenset(exempted_paths(fault_free, direct, mask)))
-    return ruling, mask.with_reported(fields.union(each[:2] for each in differences))
+        return None, [], mask
+    symptom = update_differs(*compare_paths(fault_free, direct, mask))
+    fields = fields.union(each[:2] for each in symptom.differences) if symptom else fields
+    return symptom, list(exempted_paths(fault_free, direct, mask)), mask.with_reported(fields)
+
+
+def update_differs(errors: Sequence[Difference], doubtful: Sequence[Difference]) -> Symptom | None:
+    """Return the symptom for the result of ``compare_paths``; without ``errors``, a warning."""
+    symptom = Symptom(ORACLE, SymptomType.UPDATE_DIFFERS, differences=(*errors, *doubtful))
+    if errors:
+        return symptom
+    return symptom.as_warning() if doubtful else None
 
 
 def _agreed_fields(

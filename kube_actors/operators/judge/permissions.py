@@ -4,7 +4,7 @@ from collections.abc import Collection
 from itertools import groupby
 
 from kube_actors.faults import Traced
-from kube_actors.operators.judge.signs import Sign, Unmet
+from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     Change,
@@ -24,10 +24,10 @@ def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
     for line in record.lines:
         is_needed = is_write(line) or not record.wrote or line.about in blocking
         if line.code == 403 and line.about not in optional and is_needed:
-            return Unmet(Sign.FORBIDDEN, subject=line.about)
+            return Unmet(UnmetType.FORBIDDEN, subject=line.about)
     if record.wrote or any(line.resource in changed for line in record.lines):
         return None
-    return Unmet(Sign.NO_READ)
+    return Unmet(UnmetType.NO_READ)
 
 
 def _blocking_denials(record: Record) -> set[str]:

@@ -1,47 +1,44 @@
 """Decides from reruns with longer timeouts whether a failed run shows a bug. Pure."""
 
 from collections.abc import Iterator, Sequence
-from typing import TypeVar
 
 from attrs import evolve
 
 from kube_actors.campaign import Exempted
 from kube_actors.operators.judge.exemptions import NOT_REPEATED, SLOW, VARIES
 from kube_actors.operators.judge.failures import Failure
-from kube_actors.operators.judge.symptoms import symptom_of
-from kube_actors.operators.record import SAFETY, Change, Record, Remark, failures
-
-_F = TypeVar("_F", bound=Failure)
+from kube_actors.operators.judge.judged_record import JudgedRecord
+from kube_actors.operators.record import SAFETY, Change, Remark
 
 
-def may_be_slow(record: Record) -> bool:
+def may_be_slow(record: JudgedRecord) -> bool:
     """Check whether a run violated an invariant that it might satisfy with a longer wait."""
-    return bool(failures(record) - set(SAFETY))
+    return bool(record.failed_invariants - set(SAFETY))
 
 
-def exempted_by_rerun(record: Record, rerun: Record) -> Iterator[Exempted]:
+def exempted_by_rerun(record: JudgedRecord, rerun: JudgedRecord) -> Iterator[Exempted]:
     """Exempt from findings, as mere slowness, each violation that a longer ``rerun`` lacks."""
-    for invariant in sorted(failures(record) - rerun.violations.keys()):
-        yield symptom_of(record.violations[invariant]).exempted_as(SLOW)
+    for invariant in sorted(record.failed_invariants - rerun.symptoms.keys()):
+        yield record.symptoms[invariant].exempted_as(SLOW)
 
 
-def exempted_by_later_restart(first: Record, later: Record) -> list[Exempted]:
+def exempted_by_later_restart(first: JudgedRecord, later: JudgedRecord) -> list[Exempted]:
     """Exempt from findings the changes that followed an operator restart, if a timer made them.
 
     That is assumed if the run ``later``, which restarts the operator later, shows no such change.
     """
-    if "idempotent" in later.violations or failures(later):
+    if "idempotent" in later.symptoms or later.failed_invariants:
         return []
-    differences = symptom_of(first.violations["idempotent"]).differences
+    differences = first.symptoms["idempotent"].differences
     return [Exempted(VARIES, f"{key} {path}") for key, path, *_ in differences]
 
 
-def recovery_s(record: Record, rerun: Record, steps: int, *, real_time: bool) -> float:
+def recovery_s(record: JudgedRecord, rerun: JudgedRecord, steps: int, *, real_time: bool) -> float:
     """Return the seconds that the operator took to recover in ``rerun``, which waited longer.
 
     Returns 0 if the rerun failed too, or did not need the extra time.
     """
-    if rerun.violations or (real_time and rerun.lasted_s <= record.lasted_s):
+    if rerun.symptoms or (real_time and rerun.lasted_s <= record.lasted_s):
         return 0.0
     began_s = ended_s = 0.0
     for at_s, step, event in rerun.moments:
@@ -53,8 +50,8 @@ def recovery_s(record: Record, rerun: Record, steps: int, *, real_time: bool) ->
 
 
 def judge_unrepeated(
-    unrepeated: Sequence[_F], *, has_recovered: bool
-) -> tuple[list[_F], list[_F], list[Exempted]]:
+    unrepeated: Sequence[Failure], *, has_recovered: bool
+) -> tuple[list[Failure], list[Failure], list[Exempted]]:
     """Sort the failures that a rerun did not reproduce into findings, warnings and exemptions.
 
     A safety violation is a finding even if it does not recur, unless large jumps of the clock over

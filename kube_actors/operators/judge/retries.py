@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from kube_actors.faults import Traced
-from kube_actors.operators.judge.signs import Sign, Unmet
+from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.record import (
     NOISE,
     CleanUpStarted,
@@ -80,9 +80,9 @@ def is_still_retried(times_s: list[float], end_s: float) -> bool:
 
 def _failed_connections(record: Record) -> Iterator[tuple[float, Unmet]]:
     for at_s, target in record.refusals:
-        yield at_s, Unmet(Sign.FAILING_CONNECTION, subject=target)
+        yield at_s, Unmet(UnmetType.FAILING_CONNECTION, subject=target)
     for at_s in record.pod_refusals:
-        yield at_s, Unmet(Sign.FAILING_CONNECTION, subject="a pod or Service")
+        yield at_s, Unmet(UnmetType.FAILING_CONNECTION, subject="a pod or Service")
 
 
 def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, Unmet]]:
@@ -110,11 +110,14 @@ def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, Unmet]
             continue
         harmless = (line.verb, line.code) in (("create", 409), ("delete", 404), ("watch", 410))
         if not harmless and (line.code != 404 or is_write(line) or line.name in named_in_specs):
-            yield at_s, Unmet(Sign.FAILING_REQUEST, None, line.about, str(line.code))
+            yield at_s, Unmet(UnmetType.FAILING_REQUEST, None, line.about, str(line.code))
 
 
 def _logged_errors(record: Record) -> Iterator[tuple[float, Unmet]]:
     for line in record.output:
         may_be_refused = not record.counts_refusals and _UNREACHABLE.search(line.text)
         if may_be_refused or is_error(line.text):
-            yield line.at_s, Unmet(Sign.LOGGED_REPEATEDLY, message=readable(line.text)[:_LINE_MAX])
+            yield (
+                line.at_s,
+                Unmet(UnmetType.LOGGED_REPEATEDLY, message=readable(line.text)[:_LINE_MAX]),
+            )

@@ -17,6 +17,7 @@ from kube_actors.operators.judge.exemptions import (
     RESTARTED,
     VARIES,
 )
+from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import OperatorTest
@@ -32,9 +33,9 @@ from kube_actors.operators.record import (
 _REASON_MAX = 60
 
 
-def exempted_in(record: Record, mask: Mask) -> Iterator[Exempted]:
+def exempted_in(record: JudgedRecord, mask: Mask) -> Iterator[Exempted]:
     """Yield a report entry for each tolerated exit, logged Secret value or leftover object."""
-    if "alive" not in record.violations:
+    if "alive" not in record.symptoms:
         exits = (remark for remark in record.remarks if isinstance(remark, Exited))
         yield from (Exempted(RESTARTED, truncated(each.reason, _REASON_MAX)) for each in exits)
     yield from (Exempted(NOT_SECRET, str(value)) for value in record.logged_names)
@@ -44,7 +45,7 @@ def exempted_in(record: Record, mask: Mask) -> Iterator[Exempted]:
 
 
 def exempted_against(
-    record: Record, fault_free: Record, mask: Mask, test: OperatorTest
+    record: JudgedRecord, fault_free: Record, mask: Mask, test: OperatorTest
 ) -> Iterator[Exempted]:
     """Yield a report entry for each tolerated difference between a run and the fault-free run."""
     yield from exempted_in(record, mask)

@@ -6,12 +6,13 @@ from typing import Final
 from attrs import evolve, frozen
 
 from kube_actors.operators.judge.comparison import Mask
+from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.judge.patterns import is_ignored
 from kube_actors.operators.judge.permissions import lack_of_progress
 from kube_actors.operators.judge.rollouts import rollouts
-from kube_actors.operators.judge.symptoms import Flaw, Symptom
+from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import (
     WARNINGS,
@@ -83,8 +84,20 @@ class Expectations:
         symptom = self._symptom(record, record.incidents[-1])
         return symptom is not None and symptom.invariant not in WARNINGS
 
-    def symptoms(self, record: Record) -> Iterator[tuple[Symptom, Incident]]:
-        """Yield the run's symptoms, each with the incident that shows it.
+    def judge(self, record: Record) -> JudgedRecord:
+        """Return a run's record with its symptoms and leaks."""
+        symptoms: dict[str, Symptom] = {}
+        for symptom in self._symptoms(record):
+            symptoms.setdefault(symptom.invariant, symptom)
+        return JudgedRecord.of(
+            record,
+            symptoms=symptoms,
+            leaks=frozenset(key.resource for key in self._leaks(record, record.remaining)),
+            hot_loop=any(each.kind is IncidentType.HOT_LOOP for each in symptoms.values()),
+        )
+
+    def _symptoms(self, record: Record) -> Iterator[Symptom]:
+        """Yield the symptoms that the run's incidents show.
 
         After the first failure, only logged secrets and incidents that invalidate the run count.
         """
@@ -95,9 +108,9 @@ class Expectations:
             until_then = evolve(record, moments=record.moments[: incident.position])
             if symptom := self._symptom(until_then, incident):
                 has_failed |= symptom.invariant not in WARNINGS
-                yield symptom, incident
+                yield symptom.at_end_of(until_then)
 
-    def leaks(self, record: Record, remaining: tuple[Key, ...]) -> list[Key]:
+    def _leaks(self, record: Record, remaining: tuple[Key, ...]) -> list[Key]:
         """Return the objects, of those ``remaining`` after the clean-up, that count as leaked."""
         objects = record.objects if remaining else {}
         return [key for key in remaining if not self.mask.may_remain(key, objects)]
@@ -113,16 +126,18 @@ class Expectations:
     def _pending(self, record: Record, wait: Incident) -> Iterator[Symptom]:
         """Yield what is still wrong at the end of a wait, though a longer wait may fix it."""
         if wait.stuck:
-            yield Symptom("finalizers", Flaw.STUCK_DELETION, key=wait.stuck, names=wait.names)
+            yield Symptom(
+                "finalizers", SymptomType.STUCK_DELETION, key=wait.stuck, names=wait.names
+            )
         if wait.type is IncidentType.FINAL_STATE_AWAITED:
             if wait.subject:
                 yield Symptom("expect", IncidentType.CHECK_FAILED, wait.subject, check=wait.check)
             if self.fault_free and (differences := self.mask.compare(record, self.fault_free)):
-                yield Symptom("final-state", Flaw.DIFFERENCE, differences=tuple(differences))
+                yield Symptom("final-state", SymptomType.DIFFERENCE, differences=tuple(differences))
         elif wait.type is IncidentType.RESTART_AWAITED:
             yield from self._changed_by_restart(record)
-        elif leaks := self.leaks(record, wait.remaining):
-            yield Symptom("no-leak", Flaw.LEAK, key=leaks[0])
+        elif leaks := self._leaks(record, wait.remaining):
+            yield Symptom("no-leak", SymptomType.LEAK, key=leaks[0])
 
     def _lasting(self, record: Record, incident: Incident) -> Iterator[Symptom]:
         """Yield the violations that an incident shows, and that waiting longer cannot fix."""
@@ -135,13 +150,13 @@ class Expectations:
             earlier = (each for each in record.incidents if each.position <= incident.position)
             exits = sum(each.type is kind for each in earlier)
             if exits >= _EXITS_MAX + _EXITS_EXCUSED_PER_FAULT * len(record.injected):
-                yield Symptom("alive", Flaw.CRASH_LOOP, detail=incident.subject, count=exits)
+                yield Symptom("alive", SymptomType.CRASH_LOOP, detail=incident.subject, count=exits)
         elif kind is IncidentType.STEPS_ENDED and self.steps and not self.fault_free:
             if unmet := lack_of_progress(record, incident.names):
-                yield Symptom("progress", Flaw.UNMET_GOALS, goals=(unmet,))
+                yield Symptom("progress", SymptomType.UNMET_GOALS, goals=(unmet,))
         elif kind is IncidentType.FINAL_STATE_AWAITED and self.fault_free:
             if lost := loss(record, self.fault_free, self.steps, real_time=self.real_time):
-                yield Symptom("no-loss", Flaw.LOSS, key=lost.key, loss=lost)
+                yield Symptom("no-loss", SymptomType.LOSS, key=lost.key, loss=lost)
             yield from self._replaced_under_faults(record, self.fault_free)
 
     def _changed_by_restart(self, record: Record) -> Iterator[Symptom]:
@@ -162,7 +177,7 @@ class Expectations:
             return
         replaced = {each.difference[:2] for each in replaced_passwords(record, self.mask.names)}
         passwords = [each for each in differences if each[:2] in replaced]
-        kind = Flaw.REPLACED_PASSWORD if passwords else Flaw.DIFFERENCE
+        kind = SymptomType.REPLACED_PASSWORD if passwords else SymptomType.DIFFERENCE
         yield Symptom("idempotent", kind, differences=tuple(passwords or differences))
 
     def _replaced_under_faults(self, record: Record, fault_free: Record) -> Iterator[Symptom]:
@@ -179,4 +194,6 @@ class Expectations:
             )
             is_suspect = replacement.is_after_restart or field in mask.learned
             if is_suspect and not (is_usual or is_ignored(*difference[:2], mask.ignored)):
-                yield Symptom("idempotent", Flaw.REPLACED_PASSWORD, differences=(difference,))
+                yield Symptom(
+                    "idempotent", SymptomType.REPLACED_PASSWORD, differences=(difference,)
+                )

@@ -14,10 +14,11 @@ from kube_actors.operators.judge.bookkeeping import is_bookkeeping
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.judge.exemptions import VARIES
 from kube_actors.operators.judge.goal import unfinished_work
+from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.passwords import replaced_passwords
-from kube_actors.operators.judge.symptoms import Flaw, Symptom, symptom_of
+from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.judge.work import real_work
-from kube_actors.operators.record import WARNINGS, Key, Record, failures, is_custom, written
+from kube_actors.operators.record import WARNINGS, Key, Record, is_custom, written
 
 Variations = dict[tuple[Key, str], list[str]]
 """The value of fields in each run. The first run waits longest, and the second is the reference."""
@@ -54,7 +55,7 @@ def race_between(record: Record, expected: Record, mask: Mask, racy: Variations)
     if not differences:
         return None
     return Symptom(
-        "race", Flaw.RACE, names=tuple(racy[differences[0][:2]]), differences=differences
+        "race", SymptomType.RACE, names=tuple(racy[differences[0][:2]]), differences=differences
     )
 
 
@@ -67,16 +68,18 @@ def difference_from(
     """
     differences = tuple(mask.compare(record, fault_free))
     invariant = "final-state" if has_faults else "race"
-    return Symptom(invariant, Flaw.DIFFERENCE, differences=differences) if differences else None
+    return (
+        Symptom(invariant, SymptomType.DIFFERENCE, differences=differences) if differences else None
+    )
 
 
-def fault_free_symptoms(record: Record, *, is_first: bool) -> Iterator[Symptom]:
+def fault_free_symptoms(record: JudgedRecord, *, is_first: bool) -> Iterator[Symptom]:
     """Yield the symptoms of a fault-free run.
 
     In any run but the first, a failure counts as a race, since the first run passed.
     """
-    for name, violation in record.violations.items():
-        yield evolve(symptom_of(violation), is_race=not is_first and name not in WARNINGS)
+    for name, symptom in record.symptoms.items():
+        yield evolve(symptom, is_race=not is_first and name not in WARNINGS)
 
 
 def exempted_as_rotation(symptom: Symptom, long_run: Record, mask: Mask) -> list[Exempted]:
@@ -89,26 +92,26 @@ def doubted_images(record: Record, without: Collection[str]) -> Iterator[Symptom
     """Yield a symptom for each image of a run that may be older than Docker's or Podman's build."""
     if "current-image" not in without:
         for image, doubt in record.image_doubts.items():
-            yield Symptom("current-image", Flaw.STALE_IMAGE, image, doubt)
+            yield Symptom("current-image", SymptomType.STALE_IMAGE, image, doubt)
 
 
 def unreached_goal(first: Record, steps: int) -> Symptom | None:
     """Return a symptom if the operator never finished its work in the first fault-free run."""
     goals = tuple(unfinished_work(first, steps))
-    return Symptom("goal", Flaw.UNMET_GOALS, goals=goals) if goals else None
+    return Symptom("goal", SymptomType.UNMET_GOALS, goals=goals) if goals else None
 
 
-def missed_work(record: Record, first: Record, steps: int) -> Symptom | None:
+def missed_work(record: JudgedRecord, first: Record, steps: int) -> Symptom | None:
     """Return a symptom if a passing run lacks resources that the operator wrote in ``first``."""
     moments = [moment for moment in first.moments if moment.step <= steps]
     missed = {work.key.resource for work in real_work(moments) if not work.is_status}
     missed &= written(first) - written(record)
-    if failures(record) or not missed:
+    if record.failed_invariants or not missed:
         return None
-    return Symptom("goal", Flaw.UNCOMPARED_WORK, names=tuple(sorted(missed)))
+    return Symptom("goal", SymptomType.UNCOMPARED_WORK, names=tuple(sorted(missed)))
 
 
-def has_fewer_objects(record: Record, first: Record) -> bool:
+def has_fewer_objects(record: JudgedRecord, first: Record) -> bool:
     """Check whether a passing run ends with fewer operator-made objects than the ``first`` run."""
     made = {work.key for work in real_work(first.moments) if not work.is_status}
     resources = {key.resource for key in made & first.end.keys()}
@@ -116,4 +119,4 @@ def has_fewer_objects(record: Record, first: Record) -> bool:
         Counter(key.resource for key in run.end if key.resource in resources)
         for run in (first, record)
     )
-    return bool(expected - actual) and not failures(record)
+    return bool(expected - actual) and not record.failed_invariants

@@ -1,25 +1,23 @@
 """Describes how a run violated an invariant, as data for a finding's message and ID. Pure."""
 
 from enum import Enum, auto
-from typing import NamedTuple
 
-from attrs import field, frozen
+from attrs import evolve, frozen
 
 from kube_actors.campaign import Exempted, Exemption
-from kube_actors.invariants import Violation
 from kube_actors.operators.judge.losses import Loss
-from kube_actors.operators.judge.signs import Unmet
+from kube_actors.operators.judge.unmet import Unmet
 from kube_actors.operators.record import (
     WARNINGS,
     Difference,
     IncidentType,
     Key,
+    Record,
     SecretValue,
-    facts_of,
 )
 
 
-class Flaw(Enum):
+class SymptomType(Enum):
     """The kinds of symptom that are found by analysing a run's record.
 
     Symptoms that are observed during the run are named by their ``IncidentType``.
@@ -66,10 +64,14 @@ class Symptom:
         names: The finalizers, resources or servers, or a field's value in each run.
         check: The index of the user's check that failed.
         is_race: Whether the test passed with another fault-free ordering of requests.
+        is_downgraded: Whether the judge reports the symptom as a warning, whatever its invariant.
+        exemption: Why the symptom is not a finding, if the verdict must list a reason.
+        at_s: The time in the run at which the symptom showed.
+        step: The test's step at that time.
     """
 
     invariant: str
-    kind: Flaw | IncidentType
+    kind: SymptomType | IncidentType
     subject: str = ""
     detail: str = ""
     count: int = 0
@@ -82,44 +84,37 @@ class Symptom:
     loss: Loss | None = None
     doubt: Doubt | None = None
     is_race: bool = False
+    is_downgraded: bool = False
+    exemption: Exemption | None = None
+    at_s: float = 0.0
+    step: int = 0
 
     @property
     def is_warning(self) -> bool:
         """True if this symptom is only a warning when it occurs in a fault-free run."""
-        return self.invariant in WARNINGS and self.kind is not Flaw.REPLACED_PASSWORD
+        is_mild = self.invariant in WARNINGS and self.kind is not SymptomType.REPLACED_PASSWORD
+        return is_mild or self.is_downgraded
+
+    @property
+    def is_finding(self) -> bool:
+        """True if this symptom fails the test even when it occurs in a fault-free run."""
+        return not (self.is_warning or self.exemption)
+
+    @property
+    def exempted(self) -> list[Exempted]:
+        """The report entry for this symptom's ``exemption``, if it has one."""
+        return [self.exempted_as(self.exemption)] if self.exemption else []
+
+    def as_warning(self, exemption: Exemption | None = None) -> "Symptom":
+        """Return this symptom as a mere warning, with the ``exemption`` that is the reason."""
+        return evolve(self, is_downgraded=True, exemption=exemption)
+
+    def at_end_of(self, record: Record) -> "Symptom":
+        """Return this symptom with the time and the step of a record's last event."""
+        at_s, step = record.moments[-1][:2] if record.moments else (0.0, 0)
+        return evolve(self, at_s=at_s, step=step)
 
     def exempted_as(self, exemption: Exemption) -> Exempted:
         """Return a report entry saying that this symptom is tolerated, due to ``exemption``."""
         place = self.differences[0][:2] if self.differences else filter(None, [self.key])
         return Exempted(exemption, " ".join(map(str, (self.invariant, *place))))
-
-
-class Ruling(NamedTuple):
-    """The outcome of judging runs: a finding, a warning or neither, and what was tolerated."""
-
-    symptom: Symptom | None = None
-    is_warning: bool = False
-    exempted: frozenset[Exempted] = frozenset()
-
-    @property
-    def is_finding(self) -> bool:
-        """True if the runs have a symptom that fails the test."""
-        return self.symptom is not None and not self.is_warning
-
-
-@frozen
-class JudgedViolation(Violation):
-    """A violation in ``Record.violations``, with the ``symptom`` that its text describes."""
-
-    symptom: Symptom = field(kw_only=True, repr=False)
-
-
-def symptom_of(violation: Violation) -> Symptom:
-    """Return the symptom behind a violation."""
-    if isinstance(violation, JudgedViolation):
-        return violation.symptom
-    detail, stuck, check, logged = facts_of(violation)
-    text = violation.text.removesuffix(detail)
-    return Symptom(
-        violation.invariant, Flaw.STATED, text, detail, key=stuck, check=check, logged=logged
-    )

@@ -20,11 +20,18 @@ from kube_actors.operators.judge.exemptions import (
     SLOW,
 )
 from kube_actors.operators.judge.goal import obstacles, outside_calls, unmet_goals, wrote_recently
+from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.passwords import replaced_passwords
-from kube_actors.operators.judge.paths import ORACLE, compare_paths, exempted_paths, has_consumed
+from kube_actors.operators.judge.paths import (
+    ORACLE,
+    compare_paths,
+    exempted_paths,
+    has_consumed,
+    update_differs,
+)
 from kube_actors.operators.judge.patterns import is_ignored
-from kube_actors.operators.judge.signs import Sign, Unmet
-from kube_actors.operators.judge.symptoms import Doubt, Flaw, Ruling, Symptom, symptom_of
+from kube_actors.operators.judge.symptoms import Doubt, Symptom, SymptomType
+from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import Step
 from kube_actors.operators.record import (
@@ -67,25 +74,28 @@ class Unmeasured(NamedTuple):
         return [] if self.obstacle is Obstacle.NO_WORK else [Exempted(OTHER_INPUT, self.scenario)]
 
 
-def scenario_failures(record: Record) -> list[str]:
+def scenario_failures(record: JudgedRecord) -> list[str]:
     """Return the invariants that a generated scenario's run violates, except mere warnings."""
     # A spec may well give the operator nothing to do.
-    idle = "progress" in record.violations and all(line.code != 403 for line in record.lines)
+    idle = "progress" in record.symptoms and all(line.code != 403 for line in record.lines)
     harmless = (*WARNINGS, "progress") if idle else WARNINGS
-    return [name for name in record.violations if name not in harmless]
+    return [name for name in record.symptoms if name not in harmless]
 
 
-def judge_failure(record: Record, example: Record, example_steps: int) -> Ruling:
+def judge_failure(record: JudgedRecord, example: Record, example_steps: int) -> Symptom:
     """Decide whether a generated scenario's first violation is a finding or only a warning."""
-    symptom = symptom_of(record.violations[scenario_failures(record)[0]])
+    symptom = record.symptoms[scenario_failures(record)[0]]
     # Without its server the operator cannot finish even the example, so a deletion may wait too.
     lacks_server = obstacles(example, example_steps) or example.refusals
     if symptom.invariant == "finalizers" and lacks_server and outside_calls(record):
-        return Ruling(symptom, True, frozenset([symptom.exempted_as(NEEDS_SERVER)]))
-    if symptom.kind is Flaw.STUCK_DELETION and symptom.key and _is_in_use(symptom.key, record):
-        doubtful = evolve(symptom, doubt=Doubt.IN_USE)
-        return Ruling(doubtful, True, frozenset([symptom.exempted_as(BY_DESIGN)]))
-    return Ruling(symptom)
+        return symptom.as_warning(NEEDS_SERVER)
+    if (
+        symptom.kind is SymptomType.STUCK_DELETION
+        and symptom.key
+        and _is_in_use(symptom.key, record)
+    ):
+        return evolve(symptom, doubt=Doubt.IN_USE).as_warning(BY_DESIGN)
+    return symptom
 
 
 def _is_in_use(key: Key, record: Record) -> bool:
@@ -97,19 +107,19 @@ def _is_in_use(key: Key, record: Record) -> bool:
     return any(value == key.name for spec in specs for _, value in fields_of(spec))
 
 
-def judge_long_run(first: Symptom, long_run: Record) -> Ruling:
-    """Judge a rerun with a longer wait, in which the original run's symptom ``first`` is gone."""
-    exempted = frozenset([first.exempted_as(SLOW)])
-    if not (failed := scenario_failures(long_run)):
-        return Ruling(exempted=exempted)
-    symptom = symptom_of(long_run.violations[failed[0]])  # Only this run has shown it.
-    return Ruling(symptom, True, exempted | {symptom.exempted_as(NOT_REPEATED)})
+def judge_long_run(first: Symptom, long_run: JudgedRecord) -> list[Symptom]:
+    """Judge a rerun with a longer wait, in which the original run's symptom ``first`` is gone.
+
+    Returns ``first`` as exempted, and a warning for any failure that only the rerun has shown.
+    """
+    unrepeated = (long_run.symptoms[name] for name in scenario_failures(long_run)[:1])
+    return [evolve(first, exemption=SLOW), *(each.as_warning(NOT_REPEATED) for each in unrepeated)]
 
 
-def doubted(symptom: Symptom, doubt: Doubt, servers: Iterable[str] = ()) -> Ruling:
-    """Return a ruling that reports a symptom only as a warning, with the reason for doubt."""
-    exempted = frozenset([symptom.exempted_as(_EXEMPTION_OF.get(doubt, NEEDS_SERVER))])
-    return Ruling(evolve(symptom, doubt=doubt, names=tuple(sorted(servers))), True, exempted)
+def doubted(symptom: Symptom, doubt: Doubt, servers: Iterable[str] = ()) -> Symptom:
+    """Return a symptom as a mere warning, with the reason for doubt."""
+    doubtful = evolve(symptom, doubt=doubt, names=tuple(sorted(servers)))
+    return doubtful.as_warning(_EXEMPTION_OF.get(doubt, NEEDS_SERVER))
 
 
 def is_offline(example: Record, steps: int) -> bool:
@@ -156,9 +166,9 @@ def final_specs(record: Record, steps: Sequence[Step]) -> dict[Key, Object | Non
 class TwoWays:
     """Two runs to compare: one updated to a spec in ``steps``, the other created it directly."""
 
-    changed: Record
+    changed: JudgedRecord
     steps: Sequence[Step]
-    direct: Record
+    direct: JudgedRecord
     direct_steps: Sequence[Step]
 
     @property
@@ -186,18 +196,22 @@ class TwoWays:
         created = [evolve(step, applied=[*map(final, step.applied)]) for step in self.direct_steps]
         return [*created, created[-1]]
 
-    def judge(self, mask: Mask) -> Ruling:
+    def judge(self, mask: Mask) -> Symptom | None:
         """Compare the final states after updating and after direct creation, if the specs match."""
         if self.obstacle is Obstacle.OTHER_SPEC:
-            return Ruling()
-        exempted = frozenset(exempted_paths(self.changed, self.direct, mask))
-        errors, doubtful = compare_paths(self.changed, self.direct, mask)
-        differs = Symptom(ORACLE, Flaw.UPDATE_DIFFERS, differences=(*errors, *doubtful))
-        if errors:
-            return Ruling(differs, False, exempted)
+            return None
+        differs = update_differs(*compare_paths(self.changed, self.direct, mask))
+        if differs and differs.is_finding:
+            return differs
         if (stuck := self._missed_goal()) and not has_consumed(self.changed, self.direct):
-            return Ruling(Symptom(ORACLE, Flaw.UPDATE_STUCK, goals=(stuck,)), False, exempted)
-        return Ruling(differs if doubtful else self._regenerated(mask), True, exempted)
+            return Symptom(ORACLE, SymptomType.UPDATE_STUCK, goals=(stuck,))
+        return differs or self._regenerated(mask)
+
+    def exempted(self, mask: Mask) -> Iterable[Exempted]:
+        """Return the differences between the two final states that ``judge`` tolerates."""
+        if self.obstacle is Obstacle.OTHER_SPEC:
+            return ()
+        return exempted_paths(self.changed, self.direct, mask)
 
     def _regenerated(self, mask: Mask) -> Symptom | None:
         """Return a symptom if updating the spec made the operator regenerate a Secret's value.
@@ -210,10 +224,12 @@ class TwoWays:
             difference, field = replacement.difference, replacement.field
             is_generated = field in mask.learned and not mask.varying_lines.get(field)
             if is_generated and not is_ignored(*difference[:2], mask.ignored):
-                return Symptom("idempotent", Flaw.REGENERATED_VALUE, differences=(difference,))
+                return Symptom(
+                    "idempotent", SymptomType.REGENERATED_VALUE, differences=(difference,)
+                )
         return None
 
-    def doubt(self, symptom: Symptom) -> Ruling | None:
+    def doubt(self, symptom: Symptom) -> Symptom | None:
         """Downgrade a symptom to a warning, if it may not be the operator's bug; else return None.
 
         That applies if the update needs an unreachable server, or if kopf stopped retrying a
@@ -224,7 +240,7 @@ class TwoWays:
             return doubted(
                 symptom, Doubt.NEEDS_SERVER if has_real_pods else Doubt.NEEDS_REAL_PODS, calls
             )
-        is_handler = any(goal.sign is Sign.FAILING_HANDLER for goal in symptom.goals)
+        is_handler = any(goal.kind is UnmetType.FAILING_HANDLER for goal in symptom.goals)
         if is_handler and not wrote_recently(self.changed, len(self.steps)):
             return doubted(symptom, Doubt.NOT_RETRIED)
         return None
@@ -234,6 +250,6 @@ class TwoWays:
         also_direct = unmet_goals(self.direct, len(self.direct_steps))
         if not all(unmet.is_from_log for unmet in also_direct):
             return None
-        excluded = {Sign.LOGGED_LAST, *(unmet.sign for unmet in also_direct)}
+        excluded = {UnmetType.LOGGED_LAST, *(unmet.kind for unmet in also_direct)}
         goals = unmet_goals(self.changed, len(self.steps))
-        return next((unmet for unmet in goals if unmet.sign not in excluded), None)
+        return next((unmet for unmet in goals if unmet.kind not in excluded), None)

@@ -4,15 +4,12 @@ import hashlib
 import re
 from base64 import b64decode
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from typing import NamedTuple
 
 import orjson
 from attrs import Factory, define, field, frozen
 
-from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields, current_word
 from kube_actors.api import Object
 from kube_actors.faults import WRITES, Traced
-from kube_actors.invariants import Violation
 from kube_actors.operators.record.events import Change, Exited, Key, LogLine, Moment, Remark, State
 from kube_actors.operators.record.incidents import Incident, SecretValue
 from kube_actors.operators.record.instants import NEAR_S, UNIX_TIME, instant_of, unix_seconds
@@ -202,61 +199,16 @@ class Timing:
     final_wait_s: float = 0.0
 
 
-class Facts(NamedTuple):
-    """The structured details of a violation that a caller adds with ``Record.violate``.
-
-    Attributes:
-        detail: The end of the violation's message, if that varies between runs that fail from one
-            cause.
-        stuck: The object whose deletion does not finish.
-        check: The index of the user's check that failed.
-        logged: The secret that is in the output, and then other secrets in the same lines.
-    """
-
-    detail: str = ""
-    stuck: Key | None = None
-    check: int | None = None
-    logged: tuple[SecretValue, ...] = ()
-
-
-NO_FACTS = Facts()
-
-
-@frozen
-class OperatorViolation(Violation):
-    """A violation in an operator test, with structured details in ``facts``."""
-
-    facts: Facts = field(default=NO_FACTS, repr=False)
-
-
-def facts_of(violation: Violation) -> Facts:
-    """Return a violation's structured details; empty ``Facts`` if it has none."""
-    return violation.facts if isinstance(violation, OperatorViolation) else NO_FACTS
-
-
-def _violations(violations: Mapping[str, Violation | str]) -> dict[str, Violation]:
-    named = {current_word(INVARIANTS, name): violation for name, violation in violations.items()}
-    return {
-        name: Violation(name, violation) if isinstance(violation, str) else violation
-        for name, violation in named.items()
-    }
-
-
-@accepts_old_fields
 @define
 class Record:
     """Everything that was observed in one run of an operator test.
 
-    ``violations``, ``leaks`` and ``hot_loop`` are filled in when the run is judged.
-
     Attributes:
         moments: The requests, watch events, store changes and remarks, in order.
         end: The objects after the last step and fault.
-        violations: The first violation of each invariant, by its name.
         happened: The indexes of the planned faults that were actually injected.
         output: The operator's ``log``, split into timestamped lines.
         lease_s: The duration of the operator's leader election Lease.
-        leaks: The resources of which the operator left objects behind.
         revisions: The object that each resourceVersion was issued for.
         refusals: The time and the target of each connection that the operator failed to make.
         counts_refusals: Whether ``refusals`` is complete. That needs a private network namespace.
@@ -269,7 +221,6 @@ class Record:
         images: The IDs of the real images that its pods ran, by name; None if pods are simulated.
         image_doubts: Why Docker or Podman may have a newer build of an image, by name.
         pod_refusals: The times at which the operator failed to connect to a real pod or Service.
-        hot_loop: Whether the run was ended because the operator repeated a request without pause.
         incidents: The observations besides ``moments``, such as the end of each wait.
         secret_lines: The ``line_digests`` of each Secret value, by the value's hash.
     """
@@ -277,14 +228,12 @@ class Record:
     seed: int
     moments: list[Moment] = Factory(list)
     end: State = Factory(dict)
-    violations: dict[str, Violation] = field(factory=dict, converter=_violations)
     happened: set[int] = Factory(set)
     log: str = ""
     lasted_s: float = 0.0
     timing: Timing | None = field(default=None, kw_only=True)
     output: list[LogLine] = field(factory=list, kw_only=True)
     lease_s: float = field(default=0.0, kw_only=True)
-    leaks: frozenset[str] = field(default=frozenset(), kw_only=True)
     revisions: dict[str, Key] = field(factory=dict, kw_only=True, repr=False)
     refusals: list[tuple[float, str]] = field(factory=list, kw_only=True)
     counts_refusals: bool = field(default=False, kw_only=True)
@@ -295,24 +244,9 @@ class Record:
     images: dict[str, str] | None = field(default=None, kw_only=True, repr=False)
     image_doubts: dict[str, str] = field(factory=dict, kw_only=True, repr=False)
     pod_refusals: list[float] = field(factory=list, kw_only=True, repr=False)
-    hot_loop: bool = field(default=False, kw_only=True)
     has_coarse_jumps: bool = field(default=False, kw_only=True)
     incidents: list[Incident] = field(factory=list, kw_only=True, repr=False)
     secret_lines: dict[str, tuple[str, ...]] = field(factory=dict, kw_only=True, repr=False)
-
-    breaches = OldAttribute()
-    struck = OldAttribute()
-
-    def violate(self, invariant: str, text: str, facts: Facts = NO_FACTS) -> None:
-        """Add a violation with the caller's own text, unless ``invariant`` is already violated.
-
-        The violation's text is ``text``, followed by ``facts.detail``.
-        """
-        at_s, step = self.moments[-1][:2] if self.moments else (0.0, 0)
-        violation = OperatorViolation(
-            invariant, text + facts.detail, at_s, step, faults=tuple(self.injected), facts=facts
-        )
-        self.violations.setdefault(invariant, violation)
 
     @property
     def lines(self) -> list[Traced]:
@@ -388,8 +322,3 @@ def written(record: Record) -> set[str]:
     """Return the resources that the operator wrote; only these are compared between runs."""
     outside = {change.key.resource for change in record.changes}.intersection(OUTSIDE_API)
     return outside | {key_of(line).resource for line in record.lines if is_write(line)}
-
-
-def failures(record: Record) -> set[str]:
-    """Return the invariants that a run violated, except those that are only warnings."""
-    return record.violations.keys() - set(WARNINGS)

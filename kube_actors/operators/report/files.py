@@ -8,7 +8,7 @@ import orjson
 from attrs import evolve
 
 from kube_actors.admin_api import REQUESTS
-from kube_actors.campaign import exemptions_to_data
+from kube_actors.campaign import CampaignVerdict, Ending
 from kube_actors.campaign.report import (
     Block,
     Code,
@@ -36,7 +36,7 @@ from kube_actors.operators.record import (
     is_write,
     readable,
 )
-from kube_actors.operators.report.diagnosis import Diagnosis
+from kube_actors.operators.report.failures import WordedFailure
 from kube_actors.operators.report.regression import regression_tests
 from kube_actors.operators.report.timeline import Entry, changed_fields, entries_of, recording_of
 from kube_actors.operators.report.verdict import Verdict
@@ -66,44 +66,37 @@ def write_report(
     requests as JSON lines, their log, a timeline page and a Perfetto trace. Without
     ``is_complete``, the report says that the search was stopped, and is not green.
     """
-    directory = expand_home(directory)
+    ending = Ending.COMPLETE if is_complete else Ending.INTERRUPTED
+    return write_files(verdict, verdict.for_campaign(ending), expand_home(directory), title)
+
+
+def write_files(verdict: Verdict, shared: CampaignVerdict, directory: Path, title: str) -> Path:
+    """Write the files of ``write_report``, with ``shared`` as the page's head and as JUnit."""
     kinds = {"finding": verdict.findings, "warning": verdict.warnings, "accepted": verdict.accepted}
-    diagnoses = {
-        f"{kind}-{number}": diagnosis
+    failures = {
+        f"{kind}-{number}": failure
         for kind, found in kinds.items()
-        for number, diagnosis in enumerate(found, 1)
+        for number, failure in enumerate(found, 1)
     }
-    for name, diagnosis in {
-        "faultless": Diagnosis("", (), verdict.fault_free),
-        **diagnoses,
+    for name, failure in {
+        "faultless": WordedFailure("", (), verdict.fault_free),
+        **failures,
     }.items():
-        lines = (orjson.dumps(REQUESTS.write(line)) + b"\n" for line in diagnosis.record.lines)
-        recording = recording_of(diagnosis.record, diagnosis.divergence)
-        page = html.render(recording, title=f"{title}: {name}", command=diagnosis.replay)
+        lines = (orjson.dumps(REQUESTS.write(line)) + b"\n" for line in failure.record.lines)
+        recording = recording_of(failure.record, failure.divergence)
+        page = html.render(recording, title=f"{title}: {name}", command=failure.replay)
         trace = directory / f"{name}.perfetto.json"
-        write_attachment(directory / f"{name}.log", diagnosis.record.log, _log_kind(trace))
+        write_attachment(directory / f"{name}.log", failure.record.log, _log_kind(trace))
         write_attachment(trace, perfetto.render(recording), output_kinds.PERFETTO)
         write_attachment(directory / f"{name}.html", page, output_kinds.PAGE)
         write_attachment(directory / f"{name}.jsonl", b"".join(lines), output_kinds.REQUESTS)
-    links = [Text(name.replace("-", " "), href=f"#{name}") for name in diagnoses]
+    links = [Text(name.replace("-", " "), href=f"#{name}") for name in failures]
     blocks: list[Block] = [
         Links(links) if len(links) > 1 else "",
-        *(_section(name, finding, verdict) for name, finding in diagnoses.items()),
-        Section("Coverage", [*verdict.coverage, Text("The fault-free run", href="faultless.html")]),
-        _exemptions(verdict),
+        *(_section(name, finding, verdict) for name, finding in failures.items()),
+        Section("Coverage", [*verdict.advice, Text("The fault-free run", href="faultless.html")]),
     ]
-    evidence = verdict.evidence if verdict.test else None
-    report = Report(title, verdict.headline, verdict.passed, blocks, evidence)
-    return report.write(directory, _cases(verdict), is_complete=is_complete)
-
-
-def _exemptions(verdict: Verdict) -> Block:
-    rows: list[list[str | Text]] = [
-        [row["name"], row["reason"], ", ".join(row["subjects"])]
-        for row in exemptions_to_data(verdict.exemptions)
-    ]
-    table = Table(("exemption", "reason", "needed for"), rows)
-    return Section("Exemptions", [table], folded=True) if rows else ""
+    return Report(title, shared, blocks).write(directory)
 
 
 def _log_kind(trace: Path) -> FileKind:
@@ -141,43 +134,10 @@ def operator_name(test: OperatorTest) -> str:
 
 def junit_xml(verdict: Verdict, title: str = "operator") -> str:
     """Return JUnit XML with one test case for the fault-free runs and a case for each other run."""
-    return junit.render(title, _cases(verdict))
+    return junit.render(title, verdict.for_campaign())
 
 
-def _cases(verdict: Verdict) -> list[junit.Case]:
-    """Return a JUnit test case for each run, and for each finding that those cases do not cover."""
-    findings = verdict.findings
-    warnings = [line for warning in verdict.warnings for line in ("warning:", *warning.lines())]
-    summary = [*warnings, *verdict.coverage]
-    shown = {run.finding for run in verdict.results}
-    cases = []
-    for index, finding in enumerate(findings):
-        if not finding.run or index not in shown:
-            where = f"run {finding.run}" if finding.run else "without faults"
-            name = f"{where}: {finding.invariant} {finding.scenario}".strip()
-            cases.append(_failed_case(name, finding))
-    if all(finding.run for finding in findings):
-        error = verdict.headline if verdict.gap and not findings else None
-        cases.insert(0, junit.Case("without faults", error=error, details=summary))
-    else:
-        cases[0] = evolve(cases[0], details=[*cases[0].details, *summary])
-    for number, run in enumerate(verdict.results, 1):
-        name = f"run {number}: {' + '.join(map(str, run.faults))} {run.scenario}".strip()
-        if run.finding is not None:
-            cases.append(_failed_case(name, findings[run.finding]))
-        else:
-            cases.append(
-                junit.Case(name, skipped=None if run.injected else "no fault was injected")
-            )
-    return cases
-
-
-def _failed_case(name: str, finding: Diagnosis) -> junit.Case:
-    lines = finding.lines()
-    return junit.Case(name, failure=lines[0], details=lines)
-
-
-def _section(name: str, finding: Diagnosis, verdict: Verdict) -> Section:
+def _section(name: str, finding: WordedFailure, verdict: Verdict) -> Section:
     kind, _, number = name.partition("-")
     same_symptom = verdict.same_symptom(finding) if kind == "finding" else []
     test = verdict.test and regression_tests(verdict.test, [finding], strict=kind == "warning")
@@ -229,7 +189,7 @@ def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]
             yield ["number of objects" if field.path == COUNT else field.path, *cells]
 
 
-def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
+def _events(name: str, finding: WordedFailure, verdict: Verdict) -> Events:
     """List a run's events for the HTML report, folding those far from any fault or failure."""
     entries = entries_of(finding.record)
     output = finding.record.output
@@ -263,7 +223,7 @@ def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
     return Events(("operator: requests and log", "store"), rows, f"diverged-{name}")
 
 
-def _last_relevant(entries: Sequence[Entry], finding: Diagnosis) -> int:
+def _last_relevant(entries: Sequence[Entry], finding: WordedFailure) -> int:
     """Return the index of the timeline entry to focus on, for a finding that needed no fault.
 
     That is the line that logged a secret, or the user's last step if the finding has differences,

@@ -9,16 +9,24 @@ from kube_actors.campaign import Limit
 from kube_actors.operators.judge import Cause, Mask, updates
 from kube_actors.operators.record import COUNT, Timing, truncated
 
+
+class Advice(str):
+    """A note that helps the user to choose the next step.
+
+    The terminal shows only these notes. The page and ``--json`` show all notes.
+    """
+
+
 LISTED_MAX, _REJECTION_MAX = 4, 300
-NO_FINAL_STATE = "no fault was injected: there is no final state to compare"
+NO_FINAL_STATE = Advice("no fault was injected: there is no final state to compare")
 COLLIDED = (
     "runs were not made in parallel, because two instances of the operator disturb each other"
 )
-POINT_NOT_REACHED = (
+POINT_NOT_REACHED = Advice(
     "the operator never made the request that the fault names, "
     "so the fault was tried at every other injection point"
 )
-NOTHING_ACCEPTED = (
+NOTHING_ACCEPTED = Advice(
     "the accepted findings do not apply, because the operator fails even without faults, "
     "and no run with faults was made"
 )
@@ -46,30 +54,34 @@ def tolerated(failed: Collection[str], unchecked: Collection[str]) -> str:
         "the runs with faults skip the checks that already fail without faults "
         f"({', '.join(sorted(failed))})"
     )
-    return f"{note}, and do not check {', '.join(sorted(unchecked))}" if unchecked else note
+    return Advice(f"{note}, and do not check {', '.join(sorted(unchecked))}" if unchecked else note)
 
 
 def stopped_early(limit: Limit) -> str:
     """Name the limit that ended a search."""
-    return f"stopped early, by {limit.value}"
+    return Advice(f"stopped early, by {limit.value}")
 
 
 def new_symptom(number: int, cause: Cause) -> str:
     """Return a note that an accepted finding fails the test, as it has a new symptom or fault."""
-    return f"finding {number} is accepted, but has a new symptom or fault: {cause.id}"
+    return Advice(f"finding {number} is accepted, but has a new symptom or fault: {cause.id}")
 
 
 def unseen(accepted_ids: Collection[str]) -> str:
     """List the IDs of the findings that the user has accepted, but that no run reproduced."""
-    return f"accepted findings that did not occur in these runs: {', '.join(sorted(accepted_ids))}"
+    return Advice(
+        f"accepted findings that did not occur in these runs: {', '.join(sorted(accepted_ids))}"
+    )
 
 
 def scenarios(total: int, run: Mapping[str, int], rejected: Mapping[str, str]) -> Iterator[str]:
     """Yield notes that count the scenarios ``run`` by kind, and name those the API rejected."""
     yield f"scenarios: {sum(run.values())} of {total} ({_counts(run)})"
     if rejected:
-        yield f"skipped, as the API rejects them: {abbreviate([*rejected], ', ')}"
-        yield f"the first rejection: {truncated(next(iter(rejected.values())), _REJECTION_MAX)}"
+        yield Advice(f"skipped, as the API rejects them: {abbreviate([*rejected], ', ')}")
+        yield Advice(
+            f"the first rejection: {truncated(next(iter(rejected.values())), _REJECTION_MAX)}"
+        )
 
 
 def scenario_points(runs: int, total: int, faults: Iterable[str], novel: int) -> str:
@@ -110,13 +122,13 @@ def learned(mask: Mask) -> str:
         return ""
     override = f"if a field must not vary, say so as in --ignore '!{fields[0]}'"
     listed = abbreviate(fields, ", ")
-    return f"these fields vary without faults, so they are masked: {listed} ({override})"
+    return Advice(f"these fields vary without faults, so they are masked: {listed} ({override})")
 
 
 def unmatched(pattern: str, similar: str) -> str:
     """Warn of an ``--ignore`` pattern that matched nothing; suggest ``similar`` unless it is ""."""
     advice = f": did you mean {similar!r}?" if similar else ""
-    return f"warning: --ignore {pattern!r} matched nothing in these runs{advice}"
+    return Advice(f"warning: --ignore {pattern!r} matched nothing in these runs{advice}")
 
 
 def waits(timing: Timing) -> str:

@@ -7,8 +7,8 @@ from pathlib import PurePath
 from typing import Any
 
 from kube_actors.operators.deployment import Deployment
+from kube_actors.operators.judge import Failure
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.report.diagnosis import Diagnosis
 from kube_actors.operators.runners import OperatorImage, as_given
 
 WITH_USER_IDS = "unshare --map-auto --map-root-user"
@@ -19,9 +19,7 @@ _HOW_TO_RUN = f"""\
 """
 
 
-def regression_tests(
-    test: OperatorTest, findings: Sequence[Diagnosis], strict: bool = False
-) -> str:
+def regression_tests(test: OperatorTest, findings: Sequence[Failure], strict: bool = False) -> str:
     """Return a module with one test for each finding, to be run in the search's working directory.
 
     Returns "" if an argument of the test cannot be written as source, such as a function, or an
@@ -56,7 +54,7 @@ def regression_tests(
     return "\n\n".join(parts) if findings else ""
 
 
-def _search_arguments(finding: Diagnosis, strict: bool) -> list[str]:
+def _search_arguments(finding: Failure, strict: bool) -> list[str]:
     """Return the source of the ``kube_actors_test`` arguments that repeat a finding's run."""
     seed = finding.record.seed
     points = list(map(str, finding.faults or finding.revealed_by))

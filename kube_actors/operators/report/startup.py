@@ -2,8 +2,10 @@
 
 import re
 
+from kube_actors.operators.judge import JudgedRecord, Symptom
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import Exited, NamespacesDenied, Record, UnmatchedCall
+from kube_actors.operators.report.wording import describe
 from kube_actors.operators.runners import Program, as_given
 
 _LINES_MAX, _LINE_MAX = 12, 240
@@ -56,14 +58,14 @@ _AS_ITS_POD = (
 )
 
 
-def describe_start_cause(record: Record) -> str:
+def describe_start_cause(record: JudgedRecord) -> str:
     """Say in one line why the operator did not start."""
-    if "alive" in record.violations:
-        return record.violations["alive"].text
-    return "; ".join(violation.text for violation in record.violations.values())
+    if "alive" in record.symptoms:
+        return describe(record.symptoms["alive"])
+    return "; ".join(map(describe, record.symptoms.values()))
 
 
-def describe_start_failure(record: Record, test: OperatorTest) -> str:
+def describe_start_failure(record: JudgedRecord, test: OperatorTest) -> str:
     """Return the cause, the end of the operator's output and a remedy."""
     cause = describe_start_cause(record)
     lines = [line.expandtabs(4)[:_LINE_MAX] for line in record.log.splitlines() if line.strip()][
@@ -76,6 +78,14 @@ def describe_start_failure(record: Record, test: OperatorTest) -> str:
     denials = [remark.text for remark in record.remarks if isinstance(remark, NamespacesDenied)]
     output += (f"this machine may be the cause: {text}" for text in denials[:1])
     return "\n".join((f"the operator does not start: {cause}", *output, f"remedy: {remedy}"))
+
+
+def describe_missing_mounts(symptom: Symptom, denial: NamespacesDenied) -> str:
+    """Return a fault-free run's failure, and the machine's lack of namespaces as its cause."""
+    return (
+        f"the operator fails without any fault: {describe(symptom)}\n"
+        f"this machine may be the cause: {denial.text}"
+    )
 
 
 def _useless_options(test: OperatorTest) -> set[str]:

@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 
 from kube_actors.campaign import Recording
 from kube_actors.faults import Traced
+from kube_actors.operators.judge import JudgedRecord
 from kube_actors.operators.record import (
     Change,
     Injected,
@@ -19,6 +20,7 @@ from kube_actors.operators.record import (
     truncated,
     written,
 )
+from kube_actors.operators.report.wording import describe
 
 _FIELDS_MAX = 12
 
@@ -57,7 +59,7 @@ def changed_fields(change: Change) -> list[tuple[str, Any, Any]]:
     return [(path, _short(old.get(path)), _short(new.get(path))) for path in differing(old, new)]
 
 
-def recording_of(record: Record, divergence: Change | None = None) -> Recording:
+def recording_of(record: JudgedRecord, divergence: Change | None = None) -> Recording:
     """Convert a run's record to the format of the HTML timeline and the Perfetto trace."""
     recording = Recording("operator test", record.seed)
     recording.lane("user", "operator", "API", "store")
@@ -80,9 +82,9 @@ def recording_of(record: Record, divergence: Change | None = None) -> Recording:
             recording.event(number, at_s, "operator", kind, event.text)
         else:
             recording.event(number, at_s, "user", "note", event.text)
-    for invariant, violation in record.violations.items():
+    for invariant, symptom in record.symptoms.items():
         recording.violation(
-            len(record.moments), recording.end_s, "operator", invariant, violation.text
+            len(record.moments), recording.end_s, "operator", invariant, describe(symptom)
         )
     return recording
 

@@ -1,30 +1,20 @@
-"""The result of a search: findings, warnings, and what was covered."""
+"""``Verdict``: a search's tally with its wording, and as the verdict that all reports show."""
 
 from collections import Counter
-from collections.abc import Sequence
-from typing import NamedTuple
+from collections.abc import Collection, Iterator
+from copy import copy
+from typing import Any
 
-from attrs import Factory, define, field
+from attrs import define, evolve, fields
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
-from kube_actors.campaign import Exempted, describe_exemptions
-from kube_actors.faults import Evidence
-from kube_actors.operators.judge import (
-    DRIFT,
-    ORACLE,
-    Gap,
-    Mask,
-    has_done_main_job,
-    matched_patterns,
-    review,
-    schedules,
-    unmatched_patterns,
-    updates,
-)
-from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
-from kube_actors.operators.record import INVARIANTS, IncidentType, Record, written
+from kube_actors.campaign import CampaignVerdict, Ending, RunSummary, describe_exemptions
+from kube_actors.campaign.report import closing
+from kube_actors.operators.judge import Gap, JudgedRecord, Tally
+from kube_actors.operators.plan import FAULTS, OperatorTest
+from kube_actors.operators.record import IncidentType, NamespacesDenied, Record, written
 from kube_actors.operators.report import notes
-from kube_actors.operators.report.diagnosis import Diagnosis, diagnose
+from kube_actors.operators.report.failures import WordedFailure
 from kube_actors.serialization import printable
 
 _GAPS = {
@@ -40,116 +30,71 @@ _CAVEATS: dict[object, str] = {
     IncidentType.POD_CANNOT_START: "a real cluster would not start its pod",
     IncidentType.IMAGE_MISSING: "an image was missing",
 }
-_NOTHING_HAPPENED = (
+_NOTHING_HAPPENED = notes.Advice(
     "the operator had nothing to do, so a pass proves little: give --example or --step"
 )
 
 
-class RunResult(NamedTuple):
-    """The outcome of one run with faults; ``finding`` is the index of the run's finding."""
-
-    replay: str
-    faults: tuple[InjectionPoint, ...]
-    injected: bool
-    finding: int | None = None
-    scenario: str = ""
-    happened: tuple[InjectionPoint, ...] = ()
-
-
 @accepts_old_fields
 @define
-class Verdict:
-    """The result of a search.
-
-    Attributes:
-        fault_free: The run with which the other runs were compared.
-        mask: The fields that were not compared.
-        findings: The bugs, one for each cause.
-        possible: The injection points of the fault-free run.
-        pruned: The number of further points that are equivalent to a ``possible`` point.
-        covered: The points at which a fault was injected.
-        digests: The hash of each run with random faults, by seed.
-        runs: The number of runs with faults.
-        broken: The number of runs that failed.
-        missed: The number of runs in which no fault reached its injection point.
-        lasted_s: The total cluster time of the runs with faults.
-        lines: The lines of the operator's file that never ran, if coverage.py counts them.
-        warnings: What may be a bug or may be intended, and does not fail the test.
-        results: The outcome of each run with faults.
-        slow: For each run that recovered only when repeated with a longer wait, the seconds to its
-            recovery.
-        notes: Remarks on how the runs were made.
-        fault_free_runs: The number of request orderings that were tried without faults.
-        test: The test that was run.
-        accepted: The findings that the user has accepted, which are not among ``findings``.
-        exempted: The observations that are not findings, with the reasons. See ``exemptions``.
-        gap: Why the search does not pass even without findings.
-        matched_patterns: The patterns of ``ignore`` that matched something in one of the runs.
-        comparisons: By the name of a check, such as drift repair, how many generated scenarios made
-            that check.
-        unmeasured: The update scenarios that could not be compared with a run that creates the
-            final objects directly.
-        is_exhaustive: Whether the search has no scenario or injection point left to try.
-    """
-
-    fault_free: Record
-    mask: Mask
-    findings: list[Diagnosis] = Factory(list)
-    possible: list[InjectionPoint] = Factory(list)
-    pruned: int = 0
-    covered: set[InjectionPoint] = Factory(set)
-    digests: dict[int, str] = Factory(dict)
-    runs: int = 0
-    broken: int = 0
-    missed: int = 0
-    lasted_s: float = 0.0
-    lines: str = ""
-    warnings: list[Diagnosis] = field(factory=list, kw_only=True)
-    results: list[RunResult] = field(factory=list, kw_only=True)
-    slow: list[float] = field(factory=list, kw_only=True)
-    notes: list[str] = field(factory=list, kw_only=True)
-    fault_free_runs: int = field(default=0, kw_only=True)
-    test: OperatorTest | None = field(default=None, kw_only=True)
-    accepted: list[Diagnosis] = field(factory=list, kw_only=True)
-    exempted: set[Exempted] = field(factory=set, kw_only=True, repr=False)
-    gap: Gap | None = field(default=None, kw_only=True)
-    matched_patterns: set[str] = field(factory=set, kw_only=True, repr=False)
-    comparisons: dict[str, int] = field(factory=dict, kw_only=True, repr=False)
-    unmeasured: list[updates.Unmeasured] = field(factory=list, kw_only=True, repr=False)
-    is_exhaustive: bool = field(default=False, kw_only=True, repr=False)
+class Verdict(Tally[WordedFailure]):
+    """The result of a search: the attributes of ``Tally``, and their wording."""
 
     faultless = OldAttribute()
 
-    def count_run(self, record: Record, findings: Sequence[Diagnosis]) -> None:
-        """Add a finished run with faults to the counts; an interrupted run is never counted."""
-        self.runs += 1
-        self.missed += not record.happened
-        self.broken += any(finding.faults for finding in findings)
-        self.lasted_s += record.lasted_s
-        self.match_patterns(record)
-        self.doubt_images(record)
+    @classmethod
+    def of(cls, tally: Tally[Any]) -> "Verdict":
+        """Return the verdict on a search's results so far. Later runs do not change the verdict."""
+        values = {each.name: getattr(tally, each.name) for each in fields(Tally)}
+        values |= {
+            name: copy(value) for name, value in values.items() if isinstance(value, Collection)
+        }
+        for name in ("findings", "warnings", "accepted"):
+            values[name] = list(map(WordedFailure.wording, values[name]))
+        return cls(**values)
 
-    def match_patterns(self, record: Record) -> None:
-        """Add the ``ignore`` patterns that match something in this run to ``matched_patterns``."""
-        if self.test:
-            self.matched_patterns |= matched_patterns(self.test, record, self.matched_patterns)
-
-    def doubt_images(self, record: Record) -> None:
+    def doubt_images(self, record: JudgedRecord) -> None:
         """Warn once of each image in a run that may be older than its build in Docker or Podman."""
-        for symptom in schedules.doubted_images(record, self.test.without if self.test else ()):
-            warning = diagnose(symptom, record)
-            if all(known.id != warning.id for known in self.warnings):
-                self.warnings.append(warning)
+        super().doubt_images(record)
+        self.warnings = list(map(WordedFailure.wording, self.warnings))
 
-    @property
-    def passed(self) -> bool:
-        """True if there are no findings, and the search tested enough to have found a bug."""
-        return not (self.findings or self.gap)
+    def for_campaign(self, ending: Ending = Ending.COMPLETE) -> CampaignVerdict:
+        """Return the verdict in the form that gives the exit code, and that every report shows."""
+        return CampaignVerdict(
+            self.headline,
+            list(self._summarize_runs()),
+            [finding.to_finding() for finding in self.findings],
+            self.exemptions,
+            self.not_measured,
+            self.searched,
+            self.evidence if self.test else None,
+            notes=list(map(str, self._notes)),
+            ending=ending,
+            is_inconclusive=self.gap is not None,
+        )
 
-    @property
-    def exemptions(self) -> list[Exempted]:
-        """Every tolerated anomaly with its reason, including fields masked because they vary."""
-        return sorted(self.exempted.union(review.exempted_by_mask(self.mask, self.fault_free)))
+    def _summarize_runs(self) -> Iterator[RunSummary]:
+        """Summarize the fault-free runs, each finding without a run, and the runs with faults."""
+        findings = self.findings
+        shown = {run.finding for run in self.results}
+        summaries = []
+        if all(finding.run for finding in findings):
+            summaries.append(RunSummary("without faults"))
+        for index, finding in enumerate(findings):
+            if not finding.run or index not in shown:
+                where = f"run {finding.run}" if finding.run else "without faults"
+                name = f"{where}: {finding.invariant} {finding.scenario}".strip()
+                summaries.append(_failed_run(name, finding))
+        first, *others = summaries
+        warnings = [line for warning in self.warnings for line in ("warning:", *warning.lines())]
+        yield evolve(first, details=[*first.details, *warnings, *self.coverage])
+        yield from others
+        for number, run in enumerate(self.results, 1):
+            name = f"run {number}: {' + '.join(map(str, run.faults))} {run.scenario}".strip()
+            if run.finding is not None:
+                yield _failed_run(name, findings[run.finding])
+            else:
+                yield RunSummary(name, skipped="" if run.injected else "no fault was injected")
 
     @property
     def not_measured(self) -> list[str]:
@@ -158,7 +103,7 @@ class Verdict:
 
     @property
     def headline(self) -> str:
-        """The verdict in one line."""
+        """The result in one line, without the share of the search that was done."""
         if self.broken:
             text = f"the operator fails in {self.broken} of {_runs(self.runs)} with faults"
         elif self.findings:
@@ -179,7 +124,7 @@ class Verdict:
             return f"{text}, but {' and '.join(dict.fromkeys(caveats))}"
         if count := len(self.warnings):
             text += f", with {count} {'warning' if count == 1 else 'warnings'}"
-        if self.passed and self._lacks_main_job:
+        if self.passed and self.lacks_main_job:
             has_objects = self.test and self.test.steps
             deed = "at most updated your own objects" if has_objects else "was given no input"
             return f"{text}, but it never did its main job: it {deed}"
@@ -188,64 +133,35 @@ class Verdict:
         return text
 
     @property
-    def _lacks_main_job(self) -> bool:
-        """True if the operator only wrote statuses or the user's own resources.
-
-        A test with ``expect`` checks always gives False.
-        """
-        if not self.test or self.test.expect:
-            return False
-        return not has_done_main_job(self.fault_free, len(self.test.steps))
-
-    @property
-    def ids(self) -> set[str]:
-        """The identifiers of all ``findings``."""
-        return {identifier for finding in self.findings for identifier in finding.ids}
-
-    @property
     def coverage(self) -> list[str]:
         """Describe, line by line, what the search tested and what it left out."""
-        remarks = self.fault_free.remarks
+        lines = (*self._notes, describe_exemptions(self.exemptions), *self.not_measured)
+        return list(filter(None, lines))
+
+    @property
+    def advice(self) -> list[str]:
+        """The lines of ``coverage`` that the user can act on, which the terminal shows."""
+        return [note for note in self._notes if isinstance(note, notes.Advice)]
+
+    @property
+    def _notes(self) -> list[str]:
+        """The remarks on how the runs were made. Those that a terminal shows are ``Advice``."""
         slow = f"{_runs(len(self.slow))} recovered only when repeated with a longer wait"
         lines = [
+            *(notes.unmatched(*each) for each in self.unmatched_patterns.items()),
             *(self._describe_scenario(self.test) if self.test else ()),
             self._describe_points(),
             f"in {_runs(self.missed)} the operator made no request that the fault could hit"
             if self.missed
             else "",
             f"{slow}, after up to {max(self.slow):.0f} s" if self.slow else "",
-            describe_exemptions(self.exemptions),
             notes.learned(self.mask),
             _describe_scratch_files(self.fault_free),
-            self.lines,
+            notes.Advice(self.lines),
             *self.notes,
-            *dict.fromkeys(remark.text for remark in remarks if remark.who == "note"),
-            *self.not_measured,
+            *dict.fromkeys(_describe_remarks(self.fault_free)),
         ]
         return list(filter(None, lines))
-
-    @property
-    def evidence(self) -> Evidence:
-        """The faults that were actually injected, and the invariants that were checked."""
-        evidence = Evidence()
-        for run in self.results:
-            evidence.withheld += len(run.faults) - len(run.happened)
-            for point in run.happened:
-                component = "master" if point.fault == "kill:master" else "operator"
-                evidence.count(point.fault, [f"{point.verb} {point.resource}".strip() or component])
-        if test := self.test:
-            preconditions = {
-                "expect": test.expect,
-                "always": test.always,
-                "race": self.fault_free_runs > 1,
-                **{name: self.comparisons.get(name) for name in (ORACLE, DRIFT)},
-                "current-image": test.runtime,
-                **dict.fromkeys(("final-state", "no-loss"), self.runs),
-                **dict.fromkeys(("finalizers", "no-leak", "progress", "goal"), test.steps),
-            }
-            evidence.checked = {name for name in INVARIANTS if preconditions.get(name, True)}
-            evidence.checked -= {*test.without}
-        return evidence
 
     def _describe_scenario(self, test: OperatorTest) -> list[str]:
         """Return the report's lines on the test's steps, its fault-free runs and its wait times.
@@ -254,14 +170,12 @@ class Verdict:
         """
         timing = self.fault_free.timing
         compared = ", ".join(sorted(written(self.fault_free)))
-        unmatched = unmatched_patterns(test, self.fault_free, self.matched_patterns)
         return [
-            *(notes.unmatched(pattern, similar) for pattern, similar in unmatched.items()),
             f"steps: {'; '.join(step.text for step in test.steps) or 'none'}",
             f"fault-free runs: {self.fault_free_runs}; compared: {compared or 'nothing'}",
             "" if compared or test.steps else _NOTHING_HAPPENED,
             notes.waits(timing) if timing else "",
-            f"not checked: {', '.join(sorted(test.without))}" if test.without else "",
+            notes.Advice(f"not checked: {', '.join(sorted(test.without))}") if test.without else "",
         ]
 
     def _describe_points(self) -> str:
@@ -290,15 +204,11 @@ class Verdict:
         return lines + [f"warning: {warning}" for warning in self.warnings]
 
     def __str__(self) -> str:
-        return "\n".join((self.headline, *self.details, *map(printable, self.coverage)))
-
-    def same_symptom(self, finding: Diagnosis) -> list[int]:
-        """Return the 1-based numbers of the other findings with the same symptom as ``finding``."""
-        return [
-            number
-            for number, other in enumerate(self.findings, 1)
-            if other is not finding and other.cause.same_symptom(finding.cause)
-        ]
+        shared = self.for_campaign()
+        # Each finding has its own replay line, so none is suggested as the next command.
+        last_lines = closing.last_lines(evolve(shared, findings=()))
+        lines = map(printable, (*self.advice, *last_lines))
+        return "\n".join((closing.summary(shared), *self.details, *lines))
 
 
 class OperatorBroken(AssertionError):
@@ -307,6 +217,18 @@ class OperatorBroken(AssertionError):
     def __init__(self, verdict: Verdict) -> None:
         super().__init__(str(verdict))
         self.verdict = verdict
+
+
+def _failed_run(name: str, finding: WordedFailure) -> RunSummary:
+    lines = finding.lines()
+    return RunSummary(name, failure=lines[0], details=lines)
+
+
+def _describe_remarks(record: Record) -> Iterator[str]:
+    """Yield how a run differed from a real cluster. The user can change all but the machine."""
+    for remark in record.remarks:
+        if remark.who == "note":
+            yield remark.text if isinstance(remark, NamespacesDenied) else notes.Advice(remark.text)
 
 
 def _describe_scratch_files(record: Record) -> str:

@@ -3,10 +3,10 @@
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from kube_actors.operators.judge import Doubt, Flaw, Sign, Symptom, Unmet
+from kube_actors.operators.judge import Doubt, Symptom, SymptomType, Unmet, UnmetType
 from kube_actors.operators.record import COUNT, HOT_LOOP_WINDOW_S, IncidentType, truncated
 
-_SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
+_SYMPTOMS: Mapping[SymptomType | IncidentType, str] = {
     IncidentType.HOT_LOOP: (
         f"`{{s.subject}}` was sent {{s.count}} times within {HOT_LOOP_WINDOW_S} s"
     ),
@@ -22,25 +22,27 @@ _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
     IncidentType.IMAGE_MISSING: "an image is missing, so the test ran without {s.subject}",
     IncidentType.STEP_TIMEOUT: "the step `{s.subject}` timed out",
     IncidentType.SECRET_LOGGED: "{s.logged[0]} is in the operator's output",
-    Flaw.CRASH_LOOP: "the operator has exited {s.count} times, most recently: {s.detail}",
-    Flaw.STUCK_DELETION: "{s.key} is stuck in deletion: its finalizers are {names}",
-    Flaw.DIFFERENCE: "{s.differences[0]}",
-    Flaw.REPLACED_PASSWORD: "a password was replaced: {s.differences[0]}",
-    Flaw.REGENERATED_VALUE: "an update replaces a generated value: {s.differences[0]}",
-    Flaw.LEAK: "{s.key} is still there after the user deleted everything",
-    Flaw.LOSS: ("{s.key} was deleted {s.loss.times} times, not {s.loss.allowed}: its data is lost"),
-    Flaw.UNMET_GOALS: "{goals}",
-    Flaw.UNCOMPARED_WORK: (
+    SymptomType.CRASH_LOOP: "the operator has exited {s.count} times, most recently: {s.detail}",
+    SymptomType.STUCK_DELETION: "{s.key} is stuck in deletion: its finalizers are {names}",
+    SymptomType.DIFFERENCE: "{s.differences[0]}",
+    SymptomType.REPLACED_PASSWORD: "a password was replaced: {s.differences[0]}",
+    SymptomType.REGENERATED_VALUE: "an update replaces a generated value: {s.differences[0]}",
+    SymptomType.LEAK: "{s.key} is still there after the user deleted everything",
+    SymptomType.LOSS: (
+        "{s.key} was deleted {s.loss.times} times, not {s.loss.allowed}: its data is lost"
+    ),
+    SymptomType.UNMET_GOALS: "{goals}",
+    SymptomType.UNCOMPARED_WORK: (
         "the operator wrote {listed} only in the first fault-free run, so they are not compared"
     ),
-    Flaw.RACE: "{s.differences[0].key}: {field} is {outcomes} of the fault-free runs",
-    Flaw.STALE_IMAGE: "the image {s.subject} may be outdated: {s.detail}",
-    Flaw.UPDATE_DIFFERS: "{s.differences[0]} as after direct creation",
-    Flaw.UPDATE_STUCK: "{goals}, unlike after direct creation",
-    Flaw.ONLY_RESTART_REPAIRS: (
+    SymptomType.RACE: "{s.differences[0].key}: {field} is {outcomes} of the fault-free runs",
+    SymptomType.STALE_IMAGE: "the image {s.subject} may be outdated: {s.detail}",
+    SymptomType.UPDATE_DIFFERS: "{s.differences[0]} as after direct creation",
+    SymptomType.UPDATE_STUCK: "{goals}, unlike after direct creation",
+    SymptomType.ONLY_RESTART_REPAIRS: (
         "only a restart of the operator repairs its {s.key.resource}: {damage} for {s.count} s"
     ),
-    Flaw.NEVER_REPAIRED: (
+    SymptomType.NEVER_REPAIRED: (
         "not even a restart repairs the operator's objects, which may be intended: {damage}"
     ),
 }
@@ -63,23 +65,25 @@ _DOUBTS: Mapping[Doubt, str] = {
 _ONLY_THIS_SCHEDULE = "another fault-free schedule passed, so this is a race"
 _GOALS_MAX = 3
 _MESSAGE_MAX = 160
-_SIGNS: Mapping[Sign, str] = {
-    Sign.FAILING_HANDLER: "{key} has a handler that is still failing, {subject}: {message}",
-    Sign.UNSCHEDULABLE: "{key} is unschedulable: {message}",
-    Sign.BAD_CONDITION: "{key} has {subject}: {message}",
-    Sign.NOT_STARTING: "{key} does not start: {message}",
-    Sign.BAD_PHASE: "{key} is still {subject}",
-    Sign.FAILING_REQUEST: "`{subject}` still fails with {message}",
-    Sign.FAILING_CONNECTION: "the operator keeps failing to connect to {subject}",
-    Sign.FORBIDDEN: "`{subject}` is forbidden to the operator",
-    Sign.NO_WRITE: "the operator writes nothing, so there is no final state to compare",
-    Sign.NO_READ: ("the operator writes nothing, and never reads the steps' objects: see its log"),
-    Sign.ONLY_BOOKKEEPING: "the operator writes only bookkeeping, such as finalizers",
-    Sign.LOGGED_GIVING_UP: "{message}",
-    Sign.LOGGED_LAST: "the operator's last action was to log {message}",
-    Sign.LOGGED_REPEATEDLY: "the operator keeps logging {message}",
-    Sign.ENDLESS_ROLLOUT: "{key} keeps replacing its pods, because {subject} keeps changing",
-    Sign.INVALID_OWNER: (
+_UNMET: Mapping[UnmetType, str] = {
+    UnmetType.FAILING_HANDLER: "{key} has a handler that is still failing, {subject}: {message}",
+    UnmetType.UNSCHEDULABLE: "{key} is unschedulable: {message}",
+    UnmetType.BAD_CONDITION: "{key} has {subject}: {message}",
+    UnmetType.NOT_STARTING: "{key} does not start: {message}",
+    UnmetType.BAD_PHASE: "{key} is still {subject}",
+    UnmetType.FAILING_REQUEST: "`{subject}` still fails with {message}",
+    UnmetType.FAILING_CONNECTION: "the operator keeps failing to connect to {subject}",
+    UnmetType.FORBIDDEN: "`{subject}` is forbidden to the operator",
+    UnmetType.NO_WRITE: "the operator writes nothing, so there is no final state to compare",
+    UnmetType.NO_READ: (
+        "the operator writes nothing, and never reads the steps' objects: see its log"
+    ),
+    UnmetType.ONLY_BOOKKEEPING: "the operator writes only bookkeeping, such as finalizers",
+    UnmetType.LOGGED_GIVING_UP: "{message}",
+    UnmetType.LOGGED_LAST: "the operator's last action was to log {message}",
+    UnmetType.LOGGED_REPEATEDLY: "the operator keeps logging {message}",
+    UnmetType.ENDLESS_ROLLOUT: "{key} keeps replacing its pods, because {subject} keeps changing",
+    UnmetType.INVALID_OWNER: (
         "{key} was garbage-collected: its owner {subject} has another namespace or UID"
     ),
 }
@@ -108,12 +112,12 @@ def describe(symptom: Symptom) -> str:
 
 def describe_unmet(unmet: Unmet) -> str:
     """Describe a sign of unfinished work in one line."""
-    sign, key, subject, message = unmet
-    if sign is not Sign.LOGGED_REPEATEDLY:
-        absent = "no message" if sign is Sign.FAILING_HANDLER else "no reason"
+    kind, key, subject, message = unmet
+    if kind is not UnmetType.LOGGED_REPEATEDLY:
+        absent = "no message" if kind is UnmetType.FAILING_HANDLER else "no reason"
         message = truncated(" ".join(message.split()), _MESSAGE_MAX) or absent
-    text = _SIGNS[sign].format(key=key, subject=subject, message=message)
-    if sign is Sign.ONLY_BOOKKEEPING and subject:
+    text = _UNMET[kind].format(key=key, subject=subject, message=message)
+    if kind is UnmetType.ONLY_BOOKKEEPING and subject:
         return f"{text}; `{subject}` finds nothing"
     return text
 

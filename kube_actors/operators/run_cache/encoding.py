@@ -25,13 +25,16 @@ _CLASSES = (Change, Incident, Record, Remark, *REMARKS, Timing, Traced)
 _TYPES: Mapping[str, Callable[..., Any]] = {
     cls.__name__: cls for cls in (*_TUPLES, *_CLASSES, dict, frozenset, set, tuple)
 }
+_JUDGED_FIELDS = ("violations", "leaks", "hot_loop")
+"""The judge's results, for which the records of earlier releases have empty fields."""
 
 
 def encode(value: Any) -> Any:
     """Return JSON data in which every value that JSON lacks is tagged with its type."""
     content: Any
-    if isinstance(value, Record):  # A record that is read is judged anew.
-        value = attrs.evolve(value, violations={}, leaks=frozenset(), hot_loop=False)
+    if isinstance(value, Record):  # Only observations are stored: a record is judged anew.
+        observed = {field.name: getattr(value, field.name) for field in attrs.fields(Record)}
+        return {_TAG: Record.__name__, "content": encode(observed)}
     if isinstance(value, list):
         return list(map(encode, value))
     if isinstance(value, dict):
@@ -55,4 +58,6 @@ def decode(data: dict[str, Any]) -> Any:
         return data
     constructor = _TYPES[data[_TAG]]
     content = data["content"]
+    if constructor is Record:
+        content = {name: item for name, item in content.items() if name not in _JUDGED_FIELDS}
     return constructor(**content) if isinstance(content, dict) else constructor(content)

@@ -22,10 +22,9 @@ from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, spli
 from kube_actors.cluster.kind_replacement import temporary_kubeconfig
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.host import exit_code, init_command
-from kube_actors.operators.judge import Expectations
+from kube_actors.operators.judge import Expectations, JudgedRecord
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import INVARIANTS, NOISE, Key, Record, Timing
-from kube_actors.operators.report import judged
+from kube_actors.operators.record import INVARIANTS, NOISE, Key, Timing
 from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.scenario_recorder.adoption import Adoption
 from kube_actors.operators.scenario_recorder.credentials import confine_to
@@ -64,9 +63,9 @@ class ClientRun(OperatorRun):
         self.transcript = Transcript()
         self.exit_code: int | None = None
 
-    def execute(self) -> Record:
+    def execute(self) -> JudgedRecord:
         """Perform the run, and return its record with any violations filled in."""
-        return judged(super().execute(), Expectations.of(self._test))
+        return Expectations.of(self._test).judge(super().execute())
 
     async def disturb(self) -> None:
         """Run the client command that is being recorded, once the operator is ready."""

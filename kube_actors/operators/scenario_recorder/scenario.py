@@ -123,12 +123,12 @@ def _leave_out_unmet_waits(test: OperatorTest, entries: Sequence[Entry]) -> None
     while any(map(_is_wait, kept := _kept(entries))):
         steps = [*test.steps, *(parse_entry(entry.step) for entry in kept)]
         try:
-            violation = run_once(variant(test, steps), 1).violations.get("expect")
+            symptom = run_once(variant(test, steps), 1).symptoms.get("expect")
         except InvalidTest:
             return  # The search reports it.
-        if violation is None or not len(test.steps) < violation.step <= len(steps):
+        if symptom is None or not len(test.steps) < symptom.step <= len(steps):
             return
-        unmet = kept[violation.step - len(test.steps) - 1]
+        unmet = kept[symptom.step - len(test.steps) - 1]
         unmet.left_out = (
             "the wait timed out in a replay: "
             "the awaited state is transient or random, or there is a bug"

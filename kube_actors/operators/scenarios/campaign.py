@@ -10,7 +10,17 @@ from pathlib import Path
 from attrs import evolve
 
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
-from kube_actors.operators.judge import DRIFT, ORACLE, Gap, Mask, index_of_cause, updates
+from kube_actors.operators.judge import (
+    DRIFT,
+    ORACLE,
+    Failure,
+    Gap,
+    JudgedRecord,
+    Mask,
+    Tally,
+    index_of_cause,
+    updates,
+)
 from kube_actors.operators.plan import (
     InjectionPoint,
     InvalidTest,
@@ -19,7 +29,6 @@ from kube_actors.operators.plan import (
     find_points,
     variant,
 )
-from kube_actors.operators.record import Record
 from kube_actors.operators.report import Verdict, notes
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.scenarios.drift import drift_scenarios
@@ -72,7 +81,7 @@ def list_scenarios(test: OperatorTest) -> list[Scenario]:
     return _all_scenarios(test, first, Mask().learn_volatile([first]))
 
 
-def _all_scenarios(test: OperatorTest, own: Record, mask: Mask) -> list[Scenario]:
+def _all_scenarios(test: OperatorTest, own: JudgedRecord, mask: Mask) -> list[Scenario]:
     return [*generate(test, own.end), *drift_scenarios(test, own, mask.names)]
 
 
@@ -120,40 +129,41 @@ def search_scenarios(
     points = [inject] if isinstance(inject, str) else list(inject)
     run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
 
-    def on_findings(verdict: Verdict) -> None:
-        _name_own_scenario(verdict)
-        progress(verdict, 0)
+    def on_findings(tally: Tally[Failure]) -> None:
+        _name_own_scenario(tally)
+        progress(Verdict.of(tally), 0)
 
     defers = with_faults and not (patterns or points) and _is_forked_command(test)
     baseline = Baseline(test, jobs or default_jobs(test), run_cache, on_findings, defers=defers)
-    test, verdict = baseline.test, baseline.verdict
-    _name_own_scenario(verdict)
+    test, tally = baseline.test, baseline.tally
+    _name_own_scenario(tally)
     if baseline.usable:
-        generated = _all_scenarios(test, verdict.fault_free, verdict.mask)
+        generated = _all_scenarios(test, tally.fault_free, tally.mask)
         selected = select_scenarios(generated, patterns or [OWN if points else "*"])
+        tally.scenarios = 0, len(generated)
         limits = Budget(
-            findings=lambda: count_new(verdict, accepted_ids),
+            findings=lambda: count_new(tally, accepted_ids),
             findings_max=findings_max,
-            runs=lambda: verdict.runs,
+            runs=lambda: tally.runs,
             runs_max=budget,
             expired=lambda: clock() >= deadline_s,
             keeps_started=True,
         )
         campaign = _Campaign(baseline, selected, with_faults, limits, clock, deadline_s, progress)
         campaign.start(points)
-        verdict.is_exhaustive &= not patterns
-    verdict.notes += run_cache.notes
-    conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
-    return verdict
+        tally.is_exhaustive &= not patterns
+    tally.notes += run_cache.notes
+    conclude(tally, accepted_ids, strict=strict, searched=baseline.usable)
+    return Verdict.of(tally)
 
 
 def _is_forked_command(test: OperatorTest) -> bool:
     return test.operator.real_time and can_fork(test)
 
 
-def _name_own_scenario(verdict: Verdict) -> None:
-    for diagnoses in (verdict.findings, verdict.warnings):
-        diagnoses[:] = [evolve(finding, scenario=OWN) for finding in diagnoses]
+def _name_own_scenario(tally: Tally[Failure]) -> None:
+    for failures in (tally.findings, tally.warnings):
+        failures[:] = [evolve(finding, scenario=OWN) for finding in failures]
 
 
 def _require_example(test: OperatorTest) -> None:
@@ -179,14 +189,14 @@ class _Campaign:
     ) -> None:
         self._test = test = baseline.test
         self._baseline = baseline
-        self._verdict = baseline.verdict
+        self._tally = baseline.tally
         self._limits = limits
         self._progress = progress
         self._shares = _COMMAND_SHARES if _is_forked_command(test) else _SHARES
         self._clock = clock
         self._began_s = clock()
         self._allowed_s = deadline_s - self._began_s
-        fault_free, mask = self._verdict.fault_free, self._verdict.mask
+        fault_free, mask = self._tally.fault_free, self._tally.mask
         self.checkpoints = Checkpoints(test, fault_free, mask, steps=[0])
         self._prober = Prober(test, fault_free, mask, self.checkpoints)
         self._judge = Judge(baseline)
@@ -198,7 +208,7 @@ class _Campaign:
         self._passed: Counter[str] = Counter()
         self._rejected: dict[str, str] = {}
         self._probed = 0
-        self._notes = list(self._verdict.notes)
+        self._notes = list(self._tally.notes)
 
     def start(self, points: Sequence[str | InjectionPoint]) -> None:
         """Replay the injection ``points``; if there are none, search all scenarios for bugs."""
@@ -211,9 +221,9 @@ class _Campaign:
                 self.run()
             wanted_faults = self._with_faults and self._limits.runs_max > 0
             timed_out = self._limits.reached is Limit.TIME
-            note_gap(self._verdict, self._test, wanted_faults=wanted_faults, timed_out=timed_out)
-            if not (self._verdict.gap or self._passed):
-                self._verdict.gap = Gap.NO_SCENARIO
+            note_gap(self._tally, self._test, wanted_faults=wanted_faults, timed_out=timed_out)
+            if not (self._tally.gap or self._passed):
+                self._tally.gap = Gap.NO_SCENARIO
 
     def replay(self, scenario: Scenario, points: Sequence[str | InjectionPoint]) -> None:
         """Run one scenario with the given faults."""
@@ -222,40 +232,42 @@ class _Campaign:
         result = search(
             variant(self._test, scenario.steps), inject=points, jobs=self._baseline.jobs
         )
-        verdict = self._verdict
-        replayed = [evolve(finding, scenario=scenario.name) for finding in result.findings]
-        tolerated = verdict.findings if self._test is not verdict.test else []
-        verdict.findings = replayed + [
+        tally = self._tally
+        replayed: list[Failure] = [evolve(each, scenario=scenario.name) for each in result.findings]
+        tolerated = tally.findings if self._test is not tally.test else []
+        tally.findings = replayed + [
             finding for finding in tolerated if index_of_cause(replayed, finding) is None
         ]
-        verdict.runs = result.runs
-        verdict.broken = result.broken
-        verdict.missed = result.missed
-        verdict.results = result.results
-        verdict.exempted.update(result.exemptions)
-        verdict.gap = result.gap
-        verdict.notes = [*result.notes, f"scenario: {scenario.name}"]
-        self._progress(verdict, verdict.runs)
+        tally.runs = result.runs
+        tally.broken = result.broken
+        tally.missed = result.missed
+        tally.results = result.results
+        tally.exempted.update(result.exemptions)
+        tally.gap = result.gap
+        tally.scenarios = 1, tally.scenarios[1]
+        tally.scenario_points = len(result.covered), len(result.possible)
+        tally.notes = [*result.notes, f"scenario: {scenario.name}"]
+        self._progress(Verdict.of(tally), tally.runs)
 
     def run(self) -> None:
         """Work through the scenarios and their injection points, until a limit is reached."""
-        verdict = self._verdict
+        tally = self._tally
         planned = {
             ORACLE: any(each.direct and each.direct != each.steps for each in self._scenarios),
             DRIFT: any(each.drift for each in self._scenarios),
         }
         checked = (name for name in planned if planned[name] and name not in self._test.without)
-        verdict.comparisons = dict.fromkeys(checked, 0)
+        tally.comparisons = dict.fromkeys(checked, 0)
         if not self._baseline.is_finished:
             self._start_early()
         with closing(self._results(iter(self._next_batch, []))) as results:
             for task, result in results:
                 self._add(task, result)
         self._update_coverage()
-        is_partial = self._probed < len(self._scenarios) or verdict.runs < self._injections.total
-        verdict.is_exhaustive = self._with_faults and not is_partial
+        is_partial = self._probed < len(self._scenarios) or tally.runs < self._injections.total
+        tally.is_exhaustive = self._with_faults and not is_partial
         if self._limits.reached and is_partial:
-            verdict.notes.append(notes.stopped_early(self._limits.reached))
+            tally.notes.append(notes.stopped_early(self._limits.reached))
 
     def _start_early(self) -> None:
         """Start the most promising runs with faults before all fault-free runs are complete.
@@ -265,22 +277,22 @@ class _Campaign:
         A run that fails is judged after the fault-free runs, since it may show a race that needs no
         fault.
         """
-        baseline, verdict, own = self._baseline, self._verdict, self._queue.pop()
-        self._add_reference(own, verdict.fault_free, verdict.mask)
+        baseline, tally, own = self._baseline, self._tally, self._queue.pop()
+        self._add_reference(own, tally.fault_free, tally.mask)
         conditions = self._judge.references[OWN].mask, self._baseline.jobs
         count = min(_EARLY_RUNS, self._limits.runs_max, len(self._injections))
         batch = [self._injections.pop() for _ in range(count)]
         failed = []
         with closing(self._results([batch])) as results:
             for task, result in results:
-                if isinstance(result, Record) and result.violations:
+                if isinstance(result, JudgedRecord) and result.symptoms:
                     failed.append((task, result))
                 else:
                     self._add(task, result)
-        verdict.notes = self._notes
+        tally.notes = self._notes
         baseline.finish()
-        _name_own_scenario(verdict)
-        self._prober.mask = verdict.mask
+        _name_own_scenario(tally)
+        self._prober.mask = tally.mask
         self._add(own, self._run_task(own))
         is_valid = conditions == (self._judge.references[OWN].mask, self._baseline.jobs)
         for task, record in failed:
@@ -290,7 +302,7 @@ class _Campaign:
 
     def _results(
         self, batches: Iterable[Sequence[Scenario | Injection]]
-    ) -> Generator[tuple[Scenario | Injection, Probe | Record], None, None]:
+    ) -> Generator[tuple[Scenario | Injection, Probe | JudgedRecord], None, None]:
         """Run batches of scenarios and injections, and yield each result, until a limit is reached.
 
         Tasks that have already started when the limit is reached still yield their results.
@@ -302,19 +314,19 @@ class _Campaign:
             on_lost=lambda task, reason: InvalidTest(f"a run was lost: {reason}"),
         )
 
-    def _add(self, task: Scenario | Injection, result: Probe | Record) -> None:
-        """Add a run's result to the verdict and the cache, and reprioritize the pending runs."""
-        findings = self._verdict.findings
+    def _add(self, task: Scenario | Injection, result: Probe | JudgedRecord) -> None:
+        """Add a run's result to the tally and the cache, and reprioritize the pending runs."""
+        findings = self._tally.findings
         count_before = len(findings)
-        ids_before = self._verdict.ids
+        ids_before = self._tally.ids
         if isinstance(result, Probe):
             self._queue.observe(result.scenario, result.record)
             self._add_probe(result)
-            self._cache.add(task.name, revealed=self._verdict.ids != ids_before)
+            self._cache.add(task.name, revealed=self._tally.ids != ids_before)
         elif isinstance(task, Injection):
             self._judge.add_run(task, result)
             self._injections.yields.observe(result, task.point, len(findings) - count_before)
-            revealed = self._verdict.ids != ids_before
+            revealed = self._tally.ids != ids_before
             self._cache.add(task.name, revealed=revealed)
             if revealed:  # The next search reaches this run through its scenario.
                 self._cache.add(task.scenario, revealed=True)
@@ -349,14 +361,14 @@ class _Campaign:
             batch.append(self._injections.pop())
         return batch
 
-    def _run_task(self, task: Scenario | Injection) -> Probe | Record:
+    def _run_task(self, task: Scenario | Injection) -> Probe | JudgedRecord:
         """Run a scenario without faults, or with one injected fault.
 
         If the API rejects a step under the fault, the record is empty and the run counts as one in
         which no fault was injected.
         """
         if isinstance(task, Scenario):
-            return self._prober.probe(task, self._verdict.findings)
+            return self._prober.probe(task, self._tally.findings)
         reference = self._judge.references[task.scenario]
         try:
             return self.checkpoints.run(
@@ -364,10 +376,10 @@ class _Campaign:
             )
         except StepRejected:
             # A webhook may refuse a change for as long as a fault keeps the last one unfinished.
-            return Record(0)
+            return JudgedRecord(0)
 
     def _add_probe(self, probe: Probe) -> None:
-        """Add a scenario's fault-free result to the verdict, and queue its injection points.
+        """Add a scenario's fault-free result to the tally, and queue its injection points.
 
         Points are queued only for a run that passed, which becomes the reference for their runs.
         """
@@ -380,15 +392,15 @@ class _Campaign:
         elif record or not probe.obstacle:
             self._passed[re.split("[:#]", scenario.name)[0]] += 1
         if self._with_faults and record and not updates.scenario_failures(record):
-            self._add_reference(scenario, record, probe.mask or self._verdict.mask)
+            self._add_reference(scenario, record, probe.mask or self._tally.mask)
 
-    def _add_reference(self, scenario: Scenario, record: Record, mask: Mask) -> None:
+    def _add_reference(self, scenario: Scenario, record: JudgedRecord, mask: Mask) -> None:
         """Keep a scenario's fault-free run as the reference for its runs with faults.
 
         On the first call for a scenario, its injection points are queued too.
         """
         test = variant(self._test, scenario.steps)
-        mask = evolve(mask, leaks=self._verdict.mask.leaks | record.leaks)
+        mask = evolve(mask, leaks=self._tally.mask.leaks | record.leaks)
         is_new = scenario.name not in self._judge.references
         self._judge.references[scenario.name] = Attempt(test, record, mask.learn_volatile([record]))
         if is_new:
@@ -400,23 +412,24 @@ class _Campaign:
             self._injections.add(scenario, record, scenario_points, stable_names)
 
     def _update_coverage(self) -> None:
-        """Bring the verdict's coverage up to date, as the search may be interrupted at any time."""
-        verdict = self._verdict
+        """Bring the tally's coverage up to date, as the search may be interrupted at any time."""
+        tally = self._tally
         total = len(self._scenarios)
         limits = self._limits
         injections = self._injections
-        verdict.notes = [*self._notes, *notes.scenarios(total, self._passed, self._rejected)]
+        tally.notes = [*self._notes, *notes.scenarios(total, self._passed, self._rejected)]
+        tally.scenarios = self._passed.total(), tally.scenarios[1]
+        tally.scenario_points = tally.runs, injections.total
         if injections.total:
-            faults = (point.fault for result in verdict.results for point in result.faults)
-            verdict.notes.append(
-                notes.scenario_points(verdict.runs, injections.total, faults, injections.new)
+            faults = (point.fault for result in tally.results for point in result.faults)
+            tally.notes.append(
+                notes.scenario_points(tally.runs, injections.total, faults, injections.new)
             )
         elapsed_s = max(self._clock() - self._began_s, 1e-3)
-        runs_by_deadline = max(verdict.runs, 1) * self._allowed_s / elapsed_s
+        runs_by_deadline = max(tally.runs, 1) * self._allowed_s / elapsed_s
         expected_points = injections.total * total / max(self._passed.total(), 1)
-        self._progress(
-            verdict, max(int(min(runs_by_deadline, expected_points, limits.runs_max)), verdict.runs)
-        )
+        planned = int(min(runs_by_deadline, expected_points, limits.runs_max))
+        self._progress(Verdict.of(tally), max(planned, tally.runs))
 
 
 def _belongs_to_scenario(point: InjectionPoint, scenario: Scenario) -> bool:

@@ -2,10 +2,16 @@
 
 from attrs import evolve
 
-from kube_actors.operators.judge import ORACLE, add_finding, index_of_cause, updates
+from kube_actors.operators.judge import (
+    ORACLE,
+    Failure,
+    JudgedRecord,
+    RunResult,
+    add_finding,
+    index_of_cause,
+    updates,
+)
 from kube_actors.operators.plan import OperatorTest, Plan
-from kube_actors.operators.record import Record
-from kube_actors.operators.report import Diagnosis, RunResult
 from kube_actors.operators.scenarios.generation import OWN
 from kube_actors.operators.scenarios.novelty import Injection
 from kube_actors.operators.scenarios.probe import Probe
@@ -13,65 +19,65 @@ from kube_actors.operators.search import SEED, Attempt, Baseline, confirm
 
 
 class Judge:
-    """Adds the runs of generated scenarios to the verdict of the user's scenario, ``own``.
+    """Adds the runs of generated scenarios to the tally of the user's scenario, ``own``.
 
     ``references`` has each scenario's test, and the fault-free run to compare its other runs with.
     """
 
     def __init__(self, own: Baseline) -> None:
         self._own = own
-        self._verdict = own.verdict
+        self._tally = own.tally
         self._baselines = {OWN: own}
         self.references: dict[str, Attempt] = {}
 
     def add_probe(self, probe: Probe) -> None:
-        """Add the results of a scenario's fault-free runs to the verdict.
+        """Add the results of a scenario's fault-free runs to the tally.
 
         The results include any comparison with direct creation that had to be skipped.
         """
-        verdict, name = self._verdict, probe.scenario.name
-        verdict.exempted.update(probe.exempted)
-        verdict.matched_patterns |= probe.matched_patterns
+        tally, name = self._tally, probe.scenario.name
+        tally.exempted.update(probe.exempted)
+        tally.matched_patterns |= probe.matched_patterns
         if probe.measured:
-            verdict.comparisons[probe.measured] = verdict.comparisons.get(probe.measured, 0) + 1
+            tally.comparisons[probe.measured] = tally.comparisons.get(probe.measured, 0) + 1
         if probe.obstacle:
-            verdict.unmeasured.append(updates.Unmeasured(probe.obstacle, name))
+            tally.unmeasured.append(updates.Unmeasured(probe.obstacle, name))
         if probe.record:
-            verdict.doubt_images(probe.record)
+            tally.doubt_images(probe.record)
         if probe.finding:
-            reference = probe.finding.reference or verdict.fault_free
-            add_finding(verdict.findings, evolve(probe.finding, scenario=name, reference=reference))
+            reference = probe.finding.reference or tally.fault_free
+            add_finding(tally.findings, evolve(probe.finding, scenario=name, reference=reference))
         if probe.warning:
-            add_finding(verdict.warnings, evolve(probe.warning, scenario=name))
+            add_finding(tally.warnings, evolve(probe.warning, scenario=name))
 
-    def add_run(self, injection: Injection, record: Record) -> None:
-        """Add a scenario's run with a fault to the verdict, first confirming any new violation."""
-        verdict = self._verdict
+    def add_run(self, injection: Injection, record: JudgedRecord) -> None:
+        """Add a scenario's run with a fault to the tally, first confirming any new violation."""
+        tally = self._tally
         faults = (injection.point,)
         name = injection.scenario
         replay = f"--inject {injection.point}"
         findings = self._findings(name, Plan(SEED, faults, replay), record)
         if record.moments and not findings:
-            verdict.exempted.update(self.references[name].exempted(record))
+            tally.exempted.update(self.references[name].exempted(record))
         indexes = []
         for finding in findings:
             located = evolve(
-                finding, scenario=name, run=verdict.runs + 1, replay=finding.replay or replay
+                finding, scenario=name, run=tally.runs + 1, replay=finding.replay or replay
             )
             located = evolve(
                 located, reference=finding.reference or self.references[name].fault_free
             )
             if not (located.faults or located.revealed_by):
                 located = evolve(located, revealed_by=faults)
-            indexes.append(add_finding(verdict.findings, located))
-        verdict.count_run(record, findings)
+            indexes.append(add_finding(tally.findings, located))
+        tally.count_run(record, findings)
         index = min(indexes, default=None)
         happened = faults if record.happened else ()
-        verdict.results.append(RunResult(replay, faults, bool(happened), index, name, happened))
+        tally.results.append(RunResult(replay, faults, bool(happened), index, name, happened))
 
-    def _findings(self, name: str, plan: Plan, record: Record) -> list[Diagnosis]:
+    def _findings(self, name: str, plan: Plan, record: JudgedRecord) -> list[Failure]:
         """Return the violations in a scenario's run that have a known cause or recur in reruns."""
-        reference, known = self.references[name], self._verdict.findings
+        reference, known = self.references[name], self._tally.findings
         findings = list(reference.findings(record, plan.faults))
         new = {finding.invariant for finding in findings if index_of_cause(known, finding) is None}
         baseline = self._baselines.get(name)
@@ -80,7 +86,7 @@ class Judge:
         if new == {"no-loss"} and len(findings) == 1 and reference.test.operator.real_time:
             # It does not depend on the mask, which would take many slow runs to learn.
             outcome = reference.confirm(plan, record, ())
-            self._verdict.exempted.update(outcome.exempted)
+            self._tally.exempted.update(outcome.exempted)
             return [finding for finding in outcome.confirmed if finding.invariant in new]
         baseline = baseline.reused() if baseline else self._scenario_baseline(reference.test)
         if baseline.usable:
@@ -89,11 +95,11 @@ class Judge:
         if not updates.scenario_failures(result.fault_free):
             self.references[name] = Attempt(baseline.test, result.fault_free, result.mask)
         findings = [finding for finding in result.findings if not self._is_warned_of(finding, name)]
-        self._verdict.slow += result.slow
-        self._verdict.exempted.update(result.exemptions)
+        self._tally.slow += result.slow
+        self._tally.exempted.update(result.exemptions)
         for warning in result.warnings:
             if warning.faults:
-                add_finding(self._verdict.warnings, evolve(warning, scenario=name))
+                add_finding(self._tally.warnings, evolve(warning, scenario=name))
         return findings
 
     def _scenario_baseline(self, test: OperatorTest) -> Baseline:
@@ -103,14 +109,14 @@ class Judge:
         """
         if not test.operator.real_time:
             return Baseline(test, self._own.jobs)
-        verdict = self._verdict
-        has_race = any(each.invariant == "race" for each in (*verdict.findings, *verdict.warnings))
-        is_first = all(each.invariant != "final-state" for each in verdict.findings)
+        tally = self._tally
+        has_race = any(each.invariant == "race" for each in (*tally.findings, *tally.warnings))
+        is_first = all(each.invariant != "final-state" for each in tally.findings)
         doubles = has_race or is_first
-        return Baseline(test, self._own.jobs, varying=verdict.mask, doubles=doubles)
+        return Baseline(test, self._own.jobs, varying=tally.mask, doubles=doubles)
 
-    def _is_warned_of(self, finding: Diagnosis, scenario: str) -> bool:
+    def _is_warned_of(self, finding: Failure, scenario: str) -> bool:
         """Check whether a ``path-independence`` finding has already been reported as a warning."""
-        warnings = [warning for warning in self._verdict.warnings if warning.invariant == ORACLE]
+        warnings = [warning for warning in self._tally.warnings if warning.invariant == ORACLE]
         located = evolve(finding, scenario=scenario)
         return finding.invariant == ORACLE and index_of_cause(warnings, located) is not None

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
 from itertools import chain
+from typing import TypeGuard
 
 from attrs import evolve, frozen
 
@@ -14,8 +15,10 @@ from kube_actors.operators.judge import (
     ORACLE,
     Doubt,
     Drift,
+    Failure,
+    JudgedRecord,
     Mask,
-    Ruling,
+    Symptom,
     cannot_satisfy,
     dependent_fields,
     index_of_cause,
@@ -27,8 +30,6 @@ from kube_actors.operators.judge import (
     updates,
 )
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected, extended, variant
-from kube_actors.operators.record import Record
-from kube_actors.operators.report import Diagnosis, diagnose
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
 from kube_actors.operators.search import Checkpoints, confirmation, run_once
 
@@ -61,10 +62,10 @@ class Probe:
     """
 
     scenario: Scenario
-    record: Record | None = None
+    record: JudgedRecord | None = None
     rejection: str = ""
-    finding: Diagnosis | None = None
-    warning: Diagnosis | None = None
+    finding: Failure | None = None
+    warning: Failure | None = None
     mask: Mask | None = None
     exempted: frozenset[Exempted] = frozenset()
     matched_patterns: frozenset[str] = frozenset()
@@ -79,20 +80,20 @@ class Prober:
     """
 
     def __init__(
-        self, test: OperatorTest, own: Record, mask: Mask, checkpoints: Checkpoints
+        self, test: OperatorTest, own: JudgedRecord, mask: Mask, checkpoints: Checkpoints
     ) -> None:
         self._test = test
         self._user_run = own
         self.mask = mask
         self._checkpoints = checkpoints
         self._is_offline = updates.is_offline(own, len(test.steps))
-        self._known: Sequence[Diagnosis] = ()
+        self._known: Sequence[Failure] = ()
         self._exempted: set[Exempted] = set()
         self._matched: frozenset[str] = frozenset()
         self._reactions: dict[str, bool] = {}
-        self._recent: deque[tuple[Sequence[Step], Record]] = deque(maxlen=_RECENT_MAX)
+        self._recent: deque[tuple[Sequence[Step], JudgedRecord]] = deque(maxlen=_RECENT_MAX)
 
-    def probe(self, scenario: Scenario, known: Sequence[Diagnosis] = ()) -> Probe:
+    def probe(self, scenario: Scenario, known: Sequence[Failure] = ()) -> Probe:
         """Run a scenario without faults, and confirm any violation by rerunning it.
 
         A violation among the ``known`` findings needs fewer reruns.
@@ -139,7 +140,7 @@ class Prober:
         ways = updates.TwoWays(record, scenario.steps, direct, scenario.direct)
         return self._compare(scenario, self._without_obstacle(ways))
 
-    def _with_more_time(self, record: Record, steps: Sequence[Step]) -> Record:
+    def _with_more_time(self, record: JudgedRecord, steps: Sequence[Step]) -> JudgedRecord:
         """Return ``record`` if that run passed; otherwise rerun ``steps`` with longer timeouts."""
         record, slow = confirmation.confirm_fault_free(
             record, lambda: self._run(steps, longer=True), updates.scenario_failures
@@ -147,19 +148,27 @@ class Prober:
         self._exempted.update(slow, review.exempted_in(record, self.mask))
         return record
 
-    def _failed(self, probe: Probe, record: Record) -> Probe:
-        ruling = updates.judge_failure(record, self._user_run, len(self._test.steps))
-        return self._ruled(probe, ruling, record)
+    def _failed(self, probe: Probe, record: JudgedRecord) -> Probe:
+        symptom = updates.judge_failure(record, self._user_run, len(self._test.steps))
+        return self._with_symptom(probe, symptom, record)
 
-    def _ruled(
-        self, probe: Probe, ruling: Ruling, record: Record, reference: Record | None = None
+    def _with_symptom(
+        self,
+        probe: Probe,
+        symptom: Symptom | None,
+        record: JudgedRecord,
+        reference: JudgedRecord | None = None,
     ) -> Probe:
-        """Return a copy of ``probe`` with the finding or warning, if any, that ``ruling`` gives."""
-        self._exempted.update(ruling.exempted)
-        found = diagnose(ruling.symptom, record, reference=reference) if ruling.symptom else None
-        return evolve(probe, warning=found) if ruling.is_warning else evolve(probe, finding=found)
+        """Return ``probe`` with a symptom as its finding or warning, and note any exemption."""
+        if symptom is None:
+            return probe
+        self._exempted.update(symptom.exempted)
+        failure = Failure.of(symptom, record, reference=reference)
+        if symptom.is_warning:
+            return evolve(probe, warning=failure)
+        return evolve(probe, finding=failure) if symptom.is_finding else probe
 
-    def _check_repair(self, scenario: Scenario, drift: Drift, record: Record) -> Probe:
+    def _check_repair(self, scenario: Scenario, drift: Drift, record: JudgedRecord) -> Probe:
         """Check that the operator repairs an object that the scenario edited or deleted.
 
         If it does not, the run is repeated with a long wait and a restart of the operator.
@@ -174,15 +183,15 @@ class Prober:
         record = self._wait_and_restart(scenario, wait_s)
         if updates.scenario_failures(record):
             return self._failed(probe, record)
-        ruling = judge_repair(record, drift, step, wait_s)
-        if ruling.symptom and ruling.is_finding and self._is_offline:
-            ruling = updates.doubted(ruling.symptom, Doubt.OFFLINE)
-        elif ruling.is_finding and wait_s < _RESYNC_S and self._can_await_resync:
+        symptom = judge_repair(record, drift, step, wait_s)
+        if symptom.is_finding and self._is_offline:
+            symptom = updates.doubted(symptom, Doubt.OFFLINE)
+        elif symptom.is_finding and wait_s < _RESYNC_S and self._can_await_resync:
             long_run = self._wait_and_restart(scenario, _RESYNC_S, _STRIDE_S)
             # Coarse jumps can cost the operator its Lease, and its exit would be a restart.
             if not (long_run.exited or updates.scenario_failures(long_run)):
-                record, ruling = long_run, judge_repair(long_run, drift, step, _RESYNC_S)
-        return self._ruled(probe, ruling, record)
+                record, symptom = long_run, judge_repair(long_run, drift, step, _RESYNC_S)
+        return self._with_symptom(probe, symptom, record)
 
     @property
     def _can_await_resync(self) -> bool:
@@ -194,14 +203,16 @@ class Prober:
         is_known = any(finding.invariant == DRIFT for finding in self._known)
         return getattr(operator, "skips_idle", not operator.real_time) and not is_known
 
-    def _wait_and_restart(self, scenario: Scenario, wait_s: float, stride_s: float = 0) -> Record:
+    def _wait_and_restart(
+        self, scenario: Scenario, wait_s: float, stride_s: float = 0
+    ) -> JudgedRecord:
         wait = Step(f"wait {wait_s:.0f}s", wait_s=wait_s, unsatisfiable=True, stride_s=stride_s)
         restart = Step("restart the operator", restarts=True, unsatisfiable=True)
         record = self._run([*scenario.steps, wait, restart], longer=True)
         self._exempted.update(review.exempted_in(record, self.mask))
         return record
 
-    def _learn(self, direct: Record, steps: Sequence[Step]) -> Mask:
+    def _learn(self, direct: JudgedRecord, steps: Sequence[Step]) -> Mask:
         """Rerun ``steps`` with another seed; return the mask plus what differs from ``direct``.
 
         A scenario may create new objects, with values that differ in every run.
@@ -234,49 +245,47 @@ class Prober:
         a slow operator.
         """
         mask, record = self.mask, ways.changed
-        ruling = self._judge(ways, mask)
-        if ruling.symptom and ruling.is_finding and self._waits_for_server(scenario, record):
-            ruling = updates.doubted(ruling.symptom, Doubt.OFFLINE)
-        is_new = ruling.is_finding and not self._is_known(scenario, ruling, ways)
+        symptom = self._judge(ways, mask)
+        if _is_finding(symptom) and self._waits_for_server(scenario, record):
+            symptom = updates.doubted(symptom, Doubt.OFFLINE)
+        is_new = _is_finding(symptom) and not self._is_known(scenario, symptom, ways)
         if is_new:
             mask = self._learn(ways.direct, ways.direct_steps)
-            ruling = self._judge(ways, mask)
-        if is_new and ruling.is_finding and (first := ruling.symptom):
+            symptom = self._judge(ways, mask)
+        if is_new and _is_finding(first := symptom):
             ways = self._with_long_wait(ways, mask)
-            ruling = self._judge(ways, mask)
-            if not ruling.is_finding:
+            symptom = self._judge(ways, mask)
+            if not _is_finding(symptom):
                 if ways.obstacle:
                     return Probe(scenario, obstacle=ways.obstacle)
                 # Runs with faults could not be compared with a run that ended too early.
-                late = updates.judge_long_run(first, ways.changed)
-                probe = self._ruled(Probe(scenario, measured=ORACLE), late, ways.changed)
+                probe = Probe(scenario, measured=ORACLE)
+                for late in updates.judge_long_run(first, ways.changed):
+                    probe = self._with_symptom(probe, late, ways.changed)
                 if probe.warning:
                     return probe
-                return self._ruled(probe, ruling, ways.changed, ways.direct)
-        if not (symptom := ruling.symptom):
+                return self._with_symptom(probe, symptom, ways.changed, ways.direct)
+        if not symptom:
             measured = "" if ways.obstacle else ORACLE
             return Probe(scenario, record, mask=mask, measured=measured, obstacle=ways.obstacle)
-        if ruling.is_finding and (doubt := ways.doubt(symptom)):
-            ruling = doubt
-        elif ruling.is_finding and self._ignores_updates(scenario, ways.changed):
-            ruling = updates.doubted(symptom, Doubt.IGNORES_UPDATES)
+        if symptom.is_finding and (doubtful := ways.doubt(symptom)):
+            symptom = doubtful
+        elif symptom.is_finding and self._ignores_updates(scenario, ways.changed):
+            symptom = updates.doubted(symptom, Doubt.IGNORES_UPDATES)
         # A fault that hides a step from the operator is not to blame for these differences.
         fields = dependent_fields(symptom.differences, ways.changed, ways.direct, mask)
         mask = mask.with_reported(fields) if symptom.invariant == ORACLE else mask
         probe = Probe(scenario, record, mask=mask, measured=ORACLE)
-        return self._ruled(probe, ruling, ways.changed, ways.direct)
+        return self._with_symptom(probe, symptom, ways.changed, ways.direct)
 
-    def _judge(self, ways: updates.TwoWays, mask: Mask) -> Ruling:
-        ruling = ways.judge(mask)
-        self._exempted.update(ruling.exempted)
-        return ruling
+    def _judge(self, ways: updates.TwoWays, mask: Mask) -> Symptom | None:
+        self._exempted.update(ways.exempted(mask))
+        return ways.judge(mask)
 
-    def _is_known(self, scenario: Scenario, ruling: Ruling, ways: updates.TwoWays) -> bool:
-        if not (self._test.operator.real_time and ruling.symptom):
+    def _is_known(self, scenario: Scenario, symptom: Symptom, ways: updates.TwoWays) -> bool:
+        if not self._test.operator.real_time:
             return False
-        found = diagnose(
-            ruling.symptom, ways.changed, reference=ways.direct, scenario=scenario.name
-        )
+        found = Failure.of(symptom, ways.changed, reference=ways.direct, scenario=scenario.name)
         return index_of_cause(self._known, found) is not None
 
     def _with_long_wait(self, ways: updates.TwoWays, mask: Mask) -> updates.TwoWays:
@@ -287,11 +296,11 @@ class Prober:
         # A handler that is still failing may have asked for a long delay before its retry.
         failing = bool(unmet_goals(ways.changed, len(ways.steps)))
         ways = evolve(ways, changed=self._run(ways.steps, longer=True, longest=failing))
-        if not self._judge(ways, mask).is_finding:
+        if not _is_finding(self._judge(ways, mask)):
             return ways
         return evolve(ways, direct=self._run(ways.direct_steps, longer=True))
 
-    def _waits_for_server(self, scenario: Scenario, record: Record) -> bool:
+    def _waits_for_server(self, scenario: Scenario, record: JudgedRecord) -> bool:
         """Check whether the operator ignores an update because it waits for an external server.
 
         That is assumed if it lacks a server, and ignores both the update and the reverse update.
@@ -304,7 +313,7 @@ class Prober:
             return not self._reacted(self._run(reverse), reverse)
         return True
 
-    def _ignores_updates(self, scenario: Scenario, record: Record) -> bool:
+    def _ignores_updates(self, scenario: Scenario, record: JudgedRecord) -> bool:
         """Check whether the operator ignores updates in general, by updating other fields too."""
         if self._is_offline or not scenario.mutation:
             return False
@@ -330,13 +339,13 @@ class Prober:
                 self._reactions[field] = self._reacted(self._run(steps), steps)
         return self._reactions[field]
 
-    def _reacted(self, record: Record, steps: Sequence[Step]) -> bool:
+    def _reacted(self, record: JudgedRecord, steps: Sequence[Step]) -> bool:
         creation_step = self._test.steps.index(self._test.example) + 1 if self._test.example else 0
         return updates.has_reacted(record, steps, creation_step, self.mask)
 
     def _run(
         self, steps: Sequence[Step], seed: int = 0, *, longer: bool = False, longest: bool = False
-    ) -> Record:
+    ) -> JudgedRecord:
         """Run ``steps`` without faults.
 
         An earlier run of the same steps is reused, unless ``seed`` or ``longer`` is set.
@@ -366,7 +375,11 @@ class Prober:
             self._recent.append((steps, record))
         return record
 
-    def _is_unsatisfiable(self, record: Record, steps: Sequence[Step]) -> bool:
+    def _is_unsatisfiable(self, record: JudgedRecord, steps: Sequence[Step]) -> bool:
         if record is self._user_run or set(updates.scenario_failures(record)) - {"quiescence"}:
             return False
         return cannot_satisfy(record, len(steps), self._user_run, len(self._test.steps))
+
+
+def _is_finding(symptom: Symptom | None) -> TypeGuard[Symptom]:
+    return symptom is not None and symptom.is_finding

@@ -4,10 +4,10 @@ import re
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from kube_actors.operators.judge import Cause
+from kube_actors.operators.judge import Cause, Failure, Tally
 from kube_actors.operators.plan import InvalidTest
 from kube_actors.operators.record import INVARIANTS
-from kube_actors.operators.report import Diagnosis, Verdict, notes
+from kube_actors.operators.report import describe, notes
 from kube_actors.serialization import (
     ANY_FILE,
     InputError,
@@ -44,7 +44,7 @@ def read_accepted(path: str | Path | None) -> frozenset[str]:
     return frozenset(identifiers)
 
 
-def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
+def add_accepted(path: str | Path, findings: Iterable[Failure]) -> int:
     """Append the findings' identifiers that a file lacks, and return their number.
 
     The file is created if it does not exist. Raises InvalidTest or OSError.
@@ -57,7 +57,7 @@ def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
         known = read_accepted(path)
         text = read_text(path)
     lines = {
-        identifier: f"{identifier}  # {printable(' '.join(finding.text.split()))}\n"
+        identifier: f"{identifier}  # {printable(' '.join(describe(finding.symptom).split()))}\n"
         for finding in findings
         for identifier in finding.ids
         if identifier not in known
@@ -68,7 +68,7 @@ def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
     return len(lines)
 
 
-def is_accepted(finding: Diagnosis, accepted: Collection[str]) -> bool:
+def is_accepted(finding: Failure, accepted: Collection[str]) -> bool:
     """Check whether the user has accepted every symptom of a finding.
 
     The grouping of failed runs into one finding is a heuristic, so it must not hide a new symptom
@@ -77,7 +77,7 @@ def is_accepted(finding: Diagnosis, accepted: Collection[str]) -> bool:
     return not _new_causes(finding, accepted)
 
 
-def _new_causes(finding: Diagnosis, accepted: Collection[str]) -> list[Cause]:
+def _new_causes(finding: Failure, accepted: Collection[str]) -> list[Cause]:
     known = [cause for cause in finding.causes if cause.id in accepted]
     related = list(known)
     for cause in related:  # The list grows.
@@ -90,47 +90,47 @@ def _new_causes(finding: Diagnosis, accepted: Collection[str]) -> list[Cause]:
     ]
 
 
-def count_new(verdict: Verdict, accepted: Collection[str]) -> int:
+def count_new(tally: Tally[Failure], accepted: Collection[str]) -> int:
     """Count the findings that are not accepted."""
-    return sum(not is_accepted(finding, accepted) for finding in verdict.findings)
+    return sum(not is_accepted(finding, accepted) for finding in tally.findings)
 
 
-def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, searched: bool) -> None:
+def conclude(
+    tally: Tally[Failure], accepted: frozenset[str], *, strict: bool, searched: bool
+) -> None:
     """Turn warnings into findings if ``strict``, and set the accepted findings aside.
 
     ``searched`` is false if no run with faults could be made. No finding is set aside then, since
     the test would otherwise pass without any fault injected.
     """
     if strict:
-        verdict.findings = verdict.findings + verdict.warnings
-        verdict.warnings = []
+        tally.findings = tally.findings + tally.warnings
+        tally.warnings = []
     if not accepted:
         return
     if not searched:
-        verdict.notes.append(notes.NOTHING_ACCEPTED)
+        tally.notes.append(notes.NOTHING_ACCEPTED)
         return
-    findings = verdict.findings
+    findings = tally.findings
     unaccepted = [
         index for index, finding in enumerate(findings) if not is_accepted(finding, accepted)
     ]
-    verdict.accepted = [
-        finding for index, finding in enumerate(findings) if index not in unaccepted
-    ]
-    verdict.findings = [findings[index] for index in unaccepted]
+    tally.accepted = [finding for index, finding in enumerate(findings) if index not in unaccepted]
+    tally.findings = [findings[index] for index in unaccepted]
     new_index_by_old: dict[int | None, int] = {old: index for index, old in enumerate(unaccepted)}
-    new_index_by_run = {finding.run: index for index, finding in enumerate(verdict.findings)}
-    verdict.results = [
+    new_index_by_run = {finding.run: index for index, finding in enumerate(tally.findings)}
+    tally.results = [
         run._replace(finding=new_index_by_old.get(run.finding, new_index_by_run.get(number)))
-        for number, run in enumerate(verdict.results, 1)
+        for number, run in enumerate(tally.results, 1)
     ]
-    failed = (run.finding for run in verdict.results if run.finding is not None)
-    verdict.broken = sum(bool(verdict.findings[index].faults) for index in failed)
-    verdict.notes += [
+    failed = (run.finding for run in tally.results if run.finding is not None)
+    tally.broken = sum(bool(tally.findings[index].faults) for index in failed)
+    tally.notes += [
         notes.new_symptom(number, cause)
-        for number, finding in enumerate(verdict.findings, 1)
+        for number, finding in enumerate(tally.findings, 1)
         if finding.id in accepted
         for cause in _new_causes(finding, accepted)
     ]
-    seen = {identifier for finding in findings + verdict.warnings for identifier in finding.ids}
+    seen = {identifier for finding in findings + tally.warnings for identifier in finding.ids}
     if unseen := accepted - seen:
-        verdict.notes.append(notes.unseen(unseen))
+        tally.notes.append(notes.unseen(unseen))

@@ -19,8 +19,11 @@ from kube_actors.campaign import Round, repeat, run_rounds
 from kube_actors.operators.judge import (
     ORACLE,
     Expectations,
+    Failure,
+    JudgedRecord,
     Mask,
     Symptom,
+    Tally,
     add_finding,
     judge_path_dependence,
     optional_failures,
@@ -43,13 +46,11 @@ from kube_actors.operators.plan import (
 from kube_actors.operators.record import (
     COUNT,
     Difference,
-    Record,
     Timing,
-    failures,
     field_rank,
     is_write,
 )
-from kube_actors.operators.report import Diagnosis, Verdict, diagnose, judged, notes
+from kube_actors.operators.report import notes
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.search.confirmation import confirm_fault_free
 from kube_actors.operators.search.first_run import cache_slot, make_first_run, relaxed
@@ -62,13 +63,13 @@ _RELAXATIONS_MAX = 8
 class Baseline:
     """Runs a test without faults, to learn the final state and timing that later runs must match.
 
-    The baseline creates ``verdict``, to which the search then adds its results. Raises InvalidTest.
+    The baseline creates ``tally``, to which the search then adds its results. Raises InvalidTest.
 
     Args:
         test: The operator and its scenario.
         jobs: The maximum number of concurrent runs.
         cache: Keeps the runs that pass.
-        on_findings: Gets the verdict so far whenever a round of runs has ended with findings.
+        on_findings: Gets the tally so far whenever a round of runs has ended with findings.
         defers: Postpone the runs with other request orderings until ``finish`` is called. Until
             then, a run that ends like the fault-free run has passed, but no failure can be judged.
         varying: A mask with the fields that another scenario has shown to vary.
@@ -80,7 +81,7 @@ class Baseline:
         usable: Whether the runs passed, so that runs with faults can be compared with them.
     """
 
-    verdict: Verdict
+    tally: Tally[Failure]
     usable: bool
 
     def __init__(
@@ -88,7 +89,7 @@ class Baseline:
         test: OperatorTest,
         jobs: int,
         cache: Cache | None = None,
-        on_findings: Callable[[Verdict], None] = lambda verdict: None,
+        on_findings: Callable[[Tally[Failure]], None] = lambda tally: None,
         *,
         defers: bool = False,
         varying: Mask | None = None,
@@ -102,49 +103,51 @@ class Baseline:
         if self.cache.reused and not (self.usable and self._cache_is_valid()):
             self.cache.clear()
             self._establish(test, jobs)
-        if self.verdict.findings:
-            on_findings(self.verdict)
+        if self.tally.findings:
+            on_findings(self.tally)
 
     def _cache_is_valid(self) -> bool:
         """Check that a fresh run ends like the cached runs, as the cache key may miss an input."""
-        cached, mask = self.verdict.fault_free, self.verdict.mask
+        cached, mask = self.tally.fault_free, self.tally.mask
         fresh = run_once(self.test, 0, mask=mask, timing=self._timing)
         same_writes = any(_writes(fresh) == _writes(run) for run in self._runs)
         same_leaks = fresh.leaks <= mask.leaks
         if fresh.image_doubts.keys() != cached.image_doubts.keys():
             return False
         return (
-            same_writes and same_leaks and not (failures(fresh) or self.differences(fresh, cached))
+            same_writes
+            and same_leaks
+            and not (fresh.failed_invariants or self.differences(fresh, cached))
         )
 
     def _establish(self, test: OperatorTest, jobs: int) -> None:
         """Make the fault-free runs, relaxing the checks that fail until the runs pass, if possible.
 
-        This sets ``test``, ``usable`` and ``verdict``, whose notes say what was relaxed.
+        This sets ``test``, ``usable`` and ``tally``, whose notes say what was relaxed.
         """
         self.test = test
         self.jobs = jobs
-        self._failed_runs: list[Record] = []
+        self._failed_runs: list[JudgedRecord] = []
         self._run_fault_free()
         while not self.usable and self._relax():
             pass
-        self.verdict.test = test
-        failed = {name for run in self._failed_runs for name in failures(run)}
-        if any(finding.invariant == "idempotent" for finding in self.verdict.findings):
+        self.tally.test = test
+        failed = {name for run in self._failed_runs for name in run.failed_invariants}
+        if any(finding.invariant == "idempotent" for finding in self.tally.findings):
             failed.add("idempotent")  # Every crash would replace the same password.
             self.test = copy(self.test)
             self.test.without |= {"idempotent"}
         if not self.usable:
-            self.verdict.notes.append(notes.NO_FINAL_STATE)
+            self.tally.notes.append(notes.NO_FINAL_STATE)
         elif failed:
-            self.verdict.notes.append(notes.tolerated(failed, self.test.without - test.without))
+            self.tally.notes.append(notes.tolerated(failed, self.test.without - test.without))
 
     def _relax(self) -> bool:
         """Redo the fault-free runs without the check that failed; False if that is not possible.
 
         The failed check is still reported as a finding.
         """
-        earlier = self.verdict
+        earlier = self.tally
         if len(self._failed_runs) == _RELAXATIONS_MAX:
             return False
         if (test := relaxed(self.test, earlier.fault_free)) is None:
@@ -156,27 +159,27 @@ class Baseline:
         try:
             self._run_fault_free()
         except StepRejected:  # The step may depend on what has failed.
-            self.verdict = earlier
+            self.tally = earlier
             self.usable = False
             return False
         findings = list(earlier.findings)
-        for finding in self.verdict.findings:
+        for finding in self.tally.findings:
             add_finding(findings, finding)
-        self.verdict.findings = findings
-        self.verdict.test = earlier.test
+        self.tally.findings = findings
+        self.tally.test = earlier.test
         return True
 
     def _run_fault_free(self) -> None:
-        """Start a new verdict with the first fault-free run; if it passes, make the others."""
+        """Start a new tally with the first fault-free run; if it passes, make the others."""
         test = self.test
-        self._long_run: Record | None = None
+        self._long_run: JudgedRecord | None = None
         self._mask_before_schedules: Mask | None = None
         self._tried_more_schedules = not self._doubles
         self._long_run_wait_s = 0.0
         first, mask, exempted = make_first_run(self.cache, test, self._varying)
         self._runs = [first]
-        self.verdict = Verdict(first, mask, test=test, fault_free_runs=1, exempted=exempted)
-        self.usable = not failures(first)
+        self.tally = Tally(first, mask, test=test, fault_free_runs=1, exempted=exempted)
+        self.usable = not first.failed_invariants
         self._report(first)
         if self.usable:
             # By now the operator has installed whatever definitions it brings.
@@ -184,13 +187,13 @@ class Baseline:
                 raise InvalidTest(f"ignore: {problem}")
             self._learn(first)
 
-    def _learn(self, first: Record) -> None:
+    def _learn(self, first: JudgedRecord) -> None:
         """Learn wait times and varying fields from the first run; try other request orderings."""
-        test, verdict = self.test, self.verdict
-        verdict.mask = evolve(verdict.mask.learn_volatile([first]), leaks=first.leaks)
-        self._timing = learn_timing(test, first, verdict.mask.matters)
+        test, tally = self.test, self.tally
+        tally.mask = evolve(tally.mask.learn_volatile([first]), leaks=first.leaks)
+        self._timing = learn_timing(test, first, tally.mask.matters)
         steps = len(test.steps)
-        verdict.exempted.update(optional_failures(first, steps))
+        tally.exempted.update(optional_failures(first, steps))
         self._warn(schedules.unreached_goal(first, steps), first)
         defers = self._defers and not self.cache.reused
         seeds = [0] if defers else [0, *range(2, test.schedules + 1)]
@@ -200,18 +203,18 @@ class Baseline:
             self._timing = with_recorded_steps(test, self._timing, first)
             runs = self._run_schedules(seeds)
             self._warn(schedules.missed_work(runs[0], first, steps), runs[0])
-        verdict.fault_free = runs[0]
-        self.usable = not failures(runs[0])
+        tally.fault_free = runs[0]
+        self.usable = not runs[0].failed_invariants
         if self.usable and defers:
             # Two runs cannot tell a race from a volatile field, so this mask is provisional.
-            self._mask_before_schedules = verdict.mask
-            verdict.mask = verdict.mask.learn(first, runs[0])
+            self._mask_before_schedules = tally.mask
+            tally.mask = tally.mask.learn(first, runs[0])
         elif self.usable:
             self._compare(runs)
 
-    def _warn(self, symptom: Symptom | None, record: Record) -> None:
+    def _warn(self, symptom: Symptom | None, record: JudgedRecord) -> None:
         if symptom and symptom.invariant not in self.test.without:
-            self.verdict.warnings.append(diagnose(symptom, record))
+            self.tally.warnings.append(Failure.of(symptom, record))
 
     @property
     def is_finished(self) -> bool:
@@ -219,13 +222,13 @@ class Baseline:
         return self._mask_before_schedules is None
 
     def finish(self) -> None:
-        """Make the fault-free runs that were deferred, and add their findings to the verdict."""
+        """Make the fault-free runs that were deferred, and add their findings to the tally."""
         if self._mask_before_schedules:
-            self.verdict.mask, self._mask_before_schedules = self._mask_before_schedules, None
+            self.tally.mask, self._mask_before_schedules = self._mask_before_schedules, None
             runs = self._run_schedules(range(2, self.test.schedules + 1))
-            self._compare([self.verdict.fault_free, *runs])
+            self._compare([self.tally.fault_free, *runs])
 
-    def _run_schedules(self, seeds: Sequence[int]) -> list[Record]:
+    def _run_schedules(self, seeds: Sequence[int]) -> list[JudgedRecord]:
         """Make a fault-free run for each seed, and report its violations.
 
         If parallel instances of the operator disturb each other, the runs are repeated one at a
@@ -235,68 +238,68 @@ class Baseline:
         may_collide = self.jobs > 1 and self.test.operator.real_time
         if may_collide and any(_collided(run, self._runs[0]) for run in runs):
             self.jobs = 1
-            self.verdict.notes.append(notes.COLLIDED)
+            self.tally.notes.append(notes.COLLIDED)
             runs = self._run(seeds, self._timing)
         return [self._confirm_and_report(run) for run in runs]
 
     def reused(self) -> "Baseline":
-        """Return a copy of this baseline with an empty verdict, for use in another search."""
+        """Return a copy of this baseline with an empty tally, for use in another search."""
         other = copy(self)
         other.cache = Cache()
-        other.verdict = Verdict(self.verdict.fault_free, self.verdict.mask, test=self.test)
+        other.tally = Tally(self.tally.fault_free, self.tally.mask, test=self.test)
         return other
 
-    def excuses(self, record: Record) -> bool:
+    def excuses(self, record: JudgedRecord) -> bool:
         """Check whether a run's final state is also possible without faults.
 
         The first call tries more request orderings. If ``record`` has a change long after its last
         step, a fault-free run is given as much time, since a timer may make that change regardless
         of faults.
         """
-        test, verdict = self.test, self.verdict
+        test, tally = self.test, self.tally
         if not self._tried_more_schedules:
             self._tried_more_schedules = True
             seeds = range(test.schedules + 1, 2 * test.schedules)
             self._compare([self._confirm_and_report(run) for run in self._run(seeds, self._timing)])
-        late_s = last_change_s(test, record, verdict.mask.matters)
+        late_s = last_change_s(test, record, tally.mask.matters)
         if late_s > max(self._long_run_wait_s, self._timing.linger_s):
             self._run_long([0], 2 * late_s)
-        return not self.differences(record, verdict.fault_free) or self.ends_as_long_run(record)
+        return not self.differences(record, tally.fault_free) or self.ends_as_long_run(record)
 
-    def rotates(self, finding: Diagnosis) -> bool:
+    def rotates(self, finding: Failure) -> bool:
         """Check whether a timer, not a fault, replaced the password that a finding reports."""
         (run,) = self._run_long([0], finding.record.lasted_s / self.test.operator.pace)
-        exempted = schedules.exempted_as_rotation(finding.symptom, run, self.verdict.mask)
-        self.verdict.exempted.update(exempted)
+        exempted = schedules.exempted_as_rotation(finding.symptom, run, self.tally.mask)
+        self.tally.exempted.update(exempted)
         return bool(exempted)
 
-    def ends_as_long_run(self, record: Record) -> bool:
+    def ends_as_long_run(self, record: JudgedRecord) -> bool:
         """Check whether a run ends like an earlier fault-free run that was given more time."""
         if self._long_run is None or self.differences(record, self._long_run):
             return False
-        verdict = self.verdict
-        verdict.exempted.update(review.exempted_as_late(record, verdict.fault_free, verdict.mask))
+        tally = self.tally
+        tally.exempted.update(review.exempted_as_late(record, tally.fault_free, tally.mask))
         return True
 
-    def path_dependence(self, record: Record) -> tuple[Diagnosis | None, Diagnosis | None]:
+    def path_dependence(self, record: JudgedRecord) -> tuple[Failure | None, Failure | None]:
         """Check whether the wrong final state is the fault-free run's, rather than ``record``'s.
 
         Returns a (finding, warning) pair, in which at most one item is not None.
         """
-        verdict = self.verdict
+        tally = self.tally
         if ORACLE in self.test.without or (direct := self._direct_creation_run) is None:
             return None, None
-        ruling, verdict.mask = judge_path_dependence(
-            record, verdict.fault_free, direct, verdict.mask
+        symptom, exempted, tally.mask = judge_path_dependence(
+            record, tally.fault_free, direct, tally.mask
         )
-        verdict.exempted.update(ruling.exempted)
-        if not ruling.symptom:
+        tally.exempted.update(exempted)
+        if not symptom:
             return None, None
-        finding = diagnose(ruling.symptom, verdict.fault_free, reference=direct)
-        return (None, finding) if ruling.is_warning else (finding, None)
+        finding = Failure.of(symptom, tally.fault_free, reference=direct)
+        return (None, finding) if symptom.is_warning else (finding, None)
 
     @cached_property
-    def _direct_creation_run(self) -> Record | None:
+    def _direct_creation_run(self) -> JudgedRecord | None:
         """Run a variant of the test that creates each object in its final version at once.
 
         Returns None if there is no such variant, or if its steps are rejected or its run fails.
@@ -306,41 +309,39 @@ class Baseline:
         slowest_s = max(self._timing.steps_s, default=0.0)
         timing = evolve(self._timing, steps_s=(0.0, *[slowest_s] * len(steps)))
         try:
-            record = run_once(variant(self.test, steps), 0, mask=self.verdict.mask, timing=timing)
+            record = run_once(variant(self.test, steps), 0, mask=self.tally.mask, timing=timing)
         except StepRejected:
             return None
-        return None if failures(record) else record
+        return None if record.failed_invariants else record
 
-    def differences(self, record: Record, expected: Record) -> list[Difference]:
+    def differences(self, record: JudgedRecord, expected: JudgedRecord) -> list[Difference]:
         """Compare the final states of two runs under the current mask."""
-        return self.verdict.mask.compare(record, expected)
+        return self.tally.mask.compare(record, expected)
 
-    def _run(self, seeds: Iterable[int], timing: Timing) -> list[Record]:
+    def _run(self, seeds: Iterable[int], timing: Timing) -> list[JudgedRecord]:
         """Return a fault-free run for each seed, from the cache or else run in parallel.
 
         Seeds 0 and 1 use the default schedule. Only runs that pass are cached.
         """
 
-        def run_seed(seed: int) -> Record:
+        def run_seed(seed: int) -> JudgedRecord:
             schedule = seed if seed > 1 else 0
-            return run_once(
-                self.test, seed, mask=self.verdict.mask, timing=timing, schedule=schedule
-            )
+            return run_once(self.test, seed, mask=self.tally.mask, timing=timing, schedule=schedule)
 
         slots = {seed: cache_slot(self.cache, self.test, seed, timing) for seed in seeds}
-        expectations = Expectations.of(self.test, mask=self.verdict.mask)
+        expectations = Expectations.of(self.test, mask=self.tally.mask)
         cached = ((seed, self.cache.load(slot)) for seed, slot in slots.items())
-        runs = {seed: judged(run, expectations) for seed, run in cached if run}
+        runs = {seed: expectations.judge(run) for seed, run in cached if run}
         uncached = [seed for seed in slots if seed not in runs]
         rounds = [Round(uncached, max(1, min(self.jobs, len(uncached))))]
         with closing(run_rounds(run_seed, rounds, on_lost=_lost_run)) as results:
             for seed, run in results:
                 runs[seed] = run
-                if not failures(run):
+                if not run.failed_invariants:
                     self.cache.save(slots[seed], run)
         return [runs[seed] for seed in slots]
 
-    def _run_long(self, seeds: Sequence[int], wait_s: float = inf) -> list[Record]:
+    def _run_long(self, seeds: Sequence[int], wait_s: float = inf) -> list[JudgedRecord]:
         """Make a fault-free run per seed, with longer timeouts.
 
         Each run ends with an extra wait of up to ``wait_s``.
@@ -350,22 +351,22 @@ class Baseline:
         self._long_run = next((run for run in runs if not run.seed), self._long_run)
         self._long_run_wait_s = wait_s
         for run in runs:
-            self.verdict.mask = self.verdict.mask.learn_volatile([run])
+            self.tally.mask = self.tally.mask.learn_volatile([run])
         return runs
 
-    def _run_against(self, reference: Record, seeds: Sequence[int]) -> list[Record]:
+    def _run_against(self, reference: JudgedRecord, seeds: Sequence[int]) -> list[JudgedRecord]:
         """Make a fault-free run per seed, extending its waits until it matches ``reference``."""
-        test, mask, timing = self.test, self.verdict.mask, extended(self.test, self._timing)
+        test, mask, timing = self.test, self.tally.mask, extended(self.test, self._timing)
 
-        def run_seed(seed: int) -> Record:
+        def run_seed(seed: int) -> JudgedRecord:
             record = run_once(test, seed, (), reference, mask, timing=timing, schedule=seed)
-            return evolve(record, violations={})
+            return evolve(record, symptoms={})
 
         results = run_rounds(run_seed, [Round(seeds, len(seeds))], on_lost=_lost_run)
         return [record for _, record in results]
 
-    def _confirm_and_report(self, record: Record) -> Record:
-        """Add a fault-free run's violations to the verdict.
+    def _confirm_and_report(self, record: JudgedRecord) -> JudgedRecord:
+        """Add a fault-free run's violations to the tally.
 
         A violation that slowness could explain is first confirmed by a rerun with longer timeouts.
         """
@@ -373,32 +374,32 @@ class Baseline:
         record, slow = confirm_fault_free(
             record, lambda: self._run(seeds, timing)[0], reruns.may_be_slow
         )
-        self.verdict.exempted.update(slow)
-        self.verdict.fault_free_runs += 1
-        self.verdict.mask = evolve(self.verdict.mask, leaks=self.verdict.mask.leaks | record.leaks)
+        self.tally.exempted.update(slow)
+        self.tally.fault_free_runs += 1
+        self.tally.mask = evolve(self.tally.mask, leaks=self.tally.mask.leaks | record.leaks)
         self._report(record)
         return record
 
-    def _report(self, record: Record) -> None:
-        """Add a run's violations to the verdict's findings or warnings, once per invariant."""
-        verdict = self.verdict
-        verdict.exempted.update(review.exempted_in(record, verdict.mask))
-        verdict.match_patterns(record)
-        verdict.doubt_images(record)
+    def _report(self, record: JudgedRecord) -> None:
+        """Add a run's violations to the tally's findings or warnings, once per invariant."""
+        tally = self.tally
+        tally.exempted.update(review.exempted_in(record, tally.mask))
+        tally.match_patterns(record)
+        tally.doubt_images(record)
         for symptom in schedules.fault_free_symptoms(record, is_first=record is self._runs[0]):
-            diagnoses = verdict.warnings if symptom.is_warning else verdict.findings
-            if all(finding.invariant != symptom.invariant for finding in diagnoses):
-                diagnoses.append(diagnose(symptom, record))
+            known = tally.warnings if symptom.is_warning else tally.findings
+            if all(finding.invariant != symptom.invariant for finding in known):
+                known.append(Failure.of(symptom, record))
 
-    def _compare(self, runs: list[Record]) -> None:
+    def _compare(self, runs: list[JudgedRecord]) -> None:
         """Mask the fields that vary between the passing fault-free runs, and report any races."""
-        verdict = self.verdict
-        self._runs += [run for run in runs if not failures(run)]
-        verdict.mask, racy = schedules.learn_variations(verdict.mask, self._runs)
+        tally = self.tally
+        self._runs += [run for run in runs if not run.failed_invariants]
+        tally.mask, racy = schedules.learn_variations(tally.mask, self._runs)
         if racy and "race" not in self.test.without and self._report_race(racy):
-            verdict.mask = verdict.mask.with_reported(racy)
+            tally.mask = tally.mask.with_reported(racy)
         else:
-            verdict.mask = verdict.mask.hide(racy)
+            tally.mask = tally.mask.hide(racy)
 
     def _report_race(self, racy: schedules.Variations) -> bool:
         """Rerun with a longer wait the fault-free runs that disagree on the ``racy`` fields.
@@ -414,22 +415,22 @@ class Baseline:
         # In real time any seed may show it next, but those that did are the likeliest.
         suspects = [*disagreeing, *self._runs[2:]] if real_time else disagreeing[:1]
 
-        def race_in(pair: tuple[Record, Record]) -> Symptom | None:
-            return schedules.race_between(*pair, self.verdict.mask, racy)
+        def race_in(pair: tuple[JudgedRecord, JudgedRecord]) -> Symptom | None:
+            return schedules.race_between(*pair, self.tally.mask, racy)
 
         repeated = repeat(self._long_pairs([run.seed for run in suspects]), race_in).failures
         record, expected = pair = repeated[0] if repeated else (disagreeing[0], self._runs[1])
         if not (symptom := race_in(pair)) or not (repeated or real_time):
             return False
-        divergence = self.verdict.mask.divergence(record, expected, symptom.differences)
-        (self.verdict.findings if repeated else self.verdict.warnings).append(
-            diagnose(
+        divergence = self.tally.mask.divergence(record, expected, symptom.differences)
+        (self.tally.findings if repeated else self.tally.warnings).append(
+            Failure.of(
                 symptom, record, repeats=bool(repeated), divergence=divergence, reference=expected
             )
         )
         return True
 
-    def _long_pairs(self, seeds: Sequence[int]) -> Iterator[tuple[Record, Record]]:
+    def _long_pairs(self, seeds: Sequence[int]) -> Iterator[tuple[JudgedRecord, JudgedRecord]]:
         """Rerun each seed with a long wait, and yield each rerun paired with a reference run.
 
         The reference is the rerun of seed 0.
@@ -448,11 +449,11 @@ class Baseline:
             yield from ((run, reference) for run in runs)
 
 
-def _writes(record: Record) -> set[tuple[str, str]]:
+def _writes(record: JudgedRecord) -> set[tuple[str, str]]:
     return {(line.verb, line.resource) for line in record.lines if is_write(line)}
 
 
-def _collided(record: Record, alone: Record) -> bool:
+def _collided(record: JudgedRecord, alone: JudgedRecord) -> bool:
     """Check whether parallel runs disturbed a run, as when the operator listens on a fixed port."""
     return bool(_PORT_TAKEN.search(record.log)) or (record.exited and not alone.exited)
 

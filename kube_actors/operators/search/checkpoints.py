@@ -20,10 +20,9 @@ import anyio
 from kube_actors.actor.loop import watch_helper
 from kube_actors.campaign import runner
 from kube_actors.host import is_skipping, skipped_time, tracer_process
-from kube_actors.operators.judge import Expectations, Mask
+from kube_actors.operators.judge import Expectations, JudgedRecord, Mask
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
 from kube_actors.operators.record import NOISE, NamespacesDenied, Record, State, Timing
-from kube_actors.operators.report import judged
 from kube_actors.operators.run import OperatorRun, Variant
 from kube_actors.operators.runners import Command, ForkableLoop, Program
 from kube_actors.operators.search.single_run import run_once
@@ -58,7 +57,7 @@ class Checkpoints(runner.Forks[Record]):
     def __init__(
         self,
         test: OperatorTest,
-        fault_free: Record,
+        fault_free: JudgedRecord,
         mask: Mask,
         steps: Collection[int],
     ) -> None:
@@ -80,11 +79,11 @@ class Checkpoints(runner.Forks[Record]):
         test: OperatorTest,
         seed: int,
         faults: Sequence[InjectionPoint] = (),
-        fault_free: Record | None = None,
+        fault_free: JudgedRecord | None = None,
         mask: Mask | None = None,
         *,
         timing: Timing | None = None,
-    ) -> Record:
+    ) -> JudgedRecord:
         """Make a run as ``run_once`` does, but forked from a checkpoint if possible.
 
         ``test`` must be the checkpoints' test, or a copy of it with other steps and no ``expect``.
@@ -98,7 +97,7 @@ class Checkpoints(runner.Forks[Record]):
                 variant = Variant(steps, expectations, timing)
             fork_step = 0 if variant else _first_step(faults)
             if record := self.fork((faults, variant), fork_step):
-                return judged(record, expectations)
+                return expectations.judge(record)
         return run_once(test, seed, faults, fault_free, mask, timing=timing)
 
 

@@ -9,10 +9,16 @@ from collections.abc import Callable, Iterator, Sequence
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Exempted, minimize, repeat
-from kube_actors.operators.judge import Cause, Mask, reruns, review, schedules
+from kube_actors.operators.judge import (
+    Cause,
+    Failure,
+    JudgedRecord,
+    Mask,
+    reruns,
+    review,
+    schedules,
+)
 from kube_actors.operators.plan import Faults, OperatorTest, Plan, extended
-from kube_actors.operators.record import Record
-from kube_actors.operators.report import Diagnosis, diagnose
 from kube_actors.operators.search.single_run import run_once
 
 _REPETITIONS = 2
@@ -29,16 +35,18 @@ class Outcome:
         exempted: The exemptions for the violations that are not findings.
     """
 
-    record: Record
-    confirmed: Sequence[Diagnosis] = ()
-    unconfirmed: Sequence[Diagnosis] = ()
+    record: JudgedRecord
+    confirmed: Sequence[Failure] = ()
+    unconfirmed: Sequence[Failure] = ()
     recovery_s: float = 0.0
     exempted: Sequence[Exempted] = ()
 
 
 def confirm_fault_free(
-    record: Record, longer_run: Callable[[], Record], is_suspect: Callable[[Record], object]
-) -> tuple[Record, set[Exempted]]:
+    record: JudgedRecord,
+    longer_run: Callable[[], JudgedRecord],
+    is_suspect: Callable[[JudgedRecord], object],
+) -> tuple[JudgedRecord, set[Exempted]]:
     """Repeat a fault-free run with longer timeouts, if ``is_suspect`` is true of it.
 
     Returns the last run, and exemptions for the violations that the longer timeouts removed.
@@ -54,10 +62,10 @@ class Attempt:
     """Makes runs with faults, using the timing and expected final state of ``fault_free``."""
 
     test: OperatorTest
-    fault_free: Record
+    fault_free: JudgedRecord
     mask: Mask
 
-    def confirm(self, plan: Plan, record: Record, known: Sequence[Cause]) -> Outcome:
+    def confirm(self, plan: Plan, record: JudgedRecord, known: Sequence[Cause]) -> Outcome:
         """Confirm a failed run by rerunning it with a minimal set of faults.
 
         Nothing is rerun if the ``known`` causes explain all its violations.
@@ -74,7 +82,7 @@ class Attempt:
         smallest = self._shrink(record, invariant, faults)
         operator, recovery_s = self.test.operator, 0.0
 
-        def longer_runs() -> Iterator[tuple[Faults, Record]]:
+        def longer_runs() -> Iterator[tuple[Faults, JudgedRecord]]:
             # A real-time run may miss by chance; a shrunk run may keep a fault that is only slow.
             nonlocal recovery_s
             for _ in range(2 if operator.real_time else 1):
@@ -85,7 +93,7 @@ class Attempt:
                 yield faults, (rerun := self._run(plan.seed, faults, longer=True))
                 recovery_s = self._recovery_s(record, rerun) or recovery_s
 
-        repetitions = repeat(longer_runs(), lambda each: each[1].violations)
+        repetitions = repeat(longer_runs(), lambda each: each[1].symptoms)
         if not repetitions.failures:
             proven, doubtful, exempted = reruns.judge_unrepeated(
                 unexplained, has_recovered=bool(recovery_s)
@@ -97,30 +105,30 @@ class Attempt:
             made = [run for each, run in repetitions.runs if each == kept]
             made += [record] if plan.is_repetition and kept == faults else []
             repeated = self._with_recurrence(repeated, kept, made)
-        unrepeated = [each for each in unexplained if each.invariant not in rerun.violations]
+        unrepeated = [each for each in unexplained if each.invariant not in rerun.symptoms]
         proven, _, _ = reruns.judge_unrepeated(unrepeated, has_recovered=False)
         return Outcome(record, [*repeated, *proven])
 
-    def findings(self, record: Record, faults: Faults) -> Iterator[Diagnosis]:
+    def findings(self, record: JudgedRecord, faults: Faults) -> Iterator[Failure]:
         """Describe each violation of a run, with the ``faults`` that were actually injected."""
         injected = tuple(faults[index] for index in sorted(record.happened))
-        for invariant in record.violations:
+        for invariant in record.symptoms:
             if invariant != "final-state":
-                yield Diagnosis(invariant, injected, record)
+                yield Failure(invariant, injected, record)
             elif symptom := schedules.difference_from(record, self.fault_free, self.mask):
-                yield diagnose(symptom, record, faults=injected)
+                yield Failure.of(symptom, record, faults=injected)
 
-    def exempted(self, record: Record) -> Iterator[Exempted]:
+    def exempted(self, record: JudgedRecord) -> Iterator[Exempted]:
         """Yield a run's tolerated anomalies, such as harmless differences from ``fault_free``."""
         return review.exempted_against(record, self.fault_free, self.mask, self.test)
 
-    def _recovery_s(self, record: Record, rerun: Record) -> float:
+    def _recovery_s(self, record: JudgedRecord, rerun: JudgedRecord) -> float:
         operator, steps = self.test.operator, len(self.test.steps)
         return reruns.recovery_s(record, rerun, steps, real_time=operator.real_time) / operator.pace
 
     def _with_recurrence(
-        self, findings: Sequence[Diagnosis], faults: Faults, made: Sequence[Record]
-    ) -> list[Diagnosis]:
+        self, findings: Sequence[Failure], faults: Faults, made: Sequence[JudgedRecord]
+    ) -> list[Failure]:
         """Add to each finding how often it recurs in the reruns ``made``.
 
         If the operator's idle time is skipped, further reruns are made and counted too.
@@ -130,22 +138,22 @@ class Attempt:
         )
         runs = [*made, *(self._run(made[0].seed, faults) for _ in range(missing))]
 
-        def with_count(finding: Diagnosis) -> Diagnosis:
-            counted = repeat(runs, lambda run: finding.invariant in run.violations, counts_all=True)
+        def with_count(finding: Failure) -> Failure:
+            counted = repeat(runs, lambda run: finding.invariant in run.symptoms, counts_all=True)
             return evolve(finding, recurrence=counted.recurrence)
 
         return list(map(with_count, findings))
 
-    def _run(self, seed: int, faults: Faults, *, longer: bool = False) -> Record:
+    def _run(self, seed: int, faults: Faults, *, longer: bool = False) -> JudgedRecord:
         timing = self.fault_free.timing
         timing = extended(self.test, timing) if timing and longer else timing
         return run_once(self.test, seed, faults, self.fault_free, self.mask, timing=timing)
 
-    def _shrink(self, record: Record, invariant: str, faults: Faults) -> Faults:
-        def reproduce(subset: Faults) -> Record | None:
+    def _shrink(self, record: JudgedRecord, invariant: str, faults: Faults) -> Faults:
+        def reproduce(subset: Faults) -> JudgedRecord | None:
             if not subset and record.seed == self.fault_free.seed:
                 return None  # That is the fault-free run.
             rerun = self._run(record.seed, subset)
-            return rerun if invariant in rerun.violations else None
+            return rerun if invariant in rerun.symptoms else None
 
         return minimize(faults, record, reproduce).faults

@@ -12,7 +12,15 @@ from attrs import evolve
 from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
 from kube_actors.host.features import NETWORK_NAMESPACES
-from kube_actors.operators.judge import Cause, Mask, review, schedules
+from kube_actors.operators.judge import (
+    Cause,
+    Failure,
+    Mask,
+    RunResult,
+    Tally,
+    review,
+    schedules,
+)
 from kube_actors.operators.plan import (
     InjectionPoint,
     InvalidTest,
@@ -24,7 +32,7 @@ from kube_actors.operators.plan import (
     parse_point,
     random_points,
 )
-from kube_actors.operators.report import Diagnosis, RunResult, Verdict, diagnose, notes
+from kube_actors.operators.report import Verdict, notes
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.search.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.search.baseline import Baseline
@@ -90,53 +98,53 @@ def search(
     accepted_ids = read_accepted(accepted)
     run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
     baseline = Baseline(
-        test, jobs or default_jobs(test), run_cache, lambda verdict: progress(verdict, 0)
+        test, jobs or default_jobs(test), run_cache, lambda tally: progress(Verdict.of(tally), 0)
     )
-    test, verdict = baseline.test, baseline.verdict
+    test, tally = baseline.test, baseline.tally
     if baseline.usable:
         steps = len(test.steps)
-        verdict.possible, verdict.pruned = find_points(verdict.fault_free, steps, test.faults)
+        tally.possible, tally.pruned = find_points(tally.fault_free, steps, test.faults)
         runs, timed_out = _Runs(baseline, findings_max, progress, accepted_ids), False
         if points:
             runs.make([_injection_plan(points, seeds[0] if seeds else 0, option)])
-            if unreached := {point.fault for point in set(points) - verdict.covered}:
+            if unreached := {point.fault for point in set(points) - tally.covered}:
                 runs.try_everywhere(unreached, option, budget)
             # A fix may remove every request that the fault could hit, and its test must then pass.
-            wanted_faults = verdict.runs > 1
+            wanted_faults = tally.runs > 1
         else:
-            plans = _plans(test, verdict, seeds, explore, option)
+            plans = _plans(test, tally, seeds, explore, option)
             runs.make(plans, budget, expired)
             wanted_faults = bool(plans and budget)
-            verdict.is_exhaustive = explore is True and verdict.runs == len(plans)
-            timed_out = verdict.missed == verdict.runs < min(len(plans), budget) and expired()
-        note_gap(verdict, test, wanted_faults=wanted_faults, timed_out=timed_out)
-    verdict.notes += run_cache.notes
-    conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
-    verdict.lines = test.operator.lines_missed() if baseline.jobs == 1 else ""
-    return verdict
+            tally.is_exhaustive = explore is True and tally.runs == len(plans)
+            timed_out = tally.missed == tally.runs < min(len(plans), budget) and expired()
+        note_gap(tally, test, wanted_faults=wanted_faults, timed_out=timed_out)
+    tally.notes += run_cache.notes
+    conclude(tally, accepted_ids, strict=strict, searched=baseline.usable)
+    tally.lines = test.operator.lines_missed() if baseline.jobs == 1 else ""
+    return Verdict.of(tally)
 
 
 def note_gap(
-    verdict: Verdict, test: OperatorTest, *, wanted_faults: bool, timed_out: bool = False
+    tally: Tally[Failure], test: OperatorTest, *, wanted_faults: bool, timed_out: bool = False
 ) -> None:
-    """Record in the verdict why a search proves nothing, as when no fault was injected."""
-    injected = verdict.runs - verdict.missed
-    verdict.gap = review.find_gap(
+    """Record in the tally why a search proves nothing, as when no fault was injected."""
+    injected = tally.runs - tally.missed
+    tally.gap = review.find_gap(
         test,
-        verdict.fault_free,
-        verdict.mask,
+        tally.fault_free,
+        tally.mask,
         wanted_faults=wanted_faults,
         injected=injected,
         timed_out=timed_out,
     )
 
 
-def confirm(baseline: Baseline, point: InjectionPoint) -> Verdict:
+def confirm(baseline: Baseline, point: InjectionPoint) -> Tally[Failure]:
     """Rerun and confirm a failure at one injection point, reusing the fault-free runs."""
     if baseline.usable:
         runs = _Runs(baseline, sys.maxsize, lambda verdict, planned: None)
         runs.make([Plan(0, (point,), f"--inject {point}", is_repetition=True)])
-    return baseline.verdict
+    return baseline.tally
 
 
 def default_jobs(test: OperatorTest) -> int:
@@ -173,7 +181,7 @@ def _injection_plan(points: tuple[InjectionPoint, ...], seed: int, option: str) 
 
 def _plans(
     test: OperatorTest,
-    verdict: Verdict,
+    tally: Tally[Failure],
     seeds: Sequence[int],
     explore: bool | Iterable[int],
     option: str,
@@ -182,7 +190,7 @@ def _plans(
 
     ``option`` is the prefix of the replay options. Raises InvalidTest if there is no such point.
     """
-    possible = verdict.possible
+    possible = tally.possible
     if isinstance(explore, bool):
         chosen = set(range(1, len(possible) + 1)) if explore else set()
     else:
@@ -191,7 +199,7 @@ def _plans(
         raise InvalidTest(
             f"there is no injection point {max(chosen)}: this scenario has {len(possible)}"
         )
-    if (seeds or explore) and not (possible or verdict.findings):
+    if (seeds or explore) and not (possible or tally.findings):
         faults = ", ".join(sorted(test.faults)) or "none were chosen"
         raise InvalidTest(
             f"no fault can be injected into this test ({faults}): choose other faults"
@@ -210,7 +218,7 @@ def _plans(
 
 
 class _Runs:
-    """Makes the runs with faults, and adds their outcomes to the verdict in the planned order."""
+    """Makes the runs with faults, and adds their outcomes to the tally in the planned order."""
 
     def __init__(
         self,
@@ -221,7 +229,7 @@ class _Runs:
     ) -> None:
         self._test = baseline.test
         self._baseline = baseline
-        self._verdict = baseline.verdict
+        self._tally = baseline.tally
         self._findings_max = findings_max
         self._progress = progress
         self._accepted = accepted
@@ -229,31 +237,31 @@ class _Runs:
     def make(
         self, plans: Sequence[Plan], budget: int = 1, expired: Callable[[], bool] = lambda: False
     ) -> None:
-        """Run up to ``budget`` plans, and add their outcomes to the verdict and the cache.
+        """Run up to ``budget`` plans, and add their outcomes to the tally and the cache.
 
         It stops early once there are enough findings, or when ``expired`` returns True.
         """
-        verdict = self._verdict
+        tally = self._tally
         cache = self._baseline.cache
         count = min(len(plans), budget)
-        planned = verdict.runs + count
-        queue = PlanQueue(plans, verdict.fault_free, cache.turn)
-        self._progress(verdict, planned)
+        planned = tally.runs + count
+        queue = PlanQueue(plans, tally.fault_free, cache.turn)
+        self._progress(Verdict.of(tally), planned)
         limits = Budget(
-            findings=lambda: count_new(verdict, self._accepted),
+            findings=lambda: count_new(tally, self._accepted),
             findings_max=self._findings_max,
-            expired=lambda: verdict.runs < planned and expired(),
+            expired=lambda: tally.runs < planned and expired(),
         )
-        if self._test is not verdict.test and limits.findings() >= limits.findings_max:
+        if self._test is not tally.test and limits.findings() >= limits.findings_max:
             return
         shared = (plan.faults for plan in plans if plan.seed == SEED and count > 1)
         steps = worthwhile_steps(shared)
-        checkpoints = Checkpoints(self._test, verdict.fault_free, verdict.mask, steps)
+        checkpoints = Checkpoints(self._test, tally.fault_free, tally.mask, steps)
 
         def work(task: _Task) -> Outcome:
             plan, mask, known_causes = task
-            record = checkpoints.run(self._test, plan.seed, plan.faults, verdict.fault_free, mask)
-            return Attempt(self._test, verdict.fault_free, mask).confirm(plan, record, known_causes)
+            record = checkpoints.run(self._test, plan.seed, plan.faults, tally.fault_free, mask)
+            return Attempt(self._test, tally.fault_free, mask).confirm(plan, record, known_causes)
 
         def on_lost(task: _Task, reason: str) -> InvalidTest:
             return InvalidTest(f"the run of {task[0].replay} was lost: {reason}")
@@ -261,22 +269,22 @@ class _Runs:
         outcomes = run_rounds(work, self._rounds(queue, count), limits, on_lost=on_lost)
         with checkpoints, closing(outcomes):
             for (plan, _, _), outcome in outcomes:
-                count_before = len(verdict.findings)
-                ids_before = verdict.ids
+                count_before = len(tally.findings)
+                ids_before = tally.ids
                 self._add(plan, outcome)
-                queue.observe(plan, outcome.record, len(verdict.findings) - count_before)
-                cache.add(name_of(plan), revealed=verdict.ids != ids_before)
-                self._progress(verdict, planned)
+                queue.observe(plan, outcome.record, len(tally.findings) - count_before)
+                cache.add(name_of(plan), revealed=tally.ids != ids_before)
+                self._progress(Verdict.of(tally), planned)
         if limits.reached is Limit.TIME:
-            verdict.notes.append(notes.stopped_early(Limit.TIME))
+            tally.notes.append(notes.stopped_early(Limit.TIME))
 
     def try_everywhere(self, faults: Collection[str], option: str, budget: int) -> None:
         """Inject ``faults`` at all their injection points.
 
         This is the fallback if the run did not reach the points that the user chose.
         """
-        self._verdict.notes.append(notes.POINT_NOT_REACHED)
-        plans = _plans(self._test, self._verdict, (), True, option)
+        self._tally.notes.append(notes.POINT_NOT_REACHED)
+        plans = _plans(self._test, self._tally, (), True, option)
         self.make([plan for plan in plans if plan.faults[0].fault in faults], budget)
 
     def _rounds(self, queue: PlanQueue, count: int) -> Iterator[Round[_Task]]:
@@ -293,22 +301,22 @@ class _Runs:
             run_count += size
 
     def _task(self, plan: Plan) -> _Task:
-        with_faults = [finding for finding in self._verdict.findings if finding.faults]
+        with_faults = [finding for finding in self._tally.findings if finding.faults]
         known_causes = [cause for finding in with_faults for cause in finding.causes]
-        return plan, self._verdict.mask, known_causes
+        return plan, self._tally.mask, known_causes
 
     def _add(self, plan: Plan, outcome: Outcome) -> None:
-        """Count a run in the verdict, and group its violations by cause.
+        """Count a run in the tally, and group its violations by cause.
 
         A new cause counts only if it was confirmed, and the fault-free runs do not explain it.
         Unconfirmed violations become warnings.
         """
-        verdict = self._verdict
+        tally = self._tally
         record = outcome.record
         happened = tuple(plan.faults[index] for index in sorted({*record.happened}))
         if plan.origin == "seed":
-            verdict.digests[plan.seed] = record.digest
-        attempt = Attempt(self._test, verdict.fault_free, verdict.mask)
+            tally.digests[plan.seed] = record.digest
+        attempt = Attempt(self._test, tally.fault_free, tally.mask)
         findings = list(attempt.findings(record, plan.faults))
         if any(self._index_of_cause(finding) is None for finding in findings):
             findings = [
@@ -316,22 +324,22 @@ class _Runs:
                 for confirmed in outcome.confirmed
                 for finding in self._unexcused(confirmed, plan)
             ]
-            verdict.exempted.update(outcome.exempted)
+            tally.exempted.update(outcome.exempted)
             if outcome.recovery_s:
-                verdict.slow.append(outcome.recovery_s)
+                tally.slow.append(outcome.recovery_s)
             for finding in outcome.unconfirmed:
-                if not any(known.cause.explains(finding.cause) for known in verdict.warnings):
-                    verdict.warnings.append(self._with_run_details(finding, plan))
+                if not any(known.cause.explains(finding.cause) for known in tally.warnings):
+                    tally.warnings.append(self._with_run_details(finding, plan))
         if not findings:
-            verdict.exempted.update(attempt.exempted(record))
+            tally.exempted.update(attempt.exempted(record))
         indexes = [self._add_finding(finding, plan) for finding in findings]
-        verdict.count_run(record, findings)
-        verdict.covered.update(happened)
+        tally.count_run(record, findings)
+        tally.covered.update(happened)
         first = min(indexes, default=None)
         result = RunResult(plan.replay, plan.faults, bool(happened), first, happened=happened)
-        verdict.results.append(result)
+        tally.results.append(result)
 
-    def _unexcused(self, finding: Diagnosis, plan: Plan) -> list[Diagnosis]:
+    def _unexcused(self, finding: Failure, plan: Plan) -> list[Failure]:
         """Return a run's findings, except those that also occur in runs without faults.
 
         If the run ends like one that creates the final spec directly, the fault-free run is taken
@@ -350,35 +358,35 @@ class _Runs:
                 findings.append(evolve(error, revealed_by=finding.faults))
             if warning:
                 warning = evolve(warning, revealed_by=finding.faults)
-                self._verdict.warnings.append(self._with_run_details(warning, plan))
+                self._tally.warnings.append(self._with_run_details(warning, plan))
         return findings + self._remaining(finding)
 
-    def _remaining(self, finding: Diagnosis) -> list[Diagnosis]:
+    def _remaining(self, finding: Failure) -> list[Failure]:
         """Compare a finding's run with the fault-free run again, using the current mask.
 
         Returns the finding that remains, if any. If the run had no faults, that finding is a race.
         """
-        verdict, record = self._verdict, finding.record
+        tally, record = self._tally, finding.record
         symptom = schedules.difference_from(
-            record, verdict.fault_free, verdict.mask, has_faults=bool(finding.faults)
+            record, tally.fault_free, tally.mask, has_faults=bool(finding.faults)
         )
         if symptom and not finding.faults:
-            verdict.mask = verdict.mask.hide([each[:2] for each in symptom.differences])
-            record = evolve(record, violations={})
+            tally.mask = tally.mask.hide([each[:2] for each in symptom.differences])
+            record = evolve(record, symptoms={})
         if not symptom or symptom.invariant in self._test.without:
             return []
         details = {name: getattr(finding, name) for name in ("faults", "repeats", "recurrence")}
-        return [diagnose(symptom, record, **details)]
+        return [Failure.of(symptom, record, **details)]
 
-    def _index_of_cause(self, finding: Diagnosis) -> int | None:
-        for index, known in enumerate(self._verdict.findings):
+    def _index_of_cause(self, finding: Failure) -> int | None:
+        for index, known in enumerate(self._tally.findings):
             if known.explains(finding):
                 return index
         return None
 
-    def _add_finding(self, finding: Diagnosis, plan: Plan) -> int:
+    def _add_finding(self, finding: Failure, plan: Plan) -> int:
         """Add a failed run to the finding with its cause, or as a new finding; return the index."""
-        findings = self._verdict.findings
+        findings = self._tally.findings
         index = self._index_of_cause(finding)
         if index is None:
             findings.append(self._with_run_details(finding, plan))
@@ -386,11 +394,11 @@ class _Runs:
         findings[index] = findings[index].including(evolve(finding, replay=plan.replay))
         return index
 
-    def _with_run_details(self, finding: Diagnosis, plan: Plan) -> Diagnosis:
-        verdict = self._verdict
-        reference = finding.reference or verdict.fault_free
-        divergence = verdict.mask.divergence(finding.record, reference, finding.differences)
+    def _with_run_details(self, finding: Failure, plan: Plan) -> Failure:
+        tally = self._tally
+        reference = finding.reference or tally.fault_free
+        divergence = tally.mask.divergence(finding.record, reference, finding.differences)
         finding = evolve(finding, reference=reference, divergence=divergence)
         if not (finding.faults or finding.revealed_by):
             finding = evolve(finding, revealed_by=plan.faults)
-        return evolve(finding, run=verdict.runs + 1, replay=plan.replay)
+        return evolve(finding, run=tally.runs + 1, replay=plan.replay)

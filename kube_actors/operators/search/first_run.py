@@ -5,10 +5,14 @@ from copy import copy
 from attrs import evolve
 
 from kube_actors.campaign import Exempted
-from kube_actors.operators.judge import Expectations, Mask, reruns, symptom_of
+from kube_actors.operators.judge import (
+    Expectations,
+    JudgedRecord,
+    Mask,
+    reruns,
+)
 from kube_actors.operators.plan import OperatorTest, extended, initial_timing, variant
-from kube_actors.operators.record import WARNINGS, Record, Timing, failures
-from kube_actors.operators.report import judged
+from kube_actors.operators.record import WARNINGS, Timing
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.search.confirmation import confirm_fault_free
 from kube_actors.operators.search.single_run import check_start, run_once
@@ -23,7 +27,7 @@ _CONSEQUENCES = {
 
 def make_first_run(
     cache: Cache, test: OperatorTest, varying: Mask
-) -> tuple[Record, Mask, set[Exempted]]:
+) -> tuple[JudgedRecord, Mask, set[Exempted]]:
     """Make the first fault-free run; return it, the initial mask, and the exemptions it needed.
 
     The mask has the fields of ``varying``, and the objects that the operator creates at its start.
@@ -42,14 +46,14 @@ def make_first_run(
     check_start(test, first)
     mask = Mask(test.uncompared, varying.learned, given=test.given | varying.given)
     mask = evolve(mask, varying_lines=varying.varying_lines).learn_standing(first)
-    if first.leaks and not failures(first):
+    if first.leaks and not first.failed_invariants:
         first, mask = _without_standing_objects(cache, test, first, mask)
-    if "idempotent" in first.violations:
+    if "idempotent" in first.symptoms:
         timing = evolve(first.timing or initial_timing(test), final_wait_s=test.settle_s)
         later = _first_run(cache, test, mask=mask, timing=timing)
         if time_driven := reruns.exempted_by_later_restart(first, later):
             exempted.update(time_driven)
-            del first.violations["idempotent"]
+            del first.symptoms["idempotent"]
     return first, mask, exempted
 
 
@@ -61,20 +65,20 @@ def cache_slot(cache: Cache, test: OperatorTest, seed: int, timing: Timing | Non
 
 def _first_run(
     cache: Cache, test: OperatorTest, mask: Mask | None = None, timing: Timing | None = None
-) -> Record:
+) -> JudgedRecord:
     """Make the first fault-free run, or read it from the cache. Only passing runs are cached."""
     slot = cache_slot(cache, test, 1, timing)
     if cached := cache.load(slot):
-        return judged(cached, Expectations.of(test, mask=mask))
+        return Expectations.of(test, mask=mask).judge(cached)
     record = run_once(test, 1, mask=mask, timing=timing)
-    if not failures(record):
+    if not record.failed_invariants:
         cache.save(slot, record)
     return record
 
 
 def _without_standing_objects(
-    cache: Cache, test: OperatorTest, first: Record, mask: Mask
-) -> tuple[Record, Mask]:
+    cache: Cache, test: OperatorTest, first: JudgedRecord, mask: Mask
+) -> tuple[JudgedRecord, Mask]:
     """Mask the standing objects, which the operator creates even if the user does nothing.
 
     Returns the first run, repeated if such objects had counted as leaks in it, and the new mask.
@@ -93,15 +97,14 @@ def _without_standing_objects(
     return first, mask
 
 
-def relaxed(test: OperatorTest, record: Record) -> OperatorTest | None:
+def relaxed(test: OperatorTest, record: JudgedRecord) -> OperatorTest | None:
     """Return a test that tolerates a fault-free run's violations, and as little else as it can.
 
     Returns None if there is no final state to compare: the operator crash-loops, does nothing, or
     sends requests in a hot loop.
     """
     test = copy(test)
-    for name, violation in record.violations.items():
-        symptom = symptom_of(violation)
+    for name, symptom in record.symptoms.items():
         if name == "no-secret-logged":
             test.logged_keys |= {symptom.logged[0].name}
         elif name in ("expect", "always"):

@@ -6,7 +6,7 @@ from copy import copy
 from attrs import evolve
 
 from kube_actors._base.compat_hooks import accepts_old_keywords
-from kube_actors.operators.judge import Expectations, Mask
+from kube_actors.operators.judge import Expectations, JudgedRecord, Mask
 from kube_actors.operators.plan import (
     InjectionPoint,
     OperatorTest,
@@ -14,8 +14,8 @@ from kube_actors.operators.plan import (
     initial_timing,
     variant,
 )
-from kube_actors.operators.record import WARNINGS, NamespacesDenied, Record, Timing
-from kube_actors.operators.report import describe_start_failure, judged
+from kube_actors.operators.record import WARNINGS, NamespacesDenied, Timing
+from kube_actors.operators.report import describe_missing_mounts, describe_start_failure
 from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.stand_ins import Script, skeleton
 
@@ -25,12 +25,12 @@ def run_once(
     test: OperatorTest,
     seed: int,
     faults: Sequence[InjectionPoint] = (),
-    fault_free: Record | None = None,
+    fault_free: JudgedRecord | None = None,
     mask: Mask | None = None,
     *,
     timing: Timing | None = None,
     schedule: int = 0,
-) -> Record:
+) -> JudgedRecord:
     """Run a test once, up to its first violation that is more than a warning.
 
     Args:
@@ -49,25 +49,22 @@ def run_once(
     """
     expectations = Expectations.of(test, fault_free, mask)
     run = OperatorRun(test, seed, faults, expectations, timing, schedule)
-    return judged(run.execute(), expectations)
+    return expectations.judge(run.execute())
 
 
-def check_start(test: OperatorTest, first: Record) -> None:
+def check_start(test: OperatorTest, first: JudgedRecord) -> None:
     """Raise InvalidTest if the first fault-free run shows that the operator cannot start."""
     denials = [remark for remark in first.remarks if isinstance(remark, NamespacesDenied)]
-    failed = [each for name, each in first.violations.items() if name not in WARNINGS]
-    if denials and failed and "alive" not in first.violations and _needs_mounts(test):
-        raise StartFailure(
-            f"the operator fails without any fault: {failed[0].text}\n"
-            f"this machine may be the cause: {denials[0].text}"
-        )
-    if "alive" in first.violations and first.violations["alive"].step != 0:
+    failed = [each for name, each in first.symptoms.items() if name not in WARNINGS]
+    if denials and failed and "alive" not in first.symptoms and _needs_mounts(test):
+        raise StartFailure(describe_missing_mounts(failed[0], denials[0]))
+    if "alive" in first.symptoms and first.symptoms["alive"].step != 0:
         if not first.exited:
             return
         # A slow start may fail only after the first step, without being caused by it.
         timing = evolve(initial_timing(test), final_wait_s=first.lasted_s / test.operator.pace)
         first = run_once(variant(test, []), first.seed, timing=timing)
-    if "alive" in first.violations and first.violations["alive"].step == 0:
+    if "alive" in first.symptoms and first.symptoms["alive"].step == 0:
         raise StartFailure(describe_start_failure(first, test))
 
 

@@ -62,7 +62,7 @@ def as_process() -> Command:
 )
 def test_an_operator_runs_with_its_pods_settings_and_serves_its_webhooks(runner: Any) -> None:
     record = run(runner(), with_conversion(), steps=[widget("v2", count=3)], expect=EXPECTED)
-    assert record.violations == {}
+    assert record.symptoms == {}
     assert {line.user for line in record.lines} == {"system:serviceaccount:ops:widgets"}
     assert not Path("/widgets.conf").exists()
 
@@ -81,9 +81,7 @@ def test_an_operator_process_sees_updates_to_a_mounted_secret_and_has_a_private_
     expect = "{kind: ConfigMap, metadata: {name: seen}, data: {late: here, links: '1'}}"
     steps = [{**secret, "stringData": {"late": "here"}}]
     without = ("idempotent", "no-leak")
-    assert (
-        run(Command(script), objects, steps=steps, expect=expect, without=without).violations == {}
-    )
+    assert run(Command(script), objects, steps=steps, expect=expect, without=without).symptoms == {}
 
 
 @pytest.mark.system

@@ -15,6 +15,7 @@ from click.testing import CliRunner
 from kube_actors.campaign.charts import render
 from kube_actors.cli import operators as commands
 from kube_actors.faults import Traced
+from kube_actors.operators import Record
 from kube_actors.operators.discovery import Candidates, NotDiscovered, discover
 from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.observation import (
@@ -27,8 +28,8 @@ from kube_actors.operators.discovery.observation import (
 )
 from kube_actors.operators.discovery.repairs import repair_input
 from kube_actors.operators.judge.goal import unfinished_work
-from kube_actors.operators.judge.signs import Sign, Unmet
-from kube_actors.operators.record import Change, Key, Moment, Record
+from kube_actors.operators.judge.unmet import Unmet, UnmetType
+from kube_actors.operators.record import Change, Key, Moment
 from tests.operators.scripts import ORDER, PRELUDE, manifests
 from tests.operators.widgets import CRD, widget
 from tests.support.programs import HELM
@@ -534,4 +535,6 @@ def test_writing_only_finalizers_or_kopf_annotations_does_not_count_as_operator_
     changed = Moment(0, 1, Change(7, key, before, before | change))
     record = Record(0, [write, changed], {key: before | change})
     assert assess(record).grade is grade
-    assert (Unmet(Sign.ONLY_BOOKKEEPING) in unfinished_work(record, 1)) == (grade is Grade.IDLE)
+    assert (Unmet(UnmetType.ONLY_BOOKKEEPING) in unfinished_work(record, 1)) == (
+        grade is Grade.IDLE
+    )

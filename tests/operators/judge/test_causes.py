@@ -8,10 +8,10 @@ from attrs import evolve
 from kube_actors.faults import Traced
 from kube_actors.operators import Diagnosis, Difference, Key, Mask, Moment, Record, Remark, Verdict
 from kube_actors.operators.judge.failures import add_finding
+from kube_actors.operators.judge.judged_record import Facts
 from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.record import (
     CleanUpStarted,
-    Facts,
     RestartRequested,
     SecretValue,
     last_error,

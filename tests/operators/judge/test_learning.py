@@ -4,7 +4,17 @@ import pytest
 from attrs import evolve
 
 from kube_actors.operators import Change, Key, Mask, Moment, OperatorTest, Verdict
-from kube_actors.operators.judge import Expectations, Flaw, Names, Symptom, schedules, updates
+from kube_actors.operators.judge import (
+    Expectations,
+    Failure,
+    Names,
+    Symptom,
+    SymptomType,
+    Unmet,
+    UnmetType,
+    schedules,
+    updates,
+)
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.record import (
     Incident,
@@ -14,7 +24,7 @@ from kube_actors.operators.record import (
     digest,
     line_digests,
 )
-from kube_actors.operators.report import diagnose, notes
+from kube_actors.operators.report import WordedFailure, notes
 from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, WIDGET, data, status, writing
 
@@ -73,7 +83,7 @@ def test_replacing_a_password_is_a_finding_but_replacing_a_certificate_is_a_warn
     keys, created_in, is_finding
 ):
     record = restarted(*(dict.fromkeys(keys, value) for value in "ab"), created_in=created_in)
-    ((symptom, _),) = Expectations(None, Mask(), 1).symptoms(record)
+    (symptom,) = Expectations(None, Mask(), 1).judge(record).symptoms.values()
     assert (symptom.invariant, symptom.is_warning) == ("idempotent", not is_finding)
 
 
@@ -82,8 +92,8 @@ def test_a_password_that_a_crash_replaces_is_a_finding_although_its_value_varies
     record = restarted({"password": "a"}, {"password": "b"})
     record.incidents = [evolve(record.incidents[0], type=IncidentType.FINAL_STATE_AWAITED)]
     expectations = Expectations(fault_free, Mask().learn(fault_free, other), 1)
-    assert [symptom.kind for symptom, _ in expectations.symptoms(record)] == [
-        Flaw.REPLACED_PASSWORD
+    assert [symptom.kind for symptom in expectations.judge(record).symptoms.values()] == [
+        SymptomType.REPLACED_PASSWORD
     ]
 
 
@@ -106,9 +116,11 @@ def test_a_finding_about_missing_ready_replicas_names_the_unready_pod_and_the_re
     record = writing((workload, {"status": {"readyReplicas": 1}}))
     record.end[POD] = {"metadata": {}, "status": {"containerStatuses": [waiting]}}
     expected = writing((workload, {"status": {"readyReplicas": 2}}))
-    finding = diagnose(schedules.difference_from(record, expected, Mask()), record)
-    (line,) = (line for line in finding.lines() if line.startswith("not ready"))
-    assert "n/web-0" in line
+    finding = Failure.of(schedules.difference_from(record, expected, Mask()), record)
+    assert finding.unready_pods == [
+        Unmet(UnmetType.NOT_STARTING, POD, message="CreateContainerConfigError")
+    ]
+    (line,) = (line for line in WordedFailure.wording(finding).lines() if "n/web-0" in line)
     assert "CreateContainerConfigError" in line
 
 
@@ -128,8 +140,7 @@ def passwords_by_step(*values):
 def test_a_generated_password_that_is_replaced_or_left_empty_is_a_violation(values, invariants):
     fault_free = passwords_by_step("x")
     expectations = Expectations(fault_free, Mask().learn(fault_free, passwords_by_step("y")), 2)
-    symptoms = expectations.symptoms(passwords_by_step(*values))
-    assert [symptom.invariant for symptom, _ in symptoms] == invariants
+    assert list(expectations.judge(passwords_by_step(*values)).symptoms) == invariants
 
 
 @pytest.mark.parametrize(("long_run", "is_exempted"), [("x", False), ("xy", True)])
@@ -137,7 +148,9 @@ def test_a_replaced_password_is_not_a_finding_if_the_operator_also_rotates_it_pe
     long_run, is_exempted
 ):
     (replacement,) = replaced_passwords(passwords_by_step("a", "b"), Names())
-    symptom = Symptom("idempotent", Flaw.REPLACED_PASSWORD, differences=(replacement.difference,))
+    symptom = Symptom(
+        "idempotent", SymptomType.REPLACED_PASSWORD, differences=(replacement.difference,)
+    )
     exempted = schedules.exempted_as_rotation(symptom, passwords_by_step(*long_run), Mask())
     assert bool(exempted) == is_exempted
 
@@ -155,8 +168,8 @@ def test_an_update_that_regenerates_a_password_is_a_warning():
         updates.TwoWays(passwords_by_step(*values), [], direct, []).judge(mask)
         for values in ("a", "ab")
     )
-    assert (kept.symptom, renewed.is_warning) == (None, True)
-    assert renewed.symptom.kind is Flaw.REGENERATED_VALUE
+    assert (kept, renewed.is_warning) == (None, True)
+    assert renewed.kind is SymptomType.REGENERATED_VALUE
 
 
 @pytest.mark.parametrize("key", [CONFIG, SECRET])

@@ -5,7 +5,7 @@ from attrs import evolve
 
 from kube_actors.faults import Traced
 from kube_actors.operators import Change, Key, Mask, Moment
-from kube_actors.operators.judge import Expectations, Sign, optional_failures, updates
+from kube_actors.operators.judge import Expectations, UnmetType, optional_failures, updates
 from kube_actors.operators.judge.goal import unfinished_work
 from kube_actors.operators.judge.permissions import lack_of_progress
 from kube_actors.operators.plan import Step
@@ -61,13 +61,13 @@ def test_a_rollout_is_not_missing_if_the_pods_get_the_final_configuration(writes
     assert not Mask().compare(writing(*writes), expected)
 
 
-@pytest.mark.parametrize(("period_s", "signs"), [(10, [Sign.ENDLESS_ROLLOUT]), (0.1, [])])
+@pytest.mark.parametrize(("period_s", "signs"), [(10, [UnmetType.ENDLESS_ROLLOUT]), (0.1, [])])
 def test_periodic_rollouts_count_as_unfinished_work_but_a_single_burst_does_not(period_s, signs):
     record = writing(*map(stamped, range(6)))
     record.moments = [
         moment._replace(at_s=index // 2 * period_s) for index, moment in enumerate(record.moments)
     ]
-    assert [unmet.sign for unmet in unfinished_work(record, 1)] == signs
+    assert [unmet.kind for unmet in unfinished_work(record, 1)] == signs
 
 
 def test_a_rollout_triggered_by_an_operator_restart_gets_an_idempotence_warning():
@@ -75,7 +75,7 @@ def test_a_rollout_triggered_by_an_operator_restart_gets_an_idempotence_warning(
     change = Change(200, SERVER, record.end[SERVER], {"metadata": {}, **stamped(9)[1]})
     record.moments += [Moment(9, 2, RestartRequested()), Moment(9, 2, change)]
     record.incidents.append(Incident(IncidentType.RESTART_AWAITED, position=len(record.moments)))
-    ((symptom, _),) = Expectations(None, Mask(), 1).symptoms(record)
+    (symptom,) = Expectations(None, Mask(), 1).judge(record).symptoms.values()
     assert (symptom.invariant, symptom.is_warning) == ("idempotent", True)
 
 
@@ -180,7 +180,7 @@ def test_a_repeatedly_forbidden_request_is_reported_as_failing_and_not_exempted_
     record = denied(2)
     read = record.moments[-1]
     record.moments += [read._replace(at_s=at_s) for at_s in (20, 40, 60)]
-    assert [unmet.sign for unmet in unfinished_work(record, 2)] == [Sign.FAILING_REQUEST]
+    assert [unmet.kind for unmet in unfinished_work(record, 2)] == [UnmetType.FAILING_REQUEST]
     assert not list(optional_failures(record, 2))
 
 
@@ -194,4 +194,6 @@ def test_a_child_garbage_collected_for_an_invalid_owner_reference_is_reported(
     owner = WIDGET, {"metadata": {"uid": "owner", "namespace": namespace}}
     child = CONFIG, {"metadata": {"ownerReferences": [{"uid": uid, "name": "a"}]}}
     record = writing(owner, child, (CONFIG, None), (WIDGET, None))
-    assert (Sign.INVALID_OWNER in [each.sign for each in unfinished_work(record, 1)]) == is_invalid
+    assert (
+        UnmetType.INVALID_OWNER in [each.kind for each in unfinished_work(record, 1)]
+    ) == is_invalid

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 import pytest
 from attrs import evolve
 
-from kube_actors.operators import Mask, OperatorTest, read_deployment, run_once, search
+from kube_actors.operators import Mask, OperatorTest, Record, read_deployment, run_once, search
 from kube_actors.operators.deployment.volumes import summarize
 from kube_actors.operators.judge.goal import outside_calls, unfinished_work
 from kube_actors.operators.judge.losses import loss
@@ -23,7 +23,6 @@ from kube_actors.operators.record import (
     VOLUME_FILES,
     Key,
     LogLine,
-    Record,
     is_custom,
     is_write,
     key_of,
@@ -129,7 +128,7 @@ def judged(runs: Runs) -> dict[str, object]:
         "exemptions": sorted(each.exemption.name for each in exempted),
         "loss": bool(loss(faulty, fault_free, steps)),
         "paths": [len(part) for part in compare_paths(faulty, direct, mask)],
-        "goals": [[unmet.sign for unmet in unfinished_work(run, steps)] for run in runs[2:4]],
+        "goals": [[unmet.kind for unmet in unfinished_work(run, steps)] for run in runs[2:4]],
         "servers": [outside_calls(run) for run in runs[2:]],
         "unsatisfiable": cannot_satisfy(direct, 1, fault_free, steps),
         "hidden": hides_all_work(mask, fault_free, steps),

@@ -12,9 +12,10 @@ import pytest
 from attrs import evolve
 
 from kube_actors.operators import Mask
-from kube_actors.operators.judge import Expectations, has_done_main_job, schedules
+from kube_actors.operators.judge import Expectations, Failure, schedules
+from kube_actors.operators.judge.work import has_done_main_job
 from kube_actors.operators.plan import parse_point
-from kube_actors.operators.report import diagnose, judged
+from kube_actors.operators.record import COUNT
 from kube_actors.operators.run_cache.encoding import decode
 
 SAVED = Path(__file__).with_name("saved")
@@ -30,27 +31,33 @@ def expectations_of(saved):
 
 
 @pytest.mark.parametrize(
-    ("name", "text", "released_id"),
+    ("name", "counts", "released_id"),
     [
-        ("kopf-children", "kopf-example-1-*: there are 2, not 1", "final-state-959c6c7c"),
-        ("immortal-containers", "immortalpod: there are 0, not 1", "final-state-05682b85"),
+        ("kopf-children", ("kopf-example-1-*", 2, 1), "final-state-959c6c7c"),
+        (
+            "immortal-containers",
+            ("example-immortal-container-immortalpod", 0, 1),
+            "final-state-05682b85",
+        ),
     ],
 )
 def test_a_saved_run_with_a_fault_gives_the_same_finding_as_in_earlier_releases(
-    name, text, released_id
+    name, counts, released_id
 ):
     saved = load(name)
-    ((symptom, _),) = expectations_of(saved).symptoms(saved["faulty"])
-    finding = diagnose(symptom, saved["faulty"], faults=(parse_point(saved["fault"]),))
-    assert finding.text.endswith(text)
+    faulty = expectations_of(saved).judge(saved["faulty"])
+    (symptom,) = faulty.symptoms.values()
+    finding = Failure.of(symptom, faulty, faults=(parse_point(saved["fault"]),))
+    key, path, actual, expected = finding.differences[0]
+    assert (path, (key.name, actual, expected)) == (COUNT, counts)
     assert finding.id == released_id
 
 
 @pytest.mark.parametrize("name", ["kopf-children", "immortal-containers"])
 def test_a_saved_fault_free_run_passes_and_shows_that_the_operator_did_real_work(name):
     saved = load(name)
-    assert not judged(saved["first"], Expectations(None, Mask(), saved["steps"])).violations
-    assert not judged(saved["second"], expectations_of(saved)).violations
+    assert not Expectations(None, Mask(), saved["steps"]).judge(saved["first"]).symptoms
+    assert not expectations_of(saved).judge(saved["second"]).symptoms
     assert has_done_main_job(saved["second"], saved["steps"])
 
 
@@ -61,8 +68,8 @@ def test_a_saved_fault_free_run_passes_and_shows_that_the_operator_did_real_work
 def test_a_saved_fault_free_run_shows_its_bug_unless_the_invariant_is_turned_off(name, released_id):
     saved = load(name)
     expectations = Expectations(None, Mask(), saved["steps"])
-    first = judged(saved["first"], expectations)
+    first = expectations.judge(saved["first"])
     (symptom,) = schedules.fault_free_symptoms(first, is_first=True)
-    assert diagnose(symptom, first).id == released_id
+    assert Failure.of(symptom, first).id == released_id
     relaxed = evolve(expectations, without=frozenset([symptom.invariant]))
-    assert not judged(saved["first"], relaxed).violations
+    assert not relaxed.judge(saved["first"]).symptoms

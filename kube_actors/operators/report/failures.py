@@ -1,19 +1,17 @@
-"""Turns the symptoms of failed runs into the findings and violations that users read. Pure."""
+"""``WordedFailure``: one cause of failed runs, as the user reads it. Pure."""
 
 from collections import Counter
-from typing import Any
+from collections.abc import Iterable
 
-from attrs import evolve, frozen
+from attrs import field, fields, frozen
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.campaign import Finding
-from kube_actors.operators.judge import Expectations, Failure, JudgedViolation, Symptom
+from kube_actors.operators.judge import Failure, Trigger
 from kube_actors.operators.record import (
     INVARIANTS,
     CleanUpStarted,
     Exited,
-    IncidentType,
-    Record,
     Remark,
     RestartRequested,
     StepTaken,
@@ -26,14 +24,33 @@ _AFTER_RESTART = ("idempotent", "finalizers", "no-leak", "alive", "quiescence")
 """The invariants that are still checked once the test has restarted the operator."""
 
 
+def _worded(runs: Iterable[Trigger]) -> tuple[Trigger, ...]:
+    return tuple(
+        run._replace(symptom=describe(run.other_symptom)) if run.other_symptom else run
+        for run in runs
+    )
+
+
 @accepts_old_fields
 @frozen
-class Diagnosis(Failure):
-    """A finding as the user reads it: a ``Failure`` (one cause of failed runs) plus its wording."""
+class WordedFailure(Failure):
+    """A ``Failure`` with its wording. Programs know this class as ``Diagnosis``."""
+
+    also: tuple[Trigger, ...] = field(default=(), kw_only=True, converter=_worded)
 
     again = OldAttribute()
     mishaps = OldAttribute()
     oracle = OldAttribute()
+
+    @classmethod
+    def wording(cls, failure: Failure) -> "WordedFailure":
+        """Return a failure of the judge with its wording."""
+        return cls(**{each.name: getattr(failure, each.name) for each in fields(Failure)})
+
+    @property
+    def text(self) -> str:
+        """The symptom in one line."""
+        return describe(self.symptom)
 
     @property
     def steps(self) -> str:
@@ -47,11 +64,10 @@ class Diagnosis(Failure):
     @property
     def circumstances(self) -> list[str]:
         """The faults and restarts to which the test subjected the operator before the violation."""
-        violation = self.record.violations[self.invariant]
         remarks = [
             what
             for _, step, what in self.record.moments
-            if isinstance(what, Remark) and step <= violation.step
+            if isinstance(what, Remark) and step <= self.symptom.step
         ]
         lines = self.record.injected
         if RestartRequested() in remarks and self.invariant in _AFTER_RESTART:
@@ -66,10 +82,17 @@ class Diagnosis(Failure):
 
     def to_finding(self) -> Finding:
         """Convert this to the generic ``Finding`` that all kinds of fault search report."""
-        record = self.record
-        violation = evolve(record.violations[self.invariant], faults=tuple(record.injected))
-        details = map(str, self.differences)
-        return Finding.of(self.scenario, record.seed, violation, self.replay, details)
+        return Finding(
+            self.scenario,
+            self.record.seed,
+            self.invariant,
+            self.text,
+            self.symptom.step,
+            self.symptom.at_s,
+            faults=tuple(self.record.injected),
+            replay=self.replay,
+            details=tuple(map(str, self.differences)),
+        )
 
     def lines(self) -> list[str]:
         """Describe the finding. The lines contain untrusted text, and are not yet escaped."""
@@ -113,33 +136,3 @@ class Diagnosis(Failure):
 
     def __str__(self) -> str:
         return "\n    ".join(map(printable, self.lines()))
-
-
-def judged(record: Record, expectations: Expectations) -> Record:
-    """Judge a run, and return its record with ``violations``, ``leaks`` and ``hot_loop`` set."""
-    violations: dict[str, JudgedViolation] = {}
-    for symptom, incident in expectations.symptoms(record):
-        until_then = evolve(record, moments=record.moments[: incident.position])
-        violations.setdefault(symptom.invariant, _violation(symptom, until_then))
-    leaks = frozenset(key.resource for key in expectations.leaks(record, record.remaining))
-    hot_loop = any(each.symptom.kind is IncidentType.HOT_LOOP for each in violations.values())
-    return evolve(record, violations=violations, leaks=leaks, hot_loop=hot_loop)
-
-
-def diagnose(symptom: Symptom, record: Record, **details: Any) -> Diagnosis:
-    """Return the finding for a symptom in a run; ``details`` set the finding's other fields."""
-    violation = _violation(symptom, record)
-    if earlier := record.violations.get(symptom.invariant):
-        violation = evolve(violation, time_s=earlier.time_s, step=earlier.step)
-    record = evolve(record, violations=record.violations | {symptom.invariant: violation})
-    # The id of this finding comes from its whole symptom, not from its first difference.
-    if symptom.invariant != "idempotent":
-        details["differences"] = symptom.differences
-    return Diagnosis(symptom.invariant, details.pop("faults", ()), record, **details)
-
-
-def _violation(symptom: Symptom, record: Record) -> JudgedViolation:
-    """Return the violation, with its message, for a symptom seen at the end of a record."""
-    at_s, step = record.moments[-1][:2] if record.moments else (0.0, 0)
-    text, faults = describe(symptom), tuple(record.injected)
-    return JudgedViolation(symptom.invariant, text, at_s, step, faults=faults, symptom=symptom)

@@ -1,15 +1,13 @@
-"""The kinds of evidence that an operator has not finished its work."""
+"""Unmet goals: the evidence that an operator has not finished its work."""
 
 from enum import Enum, auto
 from typing import NamedTuple
 
-from kube_actors.operators.record import (
-    Key,
-)
+from kube_actors.operators.record import Key
 
 
-class Sign(Enum):
-    """The kinds of evidence that an operator has not finished, such as a failing handler."""
+class UnmetType(Enum):
+    """The kinds of ``Unmet`` goal, such as a failing handler."""
 
     FAILING_HANDLER = auto()
     UNSCHEDULABLE = auto()
@@ -39,7 +37,7 @@ class Unmet(NamedTuple):
             code.
     """
 
-    sign: Sign
+    kind: UnmetType
     key: Key | None = None
     subject: str = ""
     message: str = ""
@@ -50,4 +48,8 @@ class Unmet(NamedTuple):
 
         Such a sign may raise a doubt, but does not by itself excuse a difference between two runs.
         """
-        return self.sign in (Sign.LOGGED_GIVING_UP, Sign.LOGGED_LAST, Sign.LOGGED_REPEATEDLY)
+        return self.kind in (
+            UnmetType.LOGGED_GIVING_UP,
+            UnmetType.LOGGED_LAST,
+            UnmetType.LOGGED_REPEATEDLY,
+        )
