@@ -18,7 +18,7 @@ from tests.chaos.judge.records import WEB, down, ended, injected
 
 DEPLOYMENT = "deployment/default/web"
 LABELS = {f"app.kubernetes.io/{key}": "web" for key in ("instance", "name", "managed-by")}
-POD_SPEC = {"containers": [{"name": "main", "image": "web"}]}
+POD_SPEC = {"terminationGracePeriodSeconds": 30, "containers": [{"name": "main", "image": "web"}]}
 WORKLOAD = Workload(
     {
         "kind": "Deployment",
