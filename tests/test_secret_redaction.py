@@ -25,6 +25,7 @@ PLAIN = {
 }
 """Names of what is no secret: keys of the store, certificates, places, sums, addresses."""
 CALLED = ("Callable", "Context")
+SCALARS = (bool, "bool", int, "int", float, "float")
 
 
 def classes() -> Iterator[type[Any]]:
@@ -52,7 +53,7 @@ def spoken(found: Iterator[type[Any]]) -> list[str]:
         f"{each.__module__}.{each.__qualname__}.{field.name}"
         for each in found
         for field in attrs.fields(each)
-        if field.repr and is_delicate(field) and field.type not in (int, "int", float, "float")
+        if field.repr and is_delicate(field) and field.type not in SCALARS
     ]
 
 
