@@ -154,12 +154,9 @@ def printed(plan, found):
 def test_data_loss_is_reported_as_not_measured_if_the_only_pod_refuses_its_damaged_disk():
     result, lines = printed(CHECKED, refused(1, ["!"] * 5))
     assert lines[0] == "fault: not measured"
-    assert f"  {POD} refused to start on its damaged disk" in lines
+    assert (result.verdict.is_unread, result.refused_starts) == (True, [POD])
     assert result.evidence.checked.isdisjoint({"acknowledged writes", "recovery"})
-    assert chaos.headline([result], []) == (
-        "the check for lost data was not possible in 1 run; there was no Service or pod to measure",
-        False,
-    )
+    assert not chaos.headline([result], [])[1]
 
 
 @pytest.mark.parametrize(("survivor", "outcome"), [("ab", "passed"), ("a", "FAILED")])

@@ -39,9 +39,9 @@ def test_operations_logged_by_two_pods_are_checked_for_linearizability_across_a_
     (tmp_path / "fault.json").write_text(json.dumps({"format": 1, "faults": [fault]}))
     options = (
         "-f app.yaml --runtime oci --model register --schedule fault.json --masters 1 --nodes 1 "
-        "--jobs 1 --repeats 0 --no-remedies --no-shrink"
+        "--jobs 1 --repeats 0 --no-remedies --no-shrink --json"
     )
     command = [*offline_module("kube_actors"), "chaos", "run", *options.split()]
     done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=200)
     assert done.returncode == exit_code, done.stdout + done.stderr
-    assert "checked: linearizability (register)" in done.stdout
+    assert "linearizability (register)" in json.loads(done.stdout)["checked"]

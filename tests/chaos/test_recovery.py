@@ -7,6 +7,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import NodeSpec, chaos, faults
+from kube_actors.chaos.judge import StuckRollout
 from tests.chaos.test_verdict import PROBE, SLOW, app, plan_of
 
 ROLLOUT = faults.RolloutRestart("deployment/default/web")
@@ -26,7 +27,7 @@ def test_a_rollout_blocked_by_a_quota_fails_and_the_suggested_fix_is_tried():
     plan = plan_of([*app("web", 2), QUOTA], ROLLOUT)
     result = chaos.run_once(plan, 0)
     assert (result.violation.invariant, result.violation.object) == ("recovery", *ROLLOUT.targets)
-    assert "rollout did not finish" in result.violation.text
+    assert isinstance(result.verdict.findings[0].detail, StuckRollout)
     assert "exceeded quota" in result.violation.text
     (row,) = chaos.try_remedies(plan, chaos.worst_rows([result]))
     assert (row.helps, row.after) == (True, "it finishes")

@@ -123,9 +123,10 @@ def test_a_run_passes_although_the_service_sends_some_writes_to_a_read_only_stan
     for name, text in files.items():
         (tmp_path / name).write_text(text, encoding="utf-8")
     words = "chaos run -f app.json --client client.py --schedule fault.json --masters 1 --nodes 1"
-    command = [*offline_module("kube_actors"), *words.split(), "--recover=60s", "--repeats=0"]
+    options = ("--recover=60s", "--repeats=0", "--json")
+    command = [*offline_module("kube_actors"), *words.split(), *options]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     output = done.stdout + done.stderr
     assert done.returncode == 0, output
-    assert "checked: acknowledged writes" in output
+    assert "acknowledged writes" in json.loads(done.stdout)["checked"]
     assert "raised AssertionError" in output

@@ -1,15 +1,19 @@
-"""The wording of ``chaos run``, as whole outputs on virtual time and of saved real runs."""
+"""The wording of ``chaos run``, as whole outputs on virtual time and for recorded runs."""
 
 import json
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 
 from kube_actors import chaos
 from kube_actors.campaign import Ending
 from kube_actors.campaign.report import closing
+from kube_actors.chaos.record import CpuWait, Silence
 from kube_actors.chaos.report import Outcome, verdict_of
 from kube_actors.chaos.search import conclude
+from tests.chaos.judge import records
+from tests.chaos.judge.records import WEB, down, reads, record, refused
 from tests.chaos.judge.test_saved_runs import PLAN, saved
 from tests.chaos.test_verdict import app, chaos_run
 from tests.support.transcripts import check_transcript
@@ -41,9 +45,27 @@ def test_the_output_of_a_command_matches_its_transcript(name, tmp_path, monkeypa
     check_transcript(TRANSCRIPTS / f"{name}.txt", text)
 
 
-@pytest.mark.parametrize("name", ["locked-file", "paused-worker"])
-def test_the_output_for_a_saved_run_matches_its_transcript(name):
-    result = conclude(PLAN, saved(name))
+LIMITED = evolve(records.PLAN, limits=chaos.Limits(outage_s=10))
+CHECKED = evolve(records.PLAN, real_time=True, skip_idle=True)
+LOSS = reads(*["a"] * 5)
+RUNS = {
+    "locked-file": lambda: (PLAN, saved("locked-file")),
+    "paused-worker": lambda: (PLAN, saved("paused-worker")),
+    "lost-write-and-outage": lambda: (LIMITED, record(writes=LOSS, traffic=down(range(19)))),
+    "replicas-differ": lambda: (LIMITED, record(writes=reads(*["ab a"] * 5))),
+    "damaged-disk": lambda: (CHECKED, evolve(refused(1, ["!"] * 5), group="disk", title="disk")),
+    "silent-service": lambda: (LIMITED, record(silences={WEB: Silence("timed out", 0, 1, False)})),
+    "stalled-machine": lambda: (LIMITED, record(stalls=((20, 39),))),
+    "starved-pods": lambda: (
+        LIMITED,
+        record(traffic=down(range(10, 40)), cpu_waits=(CpuWait(10, 40, 24),)),
+    ),
+}
+
+
+@pytest.mark.parametrize("name", RUNS)
+def test_the_output_for_a_recorded_run_matches_its_transcript(name):
+    result = conclude(*RUNS[name]())
     outcome = Outcome([result], ending=Ending.COMPLETE)
     verdict, rows = verdict_of(outcome, {result.name: "REPLAY"}), outcome.table()
     lines = [
@@ -52,4 +74,5 @@ def test_the_output_for_a_saved_run_matches_its_transcript(name):
         *chaos.verdict_screen([result], rows, verdict, closing.last_lines(verdict)),
         f"exit code {verdict.exit_code}\n",
     ]
-    check_transcript(TRANSCRIPTS / f"{name}.txt", "\n".join(lines))
+    text = f"{result.set_up_error}\n" if result.set_up_error else "\n".join(lines)
+    check_transcript(TRANSCRIPTS / f"{name}.txt", text)

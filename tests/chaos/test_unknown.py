@@ -26,7 +26,7 @@ def test_a_service_without_ready_pods_before_any_fault_is_reported_as_not_measur
     result = chaos.run_once(plan_of(manifests, fault, limits=limits, excluded=["spare"], rate=2), 0)
     assert result.traffic[WEB].outage_s == pytest.approx(40, abs=1.5)
     assert list(result.unmeasured) == [result.violation.object] == ["service/default/typo"]
-    assert "not measured: before any fault, requests found no ready pod" in result.violation.text
+    assert result.verdict.findings[0].detail.answering == 0
     assert [text.split()[0] for text in result.warnings] == [
         "service/default/db",
         "service/default/green",

@@ -11,6 +11,7 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from kube_actors import PythonImage, chaos, faults
+from kube_actors.chaos.judge.causes import kinds
 from kube_actors.chaos.plan.experiments import combination
 from kube_actors.chaos.record.traffic import Failure, Traffic
 from kube_actors.chaos.run.load import Load
@@ -49,6 +50,10 @@ def plan_of(manifests, fault, for_s=None, **fields):
 def verdict(plan):
     rows = chaos.try_remedies(plan, chaos.worst_rows([chaos.run_once(plan, 0)]))
     return {row.weakness.subject.split("/", 2)[2]: row for row in rows}
+
+
+def diagnosis_of(row):
+    return next(each for each in row.result.diagnoses if each.subject == row.weakness.subject)
 
 
 def summary(rows):
@@ -124,9 +129,11 @@ def test_outages_during_a_node_kill_are_traced_to_each_workloads_placement_or_st
         ),
         "spread": ("make its clients retry", None),
     }
-    assert rows["together"].weakness.cause == "2 replicas on one node; tolerates 30 s"
+    together = diagnosis_of(rows["together"])
+    assert (type(together.cause), together.cause.pods) == (kinds.Colocated, 2)
+    assert "toleration" in together.waits
     assert "unschedulable (0/2 nodes" in rows["pinned"].weakness.cause
-    assert "the pod is not replaced until its node returns" in rows["db"].weakness.cause
+    assert "node away" in diagnosis_of(rows["db"]).waits
     assert 60 < rows["together"].weakness.outage_s < 90 < 120 <= rows["db"].weakness.outage_s
     assert rows["spread"].weakness.outage_s == 0
 
@@ -194,9 +201,7 @@ def test_a_property_violation_that_a_pod_reports_about_itself_fails_the_run(bug,
     assert (result.violation.invariant if result.violation else "none") == bug
     remarks = [each for each in chaos.remarks([result], []) if "no mount namespace" not in each]
     assert remarks == ["warning: sometimes 'retried' never held"]
-    assert result.unmeasured == {
-        "service/default/web": "before any fault, requests were refused by a running pod"
-    }
+    assert list(result.unmeasured) == ["service/default/web"]
     page = chaos.write_report([result], {0: "again"}, tmp_path).read_text("utf-8")
     assert page.count("&lt;b&gt;started") == 2  # The killed pod's log is kept.
 
@@ -248,10 +253,8 @@ def test_chaos_run_rejects_options_that_would_have_no_effect(flags, message, tmp
 def test_more_replicas_are_not_advised_for_a_service_that_selects_only_one_pod():
     manifests = app("db", 2, "StatefulSet")
     manifests[1]["spec"]["selector"] = {"statefulset.kubernetes.io/pod-name": "db-0"}
-    found = verdict(plan_of(manifests, faults.RolloutRestart("statefulset/default/db")))[
-        "db"
-    ].weakness
-    assert (found.cause, found.remedy.text) == ("the Service selects 1 of 2 pods", "")
+    row = verdict(plan_of(manifests, faults.RolloutRestart("statefulset/default/db")))["db"]
+    assert (diagnosis_of(row).cause, row.advice) == (kinds.SingleEndpoint(2), "")
 
 
 @pytest.mark.system
@@ -262,10 +265,8 @@ def test_killing_a_bare_pod_fails_the_run_only_if_the_users_own_schedule_asked_f
     )
     assert chaos.run_once(plan, 0).violation.object == "pod/default/web"
     (row,) = chaos.worst_rows(list(chaos.run_sweep(plan, 0)))
-    assert (row.result.violation, row.weakness.cause) == (
-        None,
-        "1 replica; nothing replaces its pod",
-    )
+    assert (row.result.violation, row.weakness.is_single_replica) == (None, True)
+    assert "no replacement" in diagnosis_of(row).waits
 
 
 @pytest.mark.system

@@ -153,7 +153,7 @@ def test_a_repeat_of_a_failed_run_counts_as_a_recurrence_only_if_it_has_the_same
 
     repeating = evolve(plan(store), cluster={"images": {"web": serve}}, repeats=2)
     result = chaos.run_seed(repeating, 0, shrink=False)
-    assert "recurred in 1 of 2 repeats" in chaos.finding_of(result, "").details
+    assert (result.recurrences, result.repeats) == (1, 2)
 
 
 @pytest.mark.parametrize(("crashes", "invariants"), [(1, []), (99, ["recovery"])])

@@ -58,5 +58,5 @@ def test_the_fixed_version_passes_under_all_three_faults():
     result, output = chaos_run("images-fixed.yaml", FAULTS)
     assert result["passed"], output
     assert "acknowledged writes" in result["checked"]
-    assert "TIME_WAIT, conntrack and ARP entries expire on the machine's clock" in output
+    assert any("TIME_WAIT" in note for note in result["notes"])
     assert result["injected"] == {"container-exit": 2, "pause": 1}

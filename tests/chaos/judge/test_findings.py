@@ -6,6 +6,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import chaos, faults
+from kube_actors.chaos.judge import LongOutage, Stall, Starvation
 from kube_actors.chaos.judge.faults import find_crashes
 from kube_actors.chaos.judge.verdict import judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
@@ -18,6 +19,7 @@ from tests.chaos.judge.records import (
     PLAN,
     POD,
     REQUESTS,
+    WEB,
     down,
     ended,
     injected,
@@ -79,11 +81,12 @@ def test_a_write_that_is_missing_or_duplicated_on_a_ready_replica_is_a_violation
 
 def test_lost_writes_are_reported_ahead_of_an_outage_violation_from_the_same_run():
     result = conclude(limited(1), record(writes=reads(*["a"] * 5), traffic=down(range(9))))
-    assert [found.invariant for found in result.violations] == ["lost-writes", "max-outage"]
-    assert "also max-outage, by service/default/web" in chaos.finding_of(result, "").details[0]
-    text, _ = chaos.headline([result], chaos.worst_rows([result]))
-    assert text.startswith("1 acknowledged write was lost; 1 of 1 runs failed (lost-writes, max-")
-    assert "max-outage); web was down for 9 s" in text
+    lost, outage = result.verdict.findings
+    assert (lost.invariant, [write.value for write in lost.detail.audit.lost]) == (
+        "lost-writes",
+        ["b"],
+    )
+    assert (outage.invariant, outage.detail) == ("max-outage", LongOutage(9, 1))
 
 
 LOST = "ContainerStatusUnknown"
@@ -212,7 +215,7 @@ def test_a_file_missing_from_a_real_image_is_not_blamed_on_the_host_machine(
 
 def test_a_host_stall_longer_than_the_outage_limit_is_a_setup_error():
     stalled = record(stalls=((20, 29),))
-    assert "load generator for 9 s" in conclude(limited(1), stalled).set_up_error
+    assert judge_run(limited(1), stalled).trouble == Stall(20, 29)
     assert not conclude(limited(30), stalled).violation
     failing = record(traffic=down((19, 20)))
     assert conclude(limited(1), evolve(failing, stalls=((20, 23),))).set_up_error
@@ -234,8 +237,8 @@ def test_an_outage_while_pods_were_starved_of_host_cpu_is_not_blamed_on_the_appl
     found = record(traffic=down(range(10, 40)), cpu_waits=(wait,))
     result = conclude(limited(limit_s), found)
     assert result.violation.invariant == "max-outage"
-    assert ("waited for a processor" in result.set_up_error) == is_spoilt
-    assert any("for 24 s of the 30 s" in text for text in result.warnings) == is_noted
+    assert isinstance(result.verdict.trouble, Starvation) == is_spoilt
+    assert result.verdict.starved == ((Starvation(WEB, 30, 24),) if is_noted else ())
     lossy = evolve(found, writes=reads(*["a"] * 5))
     assert not conclude(limited(limit_s), lossy).set_up_error
     assert outcome(limited(limit_s), lossy)[0] == "lost-writes"
@@ -244,4 +247,4 @@ def test_an_outage_while_pods_were_starved_of_host_cpu_is_not_blamed_on_the_appl
 def test_the_summary_row_of_a_service_without_failed_requests_points_to_its_lost_writes():
     result = conclude(PLAN, record(writes=reads(*["a"] * 5), traffic=down(())))
     (row,) = chaos.worst_rows([result])
-    assert row.weakness.cause == "no request failed, but see lost-writes"
+    assert "lost-writes" in row.weakness.cause

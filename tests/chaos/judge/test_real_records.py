@@ -92,9 +92,9 @@ def test_a_replica_that_catches_up_late_passes_and_is_named_in_the_output():
 
 
 def test_a_replica_that_stays_empty_after_a_restart_is_reported_as_losing_writes():
-    found = conclude(*run("forgets")).violation
+    (found,) = conclude(*run("forgets")).verdict.findings
     assert found.invariant == "lost-writes"
-    assert found.text.endswith("wrong on shop-1, right on shop-0, shop-2")
+    assert (found.detail.wrong, len(found.detail.right)) == (("pod/default/shop-1",), 2)
 
 
 def test_a_recovery_violation_quotes_the_log_of_the_container_that_cannot_start():

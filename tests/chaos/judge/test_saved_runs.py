@@ -5,6 +5,7 @@ from pathlib import Path
 from attrs import evolve
 
 from kube_actors import chaos
+from kube_actors.chaos.judge.causes import kinds
 from kube_actors.chaos.record import read_record
 from kube_actors.chaos.search import conclude
 
@@ -27,7 +28,8 @@ def test_a_rollout_stuck_on_a_file_lock_is_not_blamed_on_an_event_from_the_simul
     row = chaos.worst_rows([result])[0]
     assert result.violation.invariant == "recovery"
     assert "NotEnforced" not in row.weakness.cause + result.violation.text
-    assert "while an old pod runs, and both mount the claim web" in row.weakness.cause
+    (cause,) = (each.cause for each in result.diagnoses if each.cause)
+    assert (type(cause), cause.claims) == (kinds.CrashBesideOldPod, ("web",))
     assert "BlockingIOError" in row.weakness.log_lines[-1][1]
     assert row.advice == "strategy: Recreate (untried)"
 
