@@ -1,10 +1,11 @@
-"""The load's HTTP client rejects truncated responses, and tolerates other protocol slips."""
+"""The HTTP client rejects truncated responses, and tolerates other protocol slips."""
 
 import anyio
 import pytest
 
 from kube_actors.chaos.plan import Page, redirected_path
-from kube_actors.chaos.run.http_get import INCOMPLETE, Get
+from kube_actors.chaos.run import exchange
+from kube_actors.chaos.run.exchange import INCOMPLETE, NOT_HTTP, Exchange
 
 OK = b"HTTP/1.1 200 OK\r\n"
 CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
@@ -45,8 +46,47 @@ class Server:
     ],
 )
 async def test_a_response_body_shorter_than_its_headers_announce_is_a_failure(response, reason):
-    page = Page("/")
-    assert await Get("web", page, page.accepts).talk(Server(response)) == reason
+    assert await Exchange("GET", "/", ()).check(Server(response), Page("/").accepts) == reason
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize(
+    ("response", "reason", "status", "body"),
+    [
+        (OK + b"Content-Length: 5\r\n\r\nhello", "", 200, b"hello"),
+        (OK + b"Content-Length: 6\r\n\r\nhello", INCOMPLETE, 200, b"hello"),
+        (OK + b"\r\nto the end", "", 200, b"to the end"),
+        (CHUNKED + b"2\r\nhe\r\n3\r\nllo\r\n0\r\n\r\n", "", 200, b"hello"),
+        (CHUNKED + b"2\r\nhe\r\n", INCOMPLETE, 200, b"he"),
+        (b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 503 No\r\n\r\nbusy", "", 503, b"busy"),
+        (b"HTTP/1.1 204 No Content\r\nContent-Length: 6\r\n\r\n", "", 204, b""),
+        (OK + b"Content-Length: many\r\n\r\nhello", NOT_HTTP, 0, b""),
+        (b"-ERR unknown command\r\n", NOT_HTTP, 0, b""),
+    ],
+)
+async def test_a_fetch_keeps_the_body_of_any_status(response, reason, status, body):
+    request = Exchange("GET", "/", ())
+    assert (await request.fetch(Server(response)), request.status) == (reason, status)
+    assert request.body == body
+
+
+@pytest.mark.anyio
+async def test_a_fetch_whose_headers_are_cut_short_has_no_response():
+    request = Exchange("GET", "/", ())
+    with pytest.raises(anyio.EndOfStream):
+        await request.fetch(Server(OK))
+    assert request.status == 0
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize(
+    "head", [OK + b"\r\n", OK + b"Content-Length: 999\r\n\r\n", CHUNKED + b"fff\r\n"]
+)
+async def test_a_fetch_stops_reading_a_body_that_exceeds_the_limit(head, monkeypatch):
+    monkeypatch.setattr(exchange, "_BODY_BYTES_MAX", 10)
+    server = Server(head + b"x" * 100)
+    assert "got a response of more than" in await Exchange("GET", "/", ()).fetch(server)
+    assert server.left
 
 
 @pytest.mark.parametrize(

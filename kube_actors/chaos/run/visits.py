@@ -1,6 +1,7 @@
 """Fetches HTTP pages for the load generator, after learning each Service's usual responses."""
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import partial
 from typing import Final, NamedTuple
 
 import anyio
@@ -18,7 +19,7 @@ from kube_actors.chaos.plan import (
 )
 from kube_actors.chaos.record import TIMED_OUT
 from kube_actors.chaos.run.dialer import PROGRAM, REAL, Backend, Dialer
-from kube_actors.chaos.run.http_get import Get
+from kube_actors.chaos.run.exchange import Exchange
 
 WARM_UP_S: Final = 60.0
 """How long a page must return an error, before any fault, for that to count as its usual answer.
@@ -175,8 +176,14 @@ class Visitor:
         port = destination.port if isinstance(destination, Backend) else destination[1]
         host, paths = self._name.rpartition("/")[2], [page.path]
         while True:
-            request = Get(host, page, page.accepts, uses_tls=uses_tls)
-            reason = await self._dialer.send(destination, request.talk, timeout_s)
+            request = Exchange("GET", page.path, _headers(page, host))
+            talk = partial(
+                request.check,
+                accepts=page.accepts,
+                is_shallow=page.is_shallow,
+                tls_host=host if uses_tls else None,
+            )
+            reason = await self._dialer.send(destination, talk, timeout_s)
             path = None
             if request.status in _REDIRECTS and not (reason or page.is_shallow):
                 path = redirected_path(page, request.location, self._name, port)
@@ -189,6 +196,13 @@ class Visitor:
                 return Answer(reason, request.status, page.path)
             paths.append(path)
             page = page._replace(path=path, must_succeed=False)
+
+
+def _headers(page: Page, host: str) -> list[tuple[str, str]]:
+    """Return the request headers for ``page``, whose own ``Host`` header overrides ``host``."""
+    headers = {"host": ("Host", host)} | {pair[0].lower(): pair for pair in page.headers}
+    headers["connection"] = ("Connection", "close")
+    return list(headers.values())
 
 
 def _with_usual(page: Page, answers: Sequence[Answer]) -> Page:

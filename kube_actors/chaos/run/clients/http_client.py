@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from typing import Final
 
-from kube_actors.chaos.plan import Requests
+from kube_actors.chaos.plan import VALUE, Request, Requests
 from kube_actors.chaos.record import Rejection
-from kube_actors.chaos.run.clients.exchange import Exchange
 from kube_actors.chaos.run.clients.writer import READ_S, WRITE_S
+from kube_actors.chaos.run.exchange import Exchange
 from kube_actors.chaos.run.load import Load
 
 _EXCERPT_CHARACTERS: Final = 120
@@ -28,8 +28,8 @@ class HttpClient:
 
     async def write(self, value: str) -> Rejection | None:
         """Send the HTTP write request with ``value``; return None if it was acknowledged."""
-        exchange = Exchange(self._requests.write, value)
-        reason = await self._load.send(self._requests.write.target, exchange.talk, WRITE_S)
+        exchange = _exchange(self._requests.write, value)
+        reason = await self._load.send(self._requests.write.target, exchange.fetch, WRITE_S)
         is_acknowledged = exchange.status in self._requests.acknowledgements
         return None if is_acknowledged else _rejection(exchange, reason)
 
@@ -47,8 +47,8 @@ class HttpClient:
         if replica and not backend:
             return Rejection("found the target pod not ready")
         for value in [""] if self.reads_all else values:
-            exchange = Exchange(request, value)
-            reason = await self._load.send(request.target, exchange.talk, READ_S, backend)
+            exchange = _exchange(request, value)
+            reason = await self._load.send(request.target, exchange.fetch, READ_S, backend)
             if value and exchange.status == 404:
                 continue
             if reason or not 200 <= exchange.status < 300:
@@ -56,6 +56,14 @@ class HttpClient:
             wanted, body = value.encode(), bytes(exchange.body)
             found += [wanted] * body.count(wanted) if value else [body]
         return b"\n".join(found)
+
+
+def _exchange(request: Request, value: str) -> Exchange:
+    """Return the exchange of one request of the file, with ``$VALUE`` filled in."""
+    body = request.body.replace(VALUE, value).encode()
+    headers = [(name, text.replace(VALUE, value)) for name, text in request.headers.items()]
+    headers += [("content-length", str(len(body))), ("connection", "close")]
+    return Exchange(request.method, request.target.path.replace(VALUE, value), headers, body)
 
 
 def _rejection(exchange: Exchange, reason: str) -> Rejection:
