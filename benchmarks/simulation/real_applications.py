@@ -31,6 +31,7 @@ from benchmarks.harness.report import Row, median, publish
 from kube_actors import faults
 from kube_actors.chaos import Plan, read_requests
 from kube_actors.chaos.judge import reads_left_s
+from kube_actors.chaos.plan import Experiment
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.run import ChaosRun
 from kube_actors.chaos.search import conclude
@@ -71,7 +72,7 @@ class NodeKill(ChaosRun):
         (pod,) = await self.cluster.client.items("pods", label_selector="app=redis")
         fault = faults.Kill(f"node/{pod['spec']['nodeName']}")
         schedule = faults.Schedule([faults.Entry(1.0, fault, self.kill_s)])
-        self._plan, self.began_s = evolve(self._plan, schedule=schedule), machine_s()
+        self.run.experiment, self.began_s = Experiment("", schedule), machine_s()
         await super().disturb()
 
     def outcome(self) -> Record:
@@ -116,9 +117,10 @@ class QuietHour(ChaosRun):
             found["restarts"] += sum(c["restartCount"] for c in pod["status"]["containerStatuses"])
             log = await client.logs(pod["metadata"]["namespace"], pod["metadata"]["name"])
             found["restarts"] += log.count("WORKER TIMEOUT")
-        if self._plan.rate == 1:  # Once a client has read the Leases, every renewal is written.
+        # Once a client has read the Leases, every renewal is written.
+        if self.installation.plan.rate == 1:
             await client.items("leases", namespace="kube-system")
-        for lease in self._mirror.objects()["leases"]:
+        for lease in self.installation.objects()["leases"]:
             found["elections"] += lease["spec"].get("leaseTransitions", 0)
         members: dict[str, Any] = (await self.cluster.status())["store"]["members"]
         found["elections"] += max(member["term"] for member in members.values())

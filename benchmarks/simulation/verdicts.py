@@ -38,6 +38,7 @@ from kube_actors import faults
 from kube_actors.campaign.runner import Forks
 from kube_actors.chaos import Limits, Plan, Probe, Result
 from kube_actors.chaos.judge import reads_left_s
+from kube_actors.chaos.plan import Experiment
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.run import ChaosRun
 from kube_actors.chaos.search import conclude
@@ -156,7 +157,6 @@ class RecordedRun(ChaosRun):
         self.at_recovery: Record | None = None
 
     async def disturb(self) -> None:
-        self._plan = self.checkpoint() or self._plan
         self.tasks.start_soon(self.record)
         await super().disturb()
 
@@ -184,7 +184,7 @@ class RecordedRun(ChaosRun):
         """Apply Kubernetes' rule: ready pods get requests; terminating ones if none is left."""
         ready = [
             pod
-            for pod in self._mirror.resources.get(("", "pods"), {}).values()
+            for pod in self.installation.mirror.resources.get(("", "pods"), {}).values()
             if pod["metadata"]["labels"]["app"] == name
             and any(
                 (found["type"], found["status"]) == ("Ready", "True")
@@ -216,7 +216,8 @@ def judge(seeds: Iterable[int], *, real: bool = False) -> Counter[str]:
         points = (0,) if len(cases) > 1 else ()
         with Forks(partial(RecordedRun, cases[min(cases)], shared), points) as forks:
             for seed, case in cases.items():
-                run = forks.fork(case.plan) or RecordedRun(case, shared).execute()
+                experiment = Experiment("", case.plan.schedule or faults.Schedule())
+                run = forks.fork(experiment) or RecordedRun(case, shared).execute()
                 assert isinstance(run, Recorded)
                 result = conclude(case.plan, run.record, may_miss=True)
                 totals.update(compare(seed, case, result, run.longest_s))

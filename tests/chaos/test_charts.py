@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import Cluster, chaos
-from kube_actors.chaos.run.installation import chart_admission
+from kube_actors.chaos.run.manifests import chart_admission
 from kube_actors.cli.pod_programs import Choice, apply_choice, survey
 from tests.chaos.test_verdict import app
 from tests.fork_server import offline_module

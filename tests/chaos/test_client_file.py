@@ -8,7 +8,7 @@ import pytest
 
 from kube_actors import chaos
 from kube_actors.chaos.run.clients.copies import Copy
-from kube_actors.chaos.run.logs import Logs
+from kube_actors.chaos.run.logs import Logs, lines_of
 from kube_actors.host import HelperDied, raising_helper_death
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
@@ -68,7 +68,9 @@ async def read():
     for row in rows:
         yield row
 """)
-    async with copy_of(file, logs := Logs()) as copy:
+    logs = Logs()
+    section = logs.new_section()
+    async with copy_of(file, logs) as copy:
         assert await copy.call("write", ["a"], 60) == {}
         assert await copy.call("read", [], 60) == {"values": ["got a"]}
         rejection = await copy.call("write", ["é"], 60)
@@ -77,7 +79,7 @@ async def read():
     assert rejection.reason == "raised UnicodeEncodeError"
     assert 'client.py", line 9, in write' in rejection.traceback
     assert "driver.py" not in rejection.traceback
-    assert "writing a" in [text for _, _, text in logs.lines(0)]
+    assert "writing a" in [text for _, _, text in lines_of([section], 0)]
 
 
 async def test_a_client_call_that_hangs_times_out_and_the_next_call_gets_a_new_process(load):

@@ -64,12 +64,13 @@ async def test_many_startup_log_lines_do_not_crowd_the_lines_near_the_fault_out_
 ):
     monkeypatch.setattr(logs, "LOG_CHARACTERS_MAX", 1000)
     kept = logs.Logs()
+    sections = [kept.new_section()]
     kept.add("id", "web", "start\n" * 1000)
-    kept.mark()
+    sections.append(kept.new_section())
     kept.add("id", "web", "the cause\n" + "noise\n" * 1000 + "the end\n")
-    texts = [text for _, _, text in kept.lines(anyio.current_time())]
+    texts = [text for _, _, text in logs.lines_of(sections, anyio.current_time())]
     assert ["the cause" in texts, texts[-1]] == [True, "the end"]
-    assert sum(gap.lines for gap in kept.gaps(0)) + len(texts) == 2002
+    assert sum(gap.lines for gap in logs.gaps_of(sections, 0)) + len(texts) == 2002
 
 
 def history(count, kept, earlier=0, during=()):

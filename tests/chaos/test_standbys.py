@@ -94,9 +94,9 @@ async def test_recovery_behind_a_random_load_balancer_is_judged_by_the_share_of_
         return "" if random.randrange(pods) < accepting else "raised ReadOnly"
 
     async def recovers():
-        await standbys.shortfall()
+        await standbys.shortfall(write)
         await anyio.sleep(60)
-        return not await standbys.shortfall()
+        return not await standbys.shortfall(write)
 
     for seed in range(20):
         random, accepting, standbys = Random(seed), before, Standbys()

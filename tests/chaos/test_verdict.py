@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from kube_actors import PythonImage, chaos, faults
 from kube_actors.chaos.plan.experiments import combination
 from kube_actors.chaos.record.traffic import Failure, Traffic
-from kube_actors.chaos.run.load import Load
+from kube_actors.chaos.run.workloads import Load
 from kube_actors.cli import main
 from tests.support.programs import KUBECTL
 

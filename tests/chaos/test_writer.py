@@ -9,7 +9,7 @@ from attrs import evolve
 
 import kube_actors
 from kube_actors import chaos, faults
-from kube_actors.chaos.record import Rejection
+from kube_actors.chaos.record import Record, Rejection
 from kube_actors.chaos.run.clients import Writer
 from tests.chaos.judge.records import PLAN
 from tests.chaos.test_verdict import app, plan_of
@@ -173,6 +173,11 @@ def test_a_server_that_keeps_crashing_after_the_faults_has_not_recovered(crashes
     assert [each.invariant for each in result.violations] == invariants
 
 
+async def history_of(writer):
+    await writer.read_back(0, lambda *_: 0)
+    return writer.add_to(Record(0), 0).writes
+
+
 class Late:
     """A client whose replica begins to serve after 8 s."""
 
@@ -202,9 +207,9 @@ class Late:
 @pytest.mark.parametrize("is_found", [False, True])
 def test_a_replica_that_starts_serving_late_is_still_checked(is_found):
     async def main():
-        writer = Writer(PLAN.requests, Late(is_found), "abcdef", anyio.current_time)
+        writer = Writer(PLAN.requests, "", Late(is_found), "abcdef", anyio.current_time)
         assert await writer.begin(60) is None
-        return await writer.read_back(0, lambda *_: 0)
+        return await history_of(writer)
 
     history = kube_actors.run(main, virtual_time=True)
     assert [(read.replica, read.rejection) for read in history.before] == [
@@ -240,9 +245,8 @@ async def test_the_oldest_and_newest_writes_of_earlier_runs_are_read_back_again(
             return b""
 
     written = []
-    writer = Writer(None, Client(), "", lambda: 0)
+    writer = Writer(None, "", Client(), "", lambda: 0)
     await writer.burst(count)
-    writer.carry_over()
-    (read,) = (await writer.read_back(0, lambda *_: 0)).rounds[0]
+    (read,) = (await history_of(writer.for_next_run())).rounds[0]
     assert {*written[:20], *written[-20:]} <= set(read.asked)
     assert len(read.asked) == len(set(read.asked)) <= 60

@@ -8,5 +8,6 @@ their common beginning, where the platform allows it.
 from kube_actors.campaign.runner.cluster_run import ClusterRun, settle
 from kube_actors.campaign.runner.coalescing import CoalescingLoop
 from kube_actors.campaign.runner.forks import Forks, can_fork
+from kube_actors.campaign.runner.run_log import RunLog
 
-__all__ = ["ClusterRun", "CoalescingLoop", "Forks", "can_fork", "settle"]
+__all__ = ["ClusterRun", "CoalescingLoop", "Forks", "RunLog", "can_fork", "settle"]

@@ -4,15 +4,15 @@ import logging
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, ClassVar, Final, Generic, NoReturn, TypeVar
+from typing import Any, ClassVar, Generic, NoReturn, TypeVar
 
 import anyio
 from anyio.abc import TaskGroup
-from attrs import define
 
 from kube_actors.actor.loop import check_helpers, unwrap_single
 from kube_actors.campaign.logs import captured_logs
 from kube_actors.campaign.runner.fork_server import ForkServer
+from kube_actors.campaign.runner.run_log import Injection, RunLog
 from kube_actors.cluster import Cluster, run
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import Entry, Evidence, Schedule, UnknownTarget, UnsupportedFault
@@ -20,17 +20,6 @@ from kube_actors.host import HelperDied, raising_helper_death
 
 R = TypeVar("R")
 P = TypeVar("P")
-
-_ERRORS_MAX: Final = 50
-
-
-@define
-class Injection:
-    """An injected fault, with times since the end of the set-up. ``end_s`` is None while active."""
-
-    handle: FaultHandle
-    begin_s: float
-    end_s: float | None = None
 
 
 class ClusterRun(ABC, Generic[R]):
@@ -41,9 +30,7 @@ class ClusterRun(ABC, Generic[R]):
     Attributes:
         cluster: The running cluster.
         tasks: For background tasks, which are cancelled after the last phase.
-        injections: Every fault that the cluster has had, keyed by the id of its fault handle.
-        skipped: The entries that ``play`` could not inject, with the reasons.
-        errors: The first distinct errors that the cluster's components logged.
+        run_log: The faults and errors so far. ``go_on`` may replace it, to begin another run.
         input_errors: The exception types that mean invalid input. If a forked run raises one, it is
             passed on to the caller, since repeating the run without a fork would raise it too.
     """
@@ -56,9 +43,7 @@ class ClusterRun(ABC, Generic[R]):
         self.seed = seed
         self.real_time = real_time
         self.backend = backend
-        self.injections: dict[int, Injection] = {}
-        self.skipped: list[str] = []
-        self.errors: list[str] = []
+        self.run_log = RunLog()
         self._began_s = 0.0
         self._server: ForkServer | None = None
 
@@ -105,11 +90,8 @@ class ClusterRun(ABC, Generic[R]):
 
     def logged(self, record: logging.LogRecord) -> None:
         """Handle a record of the ``kube_actors`` logger; by default, save errors in ``errors``."""
-        is_wanted = record.levelno >= logging.ERROR and len(self.errors) < _ERRORS_MAX
-        if is_wanted:
-            line = record.getMessage()
-            if line not in self.errors:
-                self.errors.append(line)
+        if record.levelno >= logging.ERROR:
+            self.run_log.add_error(record.getMessage())
 
     @property
     def is_forkable(self) -> bool:
@@ -130,6 +112,21 @@ class ClusterRun(ABC, Generic[R]):
     def now_s(self) -> float:
         """The seconds since the set-up ended; during the set-up, the seconds since it began."""
         return anyio.current_time() - self._began_s
+
+    @property
+    def injections(self) -> dict[int, Injection]:
+        """Every fault of the run, keyed by the id of its fault handle."""
+        return self.run_log.injections
+
+    @property
+    def skipped(self) -> list[str]:
+        """The entries that ``play`` could not inject, with the reasons."""
+        return self.run_log.skipped
+
+    @property
+    def errors(self) -> list[str]:
+        """The first distinct errors that the cluster's components logged."""
+        return self.run_log.errors
 
     def execute(self) -> R:
         """Execute the run. An exception from a phase is raised without an ExceptionGroup.
@@ -187,12 +184,7 @@ class ClusterRun(ABC, Generic[R]):
 
         ``checked`` has the names of the checks that the run performed.
         """
-        evidence = Evidence(withheld=len(self.skipped), checked=set(checked))
-        for injection in self.injections.values():
-            handle = injection.handle
-            evidence.count(handle.fault.name, handle.targets)
-            evidence.affected[handle.unit] += handle.affected
-        return evidence
+        return self.run_log.evidence(*checked)
 
     def checkpoint(self, point: int = 0) -> Any:
         """Mark a checkpoint, at which copies of this run may be forked to continue separately.
@@ -229,7 +221,7 @@ class ClusterRun(ABC, Generic[R]):
         """
         # The campaign itself reports the warnings of the fault handles.
         self.cluster.faults.logs_warnings = False
-        self.cluster.faults.listeners.append(self._track_injection)
+        self.cluster.faults.listeners.append(lambda handle: self.run_log.track(handle, self.now_s))
         self._began_s = anyio.current_time()
         async with anyio.create_task_group() as self.tasks:
             await self.set_up()
@@ -242,11 +234,6 @@ class ClusterRun(ABC, Generic[R]):
                 if not await self.go_on():
                     break
             self.stop()
-
-    def _track_injection(self, handle: FaultHandle) -> None:
-        injection = self.injections.setdefault(handle.id, Injection(handle, self.now_s))
-        if not handle.active:
-            injection.end_s = self.now_s
 
 
 async def settle(

@@ -26,12 +26,46 @@ from kube_actors.node.runtimes import (
 _SAMPLE_S: Final = 5.0
 
 
+class ContainerEvents:
+    """The container exits and the CPU waits of one run.
+
+    Each method takes ``origin_s``, the event loop's time at the run's time 0.
+
+    Attributes:
+        ended: Each exit with its container's ID. Its ``ended_s`` is a Unix time.
+        waits: The periods in which a real pod waited for a processor, on the event loop's clock.
+    """
+
+    def __init__(self, logs: Logs) -> None:
+        self._logs = logs
+        self.ended: list[tuple[str, Exit]] = []
+        self.waits: list[CpuWait] = []
+
+    def exits(self, origin_s: float, epoch_s: float) -> tuple[Exit, ...]:
+        """Return the container exits in order. ``epoch_s`` is the Unix time of the run's time 0."""
+        return tuple(
+            evolve(
+                ended,
+                created_s=ended.created_s - origin_s,
+                ended_s=ended.ended_s - epoch_s,
+                seen_s=ended.seen_s - origin_s,
+                lines=self._logs.last_lines(container_id),
+            )
+            for container_id, ended in self.ended
+        )
+
+    def cpu_waits(self, origin_s: float) -> tuple[CpuWait, ...]:
+        """Return the periods in which a real pod waited for a processor."""
+        return tuple(
+            CpuWait(wait.begin_s - origin_s, wait.end_s - origin_s, wait.waited_s)
+            for wait in self.waits
+        )
+
+
 class Containers:
-    """Collects the logs, exits and CPU waits of one run's containers.
+    """Follows the logs, exits and CPU waits of an installation's containers.
 
     Logs are read directly at the node, so that no fault can hide them.
-
-    Each method with a result takes ``origin_s``, the event loop's time at the run's time 0.
 
     Attributes:
         addresses: The pod that last had each IP address.
@@ -44,8 +78,12 @@ class Containers:
         self._reported: set[tuple[str, str, str]] = set()
         self._running: dict[str, ContainerRuntime] = {}
         self._created_s: dict[str, float] = {}
-        self._exits: dict[tuple[str, str, str], Exit] = {}
-        self._waits: list[CpuWait] = []
+        self._events = ContainerEvents(logs)
+
+    def new_events(self) -> ContainerEvents:
+        """Return a new object that gets all exits and CPU waits from now on."""
+        self._events = ContainerEvents(self._logs)
+        return self._events
 
     def follow(self, objects: Objects) -> None:
         """Start collecting the logs of new containers, and record the exits of ended containers."""
@@ -67,12 +105,14 @@ class Containers:
     def _note_exits(self, pod: Object, objects: Objects) -> None:
         metadata, spec = pod["metadata"], pod["spec"]
         for name, ended in _terminations(pod):
-            key = metadata["uid"], name, ended.get("containerID", "")
-            if key in self._exits or key in self._reported:
+            container_id = ended.get("containerID", "")
+            key = metadata["uid"], name, container_id
+            if key in self._reported:
                 continue
+            self._reported.add(key)
             finished = ended.get("finishedAt")
             init = (each for each in spec.get("initContainers", ()) if each["name"] == name)
-            self._exits[key] = Exit(
+            found = Exit(
                 name_of(pod),
                 name,
                 next(iter(pods_by_workload({**objects, "pods": [pod]})), name_of(pod)),
@@ -85,6 +125,7 @@ class Containers:
                 was_deleted="deletionTimestamp" in metadata,
                 is_server=next(init, spec).get("restartPolicy") == "Always",
             )
+            self._events.ended.append((container_id, found))
 
     async def _read(self, runtime: ContainerRuntime, container_id: str, name: str) -> None:
         self._running[container_id] = runtime
@@ -104,40 +145,14 @@ class Containers:
             waits, now_s = cpu_waits(self._leaders()), anyio.current_time()
             longest_s = max((s - before.get(thread, 0) for thread, s in waits.items()), default=0)
             if longest_s > 0 and now_s > sampled_s:
-                self._waits.append(CpuWait(sampled_s, now_s, min(longest_s, now_s - sampled_s)))
+                wait = CpuWait(sampled_s, now_s, min(longest_s, now_s - sampled_s))
+                self._events.waits.append(wait)
             before, sampled_s = waits, now_s
 
     def _leaders(self) -> Iterator[int]:
         for container_id, runtime in self._running.items():
             if isinstance(runtime, HostProcesses) and (pid := runtime.pid(container_id)):
                 yield pid
-
-    def clear(self) -> None:
-        """Forget the container exits and CPU waits of a run that has ended."""
-        self._reported.update(self._exits)
-        self._exits, self._waits = {}, []
-
-    def exits(self, origin_s: float, epoch_s: float) -> tuple[Exit, ...]:
-        """Return the container exits in order. ``epoch_s`` is the Unix time of the run's time 0."""
-        found = []
-        for (_, _, container_id), ended in self._exits.items():
-            found.append(
-                evolve(
-                    ended,
-                    created_s=ended.created_s - origin_s,
-                    ended_s=ended.ended_s - epoch_s,
-                    seen_s=ended.seen_s - origin_s,
-                    lines=self._logs.last_lines(container_id),
-                )
-            )
-        return tuple(found)
-
-    def cpu_waits(self, origin_s: float) -> tuple[CpuWait, ...]:
-        """Return the periods in which a real pod waited for a processor."""
-        return tuple(
-            CpuWait(wait.begin_s - origin_s, wait.end_s - origin_s, wait.waited_s)
-            for wait in self._waits
-        )
 
 
 def _terminations(pod: Object) -> Iterator[tuple[str, Object]]:

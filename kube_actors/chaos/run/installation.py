@@ -1,87 +1,111 @@
-"""Installs a chaos test's manifests and Helm charts in a cluster, in the given order."""
+"""The application under test in its cluster. It lasts for all the runs that inject faults there."""
 
-from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, Final
+from random import Random
+from typing import Any
 
-from kube_actors.api import BUILTIN, Object, StatusError
-from kube_actors.apiserver import AdmissionContext, Mutating
-from kube_actors.chaos.plan import Chart, Plan, patched
-from kube_actors.chaos.run.load import require_port
-from kube_actors.client import Client, apply_all, objects_of, read_manifest
+from attrs import evolve
 
-_ADAPTED: Final = (
-    *("cronjobs", "daemonsets", "deployments", "jobs", "persistentvolumes", "pods"),
-    *("replicasets", "replicationcontrollers", "statefulsets"),
-)
+from kube_actors.api import containers_of
+from kube_actors.campaign.runner import ClusterRun
+from kube_actors.chaos.plan import Group, Objects, find_groups, find_links, name_of
+from kube_actors.chaos.record import Notice, Record
+from kube_actors.chaos.run.clients import DataClient
+from kube_actors.chaos.run.cluster_setup import ClusterSetup
+from kube_actors.chaos.run.containers import Containers
+from kube_actors.chaos.run.dialer import Dialer
+from kube_actors.chaos.run.logs import Logs
+from kube_actors.chaos.run.real_pods import lacks_of, real_nodes
+from kube_actors.chaos.run.survey import Survey
+from kube_actors.chaos.run.targets import Targets
+from kube_actors.host import is_skipping, skipping_status
 
 
-def all_objects(plan: Plan) -> list[Object]:
-    """Return the plan's manifests, and the Helm hooks of the charts that will be installed."""
-    hooks = (hook for chart in plan.installed_charts for hook in chart.hooks)
-    return [*objects_of(plan.manifests), *hooks]
+class Installation:
+    """The application in its running cluster, and what has been learned about it without faults.
 
+    Nothing here depends on a run's faults. ``start_application`` fills it in.
 
-def chart_admission(plan: Plan) -> list[Mutating]:
-    """Return admission functions that modify the objects that Helm creates.
-
-    They make the same changes that were made to the plan's manifests, such as suggested fixes.
-
-    A post-renderer would not work, because Helm 3 does not pass hooks to it.
+    Attributes:
+        host: Owns the cluster, the background tasks and the clock.
+        record: The fields with which every run's record begins, such as ``application``.
+        targets: The Services and workloads to which the load sends requests.
+        client: The client of ``--requests`` or ``--client``, as the current run uses it.
     """
 
-    def adapt(obj: Object, request: AdmissionContext) -> None:
-        changed = plan.adapt(obj) if plan.adapt else obj
-        obj.update(patched([changed], plan.patches, request.namespace)[0])
+    def __init__(self, host: ClusterRun[Record], setup: ClusterSetup) -> None:
+        cluster = host.cluster
+        self.host, self.cluster, self.setup, self.plan = host, cluster, setup, setup.plan
+        self.record = Record(host.seed)
+        self.mirror, self.dialer, self.logs = cluster.mirror(), Dialer(cluster), Logs()
+        lag_s = cluster.config.timings.endpoint_lag_s
+        self.targets = Targets(self.dialer, lag_s, Random(f"{host.seed}/load"))
+        self.containers = Containers(cluster.faults.machines, host.tasks, self.logs)
+        self.survey = Survey(cluster, self.objects)
+        self.client: DataClient | None = None
 
-    resources = [*_ADAPTED] if plan.adapt else []
-    resources += (BUILTIN.of(patch).group_resource for patch in plan.patches)
-    is_needed = resources and plan.installed_charts
-    return [Mutating(resources, adapt, operations="CREATE")] if is_needed else []
+    def objects(self) -> Objects:
+        """Return the cluster's current objects, by plural."""
+        return self.mirror.objects()
 
+    def learn(self, **fields: Any) -> None:
+        """Set fields of ``record``."""
+        self.record = evolve(self.record, **fields)
 
-async def install(
-    plan: Plan, client: Client, helm: Callable[[Chart], Awaitable[None]] | None = None
-) -> None:
-    """Install the plan's manifests and charts, creating their namespaces first.
+    def changed(self, plurals: set[str]) -> None:
+        """Keep the load's targets and the containers up to date, after ``plurals`` have changed."""
+        if "pods" in plurals:
+            objects = self.objects()
+            self.targets.pods_changed(objects)
+            self.containers.follow(objects)
+        if "endpointslices" in plurals:
+            self.targets.endpoints_changed(self.objects())
 
-    If ``helm`` is None, the charts' rendered objects are applied instead.
-    """
-    charts = plan.installed_charts if helm else ()
-    for namespace in _namespaces(plan, charts):
-        await client.apply(namespace)
-    manifests: Sequence[Any] = read_manifest(plan.manifests)
-    done = 0
-    for chart in charts:
-        assert helm is not None
-        await apply_all(client, manifests[done : chart.span.start], plan.namespace)
-        await helm(chart)
-        done = chart.span.stop
-    await apply_all(client, manifests[done:], plan.namespace)
-    for probe in plan.probes:
-        require_port(probe, await client.get("services", probe.service, probe.namespace))
-    for request in (plan.requests.write, plan.requests.read) if plan.requests else ():
-        target = request.target
-        try:
-            service = await client.get("services", target.service, target.namespace)
-        except StatusError as error:
-            raise ValueError(f"--requests: {target}: {error.message}") from None
-        require_port(target, service, "--requests:")
+    def scripted_images(self) -> frozenset[str]:
+        """Return the images of the current pods that are only simulated, and run no program."""
+        return frozenset(
+            container["image"]
+            for pod in self.objects().get("pods", ())
+            for container in pod["spec"]["containers"]
+            if self.dialer.is_scripted(pod, container["image"])
+        )
 
+    async def find_primaries(self) -> None:
+        """Before a run's faults, find the replica groups and their primaries by their traffic."""
+        plan, client, survey, app = self.plan, self.client, self.survey, self.record.application
 
-def _namespaces(plan: Plan, charts: Sequence[Chart]) -> list[Object]:
-    """Return the namespaces to create first, except those that a chart defines itself."""
-    objects = all_objects(plan)
-    used = {(obj.get("metadata") or {}).get("namespace") or plan.namespace for obj in objects}
-    used |= {plan.namespace} if charts else set()
-    found: dict[str, Object] = {name: {} for name in sorted(used - {"default"}, key=str)}
-    for chart in charts:
-        for obj in (objects[n] for n in chart.span if objects[n].get("kind") == "Namespace"):
-            release = {"release-name": chart.release, "release-namespace": plan.namespace}
-            found[(obj.get("metadata") or {}).get("name", "")] = {
-                "labels": {"app.kubernetes.io/managed-by": "Helm"},
-                "annotations": {f"meta.helm.sh/{key}": text for key, text in release.items()},
-            }
-    return [
-        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, **metadata}}
-        for name, metadata in found.items()
-    ]
+        def groups() -> tuple[Group, ...]:
+            found = find_groups(app, survey.ever, survey.lately, survey.dialled)
+            # The Python programs of one application often share an image, without being replicas.
+            return tuple(g for g in found if plan.real_time or len(g.workloads) == 1)
+
+        if groups() or (client and plan.real_time):
+            await survey.measure(client.burst if client else None)
+        self.learn(groups=groups(), links=find_links(app, survey.ever, self.record.links))
+        # The subject is final once the load counts the client's writes under that name.
+        if client and plan.client and not self.targets.by_name:
+            client.subject = survey.written_to(app)
+
+    def describe(self, *, has_started: bool) -> Record:
+        """Return ``record``, with the current facts about the cluster, its pods and the machine."""
+        plan, cluster, objects = self.plan, self.cluster, self.objects()
+        images = {c["image"] for pod in objects.get("pods", ()) for c in containers_of(pod["spec"])}
+        services = {
+            address: name_of(service)
+            for service in objects.get("services", ())
+            if (address := service["spec"].get("clusterIP")) not in (None, "", "None")
+        }
+        notices = map(Notice, skipping_status().notes if plan.skip_idle else ())
+        return evolve(
+            self.record,
+            properties=tuple(cluster.properties.results),
+            history=cluster.properties.history(),
+            has_monitor=bool(cluster.monitor),
+            refusals=tuple(cluster.scripted_refusals()),
+            addresses=services | self.containers.addresses,
+            real_nodes=frozenset(node.name for node in real_nodes(cluster)),
+            programs=frozenset(filter(self.dialer.runs, images)),
+            scripted=self.record.scripted if has_started else self.scripted_images(),
+            has_skipped=plan.skip_idle and plan.jumps and is_skipping(),
+            lacks={} if has_started else lacks_of(cluster),
+            notes=(*self.setup.storage.notes, *self.setup.notes, *notices),
+        )

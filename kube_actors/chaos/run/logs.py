@@ -1,7 +1,7 @@
 """Collects the logs of a run's containers and clients, up to a size limit for each."""
 
 from collections import deque
-from collections.abc import AsyncIterable, Iterator
+from collections.abc import AsyncIterable, Iterable, Iterator
 from operator import itemgetter
 from typing import Final
 
@@ -13,7 +13,7 @@ Line = tuple[float, str, str]
 """The time of a line, the name of its container, and its text."""
 
 LOG_CHARACTERS_MAX: Final = 2 << 20
-"""How much is kept of one container's log before the run's time 0, and again after it."""
+"""How much is kept of one container's log in each section."""
 _LINE_CHARACTERS_MAX: Final = 10_000
 _TAIL_LINES: Final = 100
 _LAST_LINES: Final = 3
@@ -33,13 +33,21 @@ class _Part:
         (self.head if self.characters <= LOG_CHARACTERS_MAX else self.tail).append(line)
 
 
+Section = dict[str, _Part]
+"""What each container logged during one period, by container ID."""
+
+
 class Logs:
     """Collects log lines by container ID, since a restarted container keeps its name."""
 
     def __init__(self) -> None:
-        self._before: list[_Part] = []
-        self._parts: dict[str, _Part] = {}
+        self._section: Section = {}
         self._last: dict[str, deque[str]] = {}
+
+    def new_section(self) -> Section:
+        """Return a new section, which gets all lines from now on, and has its own size limits."""
+        self._section = {}
+        return self._section
 
     async def follow(self, key: str, name: str, chunks: AsyncIterable[bytes]) -> None:
         """Collect the log lines of the container ``key`` from a stream, until the stream ends."""
@@ -48,7 +56,7 @@ class Logs:
 
     def add(self, key: str, name: str, text: str) -> None:
         """Add the lines in ``text`` to the log of the container ``key``."""
-        part, now_s = self._parts.setdefault(key, _Part()), anyio.current_time()
+        part, now_s = self._section.setdefault(key, _Part()), anyio.current_time()
         last = self._last.setdefault(key, deque(maxlen=_LAST_LINES))
         for line in text.splitlines():
             part.add((now_s, name, line[:_LINE_CHARACTERS_MAX]))
@@ -59,26 +67,23 @@ class Logs:
         """Return a container's last non-empty log lines, each cut to a maximum length."""
         return tuple(self._last.get(key, ()))
 
-    def mark(self) -> None:
-        """Reset each log's size count, so that noisy start-up logs do not crowd out later lines."""
-        self._before, self._parts = list(self._parts.values()), {}
 
-    def clear(self) -> None:
-        """Forget the log lines of a run that has ended."""
-        self._before, self._parts = [], {}
+def lines_of(sections: Iterable[Section], origin_s: float) -> tuple[Line, ...]:
+    """Return the kept lines in order. ``origin_s`` is the event loop's time at the run's time 0."""
+    lines = (line for part in _parts(sections) for line in (*part.head, *part.tail))
+    in_order = sorted(lines, key=itemgetter(0))
+    return tuple((at_s - origin_s, name, text) for at_s, name, text in in_order)
 
-    def lines(self, origin_s: float) -> tuple[Line, ...]:
-        """Return all collected log lines in order.
 
-        ``origin_s`` is the event loop's time at the run's time 0.
-        """
-        parts = (*self._before, *self._parts.values())
-        lines = sorted((line for p in parts for line in (*p.head, *p.tail)), key=itemgetter(0))
-        return tuple((at_s - origin_s, name, text) for at_s, name, text in lines)
+def gaps_of(sections: Iterable[Section], origin_s: float) -> tuple[LogGap, ...]:
+    """Return the gaps in the logs, where lines were dropped because of the size limit."""
+    gaps = []
+    for part in _parts(sections):
+        if count := part.count - len(part.head) - len(part.tail):
+            begin_s, end_s = part.head[-1][0] - origin_s, part.tail[0][0] - origin_s
+            gaps.append(LogGap(part.tail[0][1], begin_s, end_s, count))
+    return tuple(gaps)
 
-    def gaps(self, origin_s: float) -> Iterator[LogGap]:
-        """Yield the gaps in the logs, where lines were dropped because of the size limit."""
-        for part in (*self._before, *self._parts.values()):
-            if count := part.count - len(part.head) - len(part.tail):
-                begin_s, end_s = part.head[-1][0] - origin_s, part.tail[0][0] - origin_s
-                yield LogGap(part.tail[0][1], begin_s, end_s, count)
+
+def _parts(sections: Iterable[Section]) -> Iterator[_Part]:
+    return (part for section in sections for part in section.values())

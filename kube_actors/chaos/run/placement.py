@@ -15,7 +15,7 @@ from kube_actors.api import Object, StatusError, UnknownKind
 from kube_actors.campaign.runner import ClusterRun
 from kube_actors.chaos.plan import STARTING, Application, Plan, state_of
 from kube_actors.chaos.record import Misplaced
-from kube_actors.chaos.run.installation import all_objects, install
+from kube_actors.chaos.run.manifests import all_objects, install
 from kube_actors.chaos.run.storage import Storage
 from kube_actors.cluster import Cluster, NodeSpec, Timings
 from kube_actors.scheduler import NodeView, SchedulerPlugin

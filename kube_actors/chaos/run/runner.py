@@ -1,264 +1,174 @@
-"""One run of a chaos test: injects faults under load, and returns the record of what happened."""
+"""Takes a chaos test through the phases of a ``ClusterRun``: one installation, and its runs."""
 
-import math
+import logging
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
 
 import anyio
-from attrs import evolve
 
-from kube_actors.api import Object, containers_of
-from kube_actors.campaign import check_failure
-from kube_actors.chaos.plan import (
-    DAMAGING,
-    Application,
-    Experiment,
-    Objects,
-    Plan,
-    combination,
-    has_members,
-    name_of,
-    rollout_steps_left,
-    with_members,
-)
-from kube_actors.chaos.record import (
-    CheckFails,
-    Hit,
-    Injection,
-    Notice,
-    Record,
-    Withheld,
-)
-from kube_actors.chaos.run.checks import changed_object
-from kube_actors.chaos.run.clients import ReadsLeft, WorkloadClients, Writer
-from kube_actors.chaos.run.real_pods import lacks_of, real_nodes
-from kube_actors.chaos.run.recovery import RecoveringRun
+from kube_actors.campaign.runner import ClusterRun, RunLog
+from kube_actors.chaos.plan import Application, Experiment, Plan
+from kube_actors.chaos.record import Notice, Record
+from kube_actors.chaos.run.clients import ReadsLeft
+from kube_actors.chaos.run.cluster_setup import ClusterSetup
+from kube_actors.chaos.run.fault_run import FaultRun
+from kube_actors.chaos.run.health import RunStopped
+from kube_actors.chaos.run.installation import Installation
+from kube_actors.chaos.run.series import Series, end_when_spent
+from kube_actors.chaos.run.start import start_application
+from kube_actors.checkers import WriteAudit
+from kube_actors.cluster import Cluster
 from kube_actors.cluster.faults import FaultHandle
-from kube_actors.faults import (
-    Drain,
-    Entry,
-    Schedule,
-    UnknownTarget,
-    UnsupportedFault,
-)
-from kube_actors.host import is_skipping, skipping_status
+from kube_actors.faults import Entry
 
-_TAIL_S: Final = 1.0
-_LEAD_S, _LAST_WRITES = 3.0, 3
-_CALM_BURSTS: Final = 5
-"""The number of bursts of concurrent operations in a run without faults."""
-_UNDER_WAY_S: Final = 0.01
-"""The delay from the start of a burst to the fault, so that operations are in flight."""
-_BURST_LAG_S, _BURST_LEAD_S = 0.5, 2.0
-_CRASHES: Final = ("kill", "container-exit", "oom-kill", "disk-corrupt")
+_GAP_S: Final = 2.0
+"""The pause between two runs, in which the tasks and the last requests of the first end."""
 
 
-class ChaosRun(RecoveringRun):
-    """Injects the faults of a plan or an ``experiment``, and records the run without judging it.
+class ChaosRun(ClusterRun[Record]):
+    """Installs a plan's application, injects faults, and records the run without judging it.
 
-    Several runs may be forked from one started application. Each then gets its experiment when it
-    is forked. ``reads_left_s`` says for how much longer to read the data back after the faults.
+    The faults are those of ``experiment``, or else those of the plan. Several runs may be forked
+    from one started application. Each then gets its experiment when it is forked. With ``series``,
+    further runs follow on the same installation, and ``execute`` returns the last run's record.
+    ``reads_left_s`` says for how much longer to read the data back after the faults.
+
+    Attributes:
+        installation: What lasts as long as the cluster.
+        run: The current run.
     """
 
-    def __init__(
-        self, plan: Plan, seed: int, reads_left_s: ReadsLeft, experiment: Experiment | None = None
-    ) -> None:
-        super().__init__(plan, seed, reads_left_s)
-        self._experiment = experiment
-        self._run_scopes: list[anyio.CancelScope] = []
-        self._before: Objects = {}
-        self._name_run()
+    installation: Installation
+    run: FaultRun
 
-    def _name_run(self) -> None:
-        if experiment := self._experiment:
-            self._add(group=experiment.group, title=experiment.title)
+    def __init__(
+        self,
+        plan: Plan,
+        seed: int,
+        reads_left_s: ReadsLeft,
+        experiment: Experiment | None = None,
+        series: Series | None = None,
+    ) -> None:
+        super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
+        self._reads_left_s, self._first_experiment, self._series = reads_left_s, experiment, series
+        self._setup = ClusterSetup(plan, seed)
+
+    def execute(self) -> Record:
+        """Execute the run, and then remove the host directories that backed its shared volumes."""
+        try:
+            return super().execute()
+        finally:
+            self._setup.storage.remove_files()
+
+    def make_cluster(self) -> Cluster:
+        """Create the cluster that the plan describes."""
+        return self._setup.make_cluster()
+
+    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
+        """Run ``main`` on virtual, real or skipped time, as the plan says."""
+        self._setup.drive(main, super().drive)
+
+    def logged(self, record: logging.LogRecord) -> None:
+        """Handle a log record, saving any warning that virtual time cannot simulate something."""
+        super().logged(record)
+        if text := getattr(record, "not_simulated", ""):
+            self._setup.notes.append(Notice(text))
+
+    async def set_up(self) -> None:
+        """Start the application."""
+        self.installation = Installation(self, self._setup)
+        self.run = FaultRun(self.installation, self._reads_left_s, self._first_experiment)
+        if monitor := self.cluster.monitor:
+            monitor.subscribe(lambda found: self.run.state.stop_for(found, found.object))
+        self._stop_when_cancelled()
+        await self._unless_stopped(start_application(self.installation))
+        self._restart_client_clock()
+        if self._series:
+            self._series.begin()
 
     async def disturb(self) -> None:
-        """Inject the faults while the load runs, and heal them."""
-        plan, self._phase = self._plan, "faults"
-        schedule = self._choose_schedule()
-        self._add(schedule=schedule)
-        self._begin_probation()
-        self._mirror.on_change = self._changed
-        self._changed({"pods"})
-        self._logs.mark()
-        self._start_for_run(partial(self._load.run, self.tasks))
-        self._start_for_run(partial(self._timelines.time_api, self, skip_idle=plan.skip_idle))
-        if isinstance(self._writer, Writer):
-            self._start_for_run(self._writer.watch)
-        if self._writer and plan.client and not schedule.entries:
-            for _ in range(_CALM_BURSTS):
-                await self._writer.overlap()
-        if any(isinstance(entry.fault, Drain) for entry in schedule.entries):
-            self._start_for_run(partial(self._timelines.watch_drains, self))
-        endless = any(
-            entry.for_s is None and entry.fault.spec.lasting for entry in schedule.entries
-        )
-        await self.play(schedule, schedule.end_s + (plan.duration_s if endless else _TAIL_S))
-
-    def _start_for_run(self, work: Callable[[], Awaitable[None]]) -> None:
-        """Start a task that is cancelled when this run ends, even if the cluster is then reused."""
-
-        async def run(scope: anyio.CancelScope) -> None:
-            with scope:
-                await work()
-
-        self._run_scopes.append(anyio.CancelScope())
-        self.tasks.start_soon(run, self._run_scopes[-1])
-
-    def _choose_schedule(self) -> Schedule:
-        if experiment := self.checkpoint() or self._experiment:
-            self._experiment = experiment
-            self._name_run()
-            self._add(is_preparation=experiment.is_preparation)
-            return experiment.schedule
-        if self._plan.schedule is not None:
-            return self._plan.schedule
-        record, masters = self._record, self.cluster.config.masters
-        app, inside = record.application, record.real_pod_faults
-        return combination(
-            self._plan, self.seed, app, masters, record.scripted, inside, record.groups
-        )
+        """Inject the faults while the workloads run, and heal them."""
+        run = self.run
+        run.experiment = self.checkpoint() or run.experiment
+        end_s = await run.begin()
+        if not self._series:
+            await self.play(run.schedule, end_s)
+            return
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(end_when_spent, run, tasks.cancel_scope)
+            await self.play(run.schedule, end_s)
+            tasks.cancel_scope.cancel()
+        self.cluster.faults.heal()
 
     async def lead_up_to(self, entry: Entry) -> float:
-        """Before injecting a fault, find the current primary again; before a crash, also write.
-
-        The writes give a store that syncs with a delay some data to lose. Nothing is done during or
-        right after another fault: a write could hang, and so separate faults that were meant to
-        overlap. Returns the seconds that these preparations took.
-        """
-        writer, began_s = self._writer, self.now_s
-        ends_s = (each.end_s or math.inf for each in self.injections.values())
-        if not writer or began_s < max(ends_s, default=-math.inf) + _LEAD_S:
-            return 0.0
-        steps: list[Callable[[], Awaitable[None]]] = []
-        if self.injections and has_members(entry.fault):
-            steps.append(partial(self._survey.measure, writer.burst))
-        if self._plan.real_time and entry.fault.name in _CRASHES and isinstance(writer, Writer):
-            steps.append(partial(writer.burst, _LAST_WRITES))
-        if self._plan.client:
-            steps.insert(0, partial(writer.overlap, keeps_lock=True))
-        for step in steps:
-            await self._await_briefly(step)
-        if self._plan.client:
-            self._start_for_run(writer.overlap)
-            await anyio.sleep(_UNDER_WAY_S)
-        return self.now_s - began_s
-
-    async def _send_bursts(self, writer: Writer | WorkloadClients, for_s: float | None) -> None:
-        """Send bursts of client operations just after a fault begins, and around its end."""
-        began_s = anyio.current_time()
-        await self.cluster.faults.await_links()
-        await anyio.sleep(_BURST_LAG_S)
-        self._start_for_run(partial(writer.overlap, keeps_lock=True))
-        for offset_s in (for_s - _BURST_LEAD_S, for_s + _BURST_LAG_S) if for_s else ():
-            if offset_s > _BURST_LAG_S:
-                await anyio.sleep_until(began_s + offset_s)
-                self._start_for_run(writer.overlap)
-
-    async def _await_briefly(self, work: Callable[[], Awaitable[None]]) -> None:
-        """Wait a short time for ``work``. If it takes longer, it continues in the background.
-
-        It is not cancelled, since a write must run to its end.
-        """
-
-        async def run() -> None:
-            await work()
-            done.set()
-
-        done = anyio.Event()
-        self._start_for_run(run)
-        with anyio.move_on_after(_LEAD_S):
-            await done.wait()
+        """Let the workloads prepare for a fault. Returns the seconds that this took."""
+        return await self.run.lead_up_to(entry)
 
     def inject(self, entry: Entry) -> FaultHandle:
-        """Inject one fault of the schedule, and record it if the injector rejects the fault."""
-        try:
-            fault = entry.fault
-            if has_members(fault):
-                app = Application.of(self._mirror.objects())
-                fault = with_members(fault, app, self._survey.lately)
-            handle = super().inject(evolve(entry, fault=fault))
-        except (UnknownTarget, UnsupportedFault) as error:
-            withheld = Withheld(entry, isinstance(error, UnsupportedFault), str(error))
-            self._add(withheld=(*self._record.withheld, withheld))
-            raise
-        if fault.name in DAMAGING and real_nodes(self.cluster):
-            self._damage.add(handle.targets, self._mirror.objects())
-        if self._writer and self._plan.client:
-            self._start_for_run(partial(self._send_bursts, self._writer, entry.for_s))
-        return handle
+        """Inject one fault of the schedule. Raises UnknownTarget or UnsupportedFault."""
+        return self.run.inject(entry)
+
+    async def recover(self) -> None:
+        """Wait until the application is healthy, and let the workloads make their final checks."""
+        await self._unless_stopped(self.run.recover())
 
     def outcome(self) -> Record:
-        """Return the record of everything that the run observed."""
-        cluster, timelines, objects = self.cluster, self._timelines, self._mirror.objects()
-        end_s, writer = self.now_s, self._writer
-        origin_s, epoch_s = anyio.current_time() - end_s, cluster.system.clock.now() - end_s
-        images = {c["image"] for pod in objects.get("pods", ()) for c in containers_of(pod["spec"])}
-        events, rolling = self._events(), rollout_steps_left(objects)
-        services = {
-            each["spec"].get("clusterIP"): name_of(each) for each in objects.get("services", ())
-        }
-        notices = map(Notice, skipping_status().notes if self._plan.skip_idle else ())
-        return evolve(
-            self._record,
-            end_s=end_s,
-            epoch_s=epoch_s,
-            objects={**objects, "events": events},
-            injections=tuple(self._injections(end_s)),
-            totals=self.evidence(),
-            ready=timelines.ready,
-            pods=timelines.pods,
-            holdups=timelines.holdups,
-            exits=self._containers.exits(origin_s, epoch_s),
-            unfinished=tuple(name for name in self._record.unfinished if name in rolling),
-            lost_pods=tuple(self._lost_pods(objects)),
-            traffic=self._load.traffic(),
-            requests=timelines.requests | self._load.probe_requests(),
-            operations=writer.history(origin_s) if isinstance(writer, WorkloadClients) else None,
-            properties=tuple(cluster.properties.results),
-            history=cluster.properties.history(),
-            has_monitor=bool(cluster.monitor),
-            refusals=tuple(cluster.scripted_refusals()),
-            pod_logs=self._logs.lines(origin_s),
-            log_gaps=tuple(self._logs.gaps(origin_s)),
-            addresses={ip: name for ip, name in services.items() if ip not in (None, "", "None")}
-            | self._containers.addresses,
-            errors=tuple(self.errors),
-            stalls=tuple(self._load.stalls),
-            cpu_waits=self._containers.cpu_waits(origin_s),
-            real_nodes=frozenset(node.name for node in real_nodes(cluster)),
-            programs=frozenset(filter(self._dialer.runs, images)),
-            scripted=self._scripted() if self._phase == "start" else self._record.scripted,
-            has_skipped=self._plan.skip_idle and self._plan.jumps and is_skipping(),
-            lacks=lacks_of(cluster) if self._phase == "start" else {},
-            notes=(*self._storage.notes, *self._notes, *notices),
-        )
+        """Return the record of the current run."""
+        record = self.run.record()
+        return self._series.add_to(record, self.run_log) if self._series else record
 
-    def _events(self) -> list[Object]:
-        return list(self._mirror.resources.get(("", "events"), {}).values())
+    async def go_on(self) -> bool:
+        """In a series, hand the finished run's record over, and prepare the next run, if any."""
+        series, installation = self._series, self.installation
+        if series is None:
+            return False
+        series.remember(record := self.outcome(), self.run_log)
+        self.run.end()
+        self.run_log = RunLog()
+        installation.client = installation.client and installation.client.for_next_run()
+        self.run = FaultRun(installation, self._reads_left_s)
+        await anyio.sleep(_GAP_S)
+        self.run.experiment = await series.hand_over(record)
+        if self.run.experiment is None:
+            return False
+        self._stop_when_cancelled()
+        # Reset the restart back-off, so that earlier crashes do not lengthen the next outage.
+        for machine in self.cluster.faults.machines.values():
+            machine.pods.forget_restarts()
+        installation.learn(application=Application.of(installation.objects()))
+        await installation.find_primaries()
+        self._restart_client_clock()
+        return True
 
-    def _injections(self, end_s: float) -> list[Injection]:
-        found = []
-        for each in self.injections.values():
-            handle, until_s = each.handle, end_s if each.end_s is None else each.end_s
-            hit = Hit(each.begin_s, until_s, handle.fault, (*handle.targets, *handle.peers))
-            warnings, losses = tuple(handle.warnings), tuple(handle.losses)
-            found.append(Injection(hit, str(handle), warnings, handle.error, losses))
-        return found
+    async def resume_writes(self, audit: WriteAudit | None) -> bool:
+        """After a run lost or duplicated writes, check that new writes work again.
 
-    def _changed(self, plurals: set[str]) -> None:
-        objects = self._mirror.objects()
-        self._timelines.changed(self.now_s, plurals, objects, self._record.application)
-        if "pods" in plurals:
-            self._load.pods_changed(objects)
-            self._containers.follow(objects)
-            self._follow_recovery(objects)
-        if "endpointslices" in plurals:
-            self._load.endpoints_changed(objects)
-        # Skip --always where no manifest could satisfy it, as in a restart of all pods.
-        always = () if self._record.is_preparation or self._phase == "start" else self._plan.always
-        if text := check_failure(always, objects):
-            self._stop_for(CheckFails(text), changed_object(self._before, objects))
-        self._before = objects
+        Call this method from the series' ``hand_over`` callback, between two runs.
+        """
+        wrong = (*audit.lost, *audit.duplicated) if audit else ()
+        client = self.installation.client
+        return await client.resume(wrong) if wrong and client else True
+
+    def _restart_client_clock(self) -> None:
+        """Tell the client that ``now_s`` is about to restart from 0."""
+        if self.installation.client:
+            self.installation.client.restart_clock()
+
+    def _stop_when_cancelled(self) -> None:
+        """In a series, let its ``cancelled`` callback end the current run."""
+
+        async def stop_later(series: Series) -> None:
+            await series.cancelled()
+            self.stop()
+
+        if self._series:
+            self.run.state.start_task(partial(stop_later, self._series))
+
+    async def _unless_stopped(self, phase: Awaitable[None]) -> None:
+        """Await a phase. If it raises RunStopped, record the problem and skip all later phases."""
+        try:
+            await phase
+        except RunStopped as stopped:
+            self.run.state.stop_for(stopped.problem, stopped.object, stopped.waited_s)
+            await anyio.sleep_forever()

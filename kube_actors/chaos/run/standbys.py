@@ -32,7 +32,6 @@ class Standbys:
 
     def __init__(self) -> None:
         self._reasons: Collection[str] = ()
-        self._write: Write | None = None
         self._size = self._streak = 0
         self._share_min = 0.0
         self._due_s = math.inf
@@ -50,7 +49,7 @@ class Standbys:
         outcomes = await _sample(write, per_pod * pods)
         share = outcomes.count("") / len(outcomes)
         if 0 < share < 1:
-            self._write, self._size = write, per_pod * pods
+            self._size = per_pod * pods
             self._reasons = set(filter(_is_refusal, outcomes))
             # The threshold is halfway to the share that one more refusing pod would give.
             self._share_min = max(share - 0.5 / pods, share / 2)
@@ -64,13 +63,13 @@ class Standbys:
         """After a fault, mark the measured share of refused writes as outdated."""
         self._due_s = -math.inf
 
-    async def shortfall(self) -> str:
+    async def shortfall(self, write: Write) -> str:
         """Return a message if more writes fail now than before the faults, or else "".
 
-        This may send writes to measure their failure rate.
+        This may call ``write`` many times, to measure the failure rate.
         """
-        if self._write and anyio.current_time() >= self._due_s:
-            outcomes = await _sample(self._write, self._size)
+        if self._size and anyio.current_time() >= self._due_s:
+            outcomes = await _sample(write, self._size)
             self._due_s, self._shortfall = math.inf, ""
             if outcomes.count("") < self._share_min * len(outcomes):
                 reason = next(filter(None, reversed(outcomes)))

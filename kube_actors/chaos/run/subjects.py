@@ -16,7 +16,7 @@ from kube_actors.chaos.plan import (
 )
 from kube_actors.chaos.record import Note, ScriptedProbe, Silence, Unloaded
 from kube_actors.chaos.run.dialer import SCRIPTED, Dialer
-from kube_actors.chaos.run.load import Load
+from kube_actors.chaos.run.targets import Targets
 from kube_actors.chaos.run.visits import WARM_UP_S
 
 Subject = tuple[str, Probe | None]
@@ -91,7 +91,7 @@ def patience_s(plan: Plan, probe: Probe | None, silence: Silence) -> float:
 
 
 async def await_answers(
-    plan: Plan, subjects: Sequence[Subject], load: Load, objects: Callable[[], Objects]
+    plan: Plan, subjects: Sequence[Subject], targets: Targets, objects: Callable[[], Objects]
 ) -> tuple[dict[Subject, Silence], float]:
     """Wait until each endpoint of the measured Services has answered a request.
 
@@ -105,7 +105,7 @@ async def await_answers(
         for name, probe in subjects:
             if name not in app.specs:
                 continue
-            if silence := await load.try_out(name, probe, app, current, is_warm=is_warm):
+            if silence := await targets.try_out(name, probe, app, current, is_warm=is_warm):
                 silent[name, probe] = silence
         waited_s, subjects = anyio.current_time() - began_s, list(silent)
         is_late = all(waited_s >= patience_s(plan, key[1], found) for key, found in silent.items())
@@ -116,7 +116,7 @@ async def await_answers(
 
 
 async def explore_services(
-    plan: Plan, names: Sequence[str], load: Load, objects: Objects
+    plan: Plan, names: Sequence[str], targets: Targets, objects: Objects
 ) -> dict[str, Visit]:
     """Find the HTTP pages that the load generator will fetch from each Service in ``names``.
 
@@ -126,7 +126,7 @@ async def explore_services(
     written = plan.requests and not plan.client and plan.requests.write.target.service_name
 
     async def explore(name: str) -> None:
-        if visit := await load.explore(name, app, objects, plan.recover_s):
+        if visit := await targets.explore(name, app, objects, plan.recover_s):
             found[name] = visit
 
     async with anyio.create_task_group() as tasks:

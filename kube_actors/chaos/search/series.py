@@ -18,7 +18,7 @@ from kube_actors.chaos.plan import (
 )
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.report import Result, result_of
-from kube_actors.chaos.run import SeriesRun
+from kube_actors.chaos.run import ChaosRun, Series
 from kube_actors.host import real_time_only
 
 
@@ -38,14 +38,8 @@ class _Series:
         while self._experiment is not None:
             self._is_answered, self._placement = False, None
             try:
-                self._run = SeriesRun(
-                    self._plan,
-                    self._seed,
-                    reads_left_s,
-                    self._experiment,
-                    self._hand_over,
-                    self._await_end,
-                )
+                series = Series(self._hand_over, self._await_end)
+                self._run = ChaosRun(self._plan, self._seed, reads_left_s, self._experiment, series)
                 record = self._run.execute()
                 if self._experiment is not None and not self._is_answered:
                     self._answer(record)

@@ -13,7 +13,7 @@ from kube_actors.chaos.judge import reads_left_s
 from kube_actors.chaos.judge.histories import judge_operations
 from kube_actors.chaos.plan import ClientFile
 from kube_actors.chaos.record import Record, Rejection
-from kube_actors.chaos.run.clients import BrokenClient, OperationLog, WorkloadClients
+from kube_actors.chaos.run.clients import BrokenClient, ClientPool, OperationLog, WorkloadClients
 
 pytestmark = pytest.mark.anyio
 
@@ -174,8 +174,9 @@ def pods():
 def clients_of(store, model, seed=0, connect=(), functions=None):
     functions = functions or dict.fromkeys(FUNCTIONS.split(), ()) | {"connect": connect}
     file, random = ClientFile(Path("client.py"), settle_s=10, functions=functions), Random(seed)
-    log = OperationLog(model, functions, seed)
-    return WorkloadClients(file, log, lambda name: Copy(store, random), pods, random)
+    log = OperationLog.first(model, functions, seed)
+    pool = ClientPool(lambda name: Copy(store, random), pods)
+    return WorkloadClients(file, "", pool, log, random)
 
 
 async def run(clients, store, *, crashes=True, down_s=10):
@@ -210,7 +211,7 @@ async def test_a_correct_store_passes_consecutive_runs_without_being_reset(model
         assert (audit.anomaly, audit.doubt, failure) == (None, "", None)
         assert audit.unknown
         assert not [each for each in found if hasattr(each, "invariant")]
-        clients.carry_over()
+        clients = clients.for_next_run()
 
 
 @pytest.mark.parametrize("model", [model for model in MODELS if model != "queue"])
@@ -227,7 +228,7 @@ async def test_data_lost_in_a_crash_is_also_detected_in_a_second_run_on_the_same
     clients = clients_of(store := Forgetful(), model)
     await clients.begin(60)
     assert (await run(clients, store, crashes=False))[0].anomaly is None
-    clients.carry_over()
+    clients = clients.for_next_run()
     assert (await run(clients, store))[0].anomaly is not None
 
 
@@ -296,8 +297,9 @@ async def test_queue_elements_that_clients_prefetched_are_not_reported_as_lost()
 
     functions = dict.fromkeys(("enqueue", "dequeue"), ())
     file = ClientFile(Path("client.py"), settle_s=10, functions=functions)
-    log = OperationLog("queue", functions, 0)
-    clients = WorkloadClients(file, log, lambda name: Prefetching(store, random), pods, random)
+    log = OperationLog.first("queue", functions, 0)
+    pool = ClientPool(lambda name: Prefetching(store, random), pods)
+    clients = WorkloadClients(file, "", pool, log, random)
     await clients.begin(60)
     audit, *_ = await run(clients, store, crashes=False)
     assert (audit.anomaly, audit.doubt) == (None, "")
@@ -330,7 +332,7 @@ async def test_clients_pinned_to_members_reach_every_member_and_survive_a_change
     audit, _, failure = await run(clients, store)
     assert (audit.anomaly, audit.doubt, failure) == (None, "", None)
     assert len({each.member for each in clients.history(0).operations}) == 3
-    clients.carry_over()
+    clients = clients.for_next_run()
     assert [await clients.write() for _ in range(12)] == [""] * 12
 
 

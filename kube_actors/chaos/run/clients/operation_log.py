@@ -1,11 +1,11 @@
 """Generates client operations (register, lock, queue, …) and records their history. No I/O."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import count
 from random import Random
 from typing import Any, Final
 
-from attrs import evolve
+from attrs import Factory, evolve, frozen
 
 from kube_actors.chaos.plan import Functions, generator_class
 from kube_actors.chaos.record import Operation, OperationHistory, Outcome
@@ -22,26 +22,51 @@ _KEYED: Final = {_REGISTERS, _LISTS, LockWorkload.generate}
 """The generators that can be moved to fresh keys through ``Mix.first_key``."""
 
 
-class OperationLog:
-    """The history of client operations, one run at a time. Times are on the event loop's clock.
+@frozen
+class _Source:
+    """The source of operations that all runs on one installation share.
 
     Attributes:
-        operations: The current run's operations, in the order of their invocation.
-        is_disturbed: True once a fault of the current run is due.
+        kind: The class that generates the operations.
+        mix: The shares of the operations, with the keys of the first run.
+        ids: The IDs of the requests.
+        positions: The positions of invocations and responses in the history.
+        answered: The clients whose latest operation was answered.
     """
 
-    def __init__(self, model: str, functions: Functions, seed: int) -> None:
-        self._model, self._class = model, generator_class(model, functions)
-        self._random = Random(f"{seed}/operations")
-        reads = _DEQUEUES if self._class.drains else _READS
-        self._mix = Mix(KEYS, reads, _CAS if "cas" in functions else 0.0)
-        self._ids, self._positions = count(1), count(1)
+    model: str
+    kind: type[Workload]
+    mix: Mix
+    random: Random
+    ids: Iterator[int] = Factory(lambda: count(1))
+    positions: Iterator[int] = Factory(lambda: count(1))
+    answered: set[int] = Factory(set)
+
+
+class OperationLog:
+    """The history of one run's client operations. Times are on the event loop's clock.
+
+    ``earlier`` has the operations of earlier runs that the checker needs.
+
+    Attributes:
+        operations: The run's operations, in the order of their invocation.
+        is_disturbed: True once a fault of the run is due.
+    """
+
+    def __init__(
+        self, source: _Source, workload: Workload, earlier: Sequence[Operation] = ()
+    ) -> None:
+        self._source, self._workload, self._earlier = source, workload, earlier
         self._final_count = 0
-        self._earlier: list[Operation] = []
-        self._answered: set[int] = set()
         self.operations: list[Operation] = []
         self.is_disturbed = self._has_unknown_removal = False
-        self._workload: Workload = _guarded(self._class, self._mix)
+
+    @classmethod
+    def first(cls, model: str, functions: Functions, seed: int) -> "OperationLog":
+        """Return the log of an installation's first run. Raises ValueError for a broken model."""
+        kind = generator_class(model, functions)
+        mix = Mix(KEYS, _DEQUEUES if kind.drains else _READS, _CAS if "cas" in functions else 0.0)
+        return cls(_Source(model, kind, mix, Random(f"{seed}/operations")), _guarded(kind, mix))
 
     @property
     def functions(self) -> Sequence[str]:
@@ -58,8 +83,9 @@ class OperationLog:
 
     def next_request(self, client: int) -> Request:
         """Generate a client's next request. Raises ValueError if a custom workload fails."""
+        source = self._source
         while True:
-            request = _guarded(self._workload.generate, self._random, next(self._ids), client)
+            request = _guarded(self._workload.generate, source.random, next(source.ids), client)
             if not isinstance(request, Request):
                 raise ValueError(f"--model: generate returned {request!r:.80}, not a Request")
             if request.function == "cas" and request.expected is None:
@@ -75,9 +101,9 @@ class OperationLog:
         its last operation was answered. During faults, only client 1 dequeues, and it stops after
         its first unknown outcome.
         """
-        if self._class is not WORKLOADS["queue"] or request.function != "dequeue":
+        if self._source.kind is not WORKLOADS["queue"] or request.function != "dequeue":
             return False
-        if client not in self._answered:
+        if client not in self._source.answered:
             return True
         return self.is_disturbed and (client != 1 or self._has_unknown_removal)
 
@@ -89,10 +115,10 @@ class OperationLog:
         """
         if own := list(_guarded(self._workload.final_reads)):
             return own
-        if self._class.generate is _REGISTERS:
+        if self._source.kind.generate is _REGISTERS:
             keys = {each.key for each in self.operations if each.function != "read"}
             return [Request(0, "read", key=key) for key in sorted(keys)]
-        if self._class.generate is _LISTS:
+        if self._source.kind.generate is _LISTS:
             steps = (step for each in self.operations for step in each.value)
             keys = {key for function, key, _ in steps if function == "append"}
             return [Request(0, "txn", (("r", key, None),)) for key in sorted(keys)]
@@ -103,7 +129,7 @@ class OperationLog:
 
         The clients move to new keys, except for the last register, which stays in use.
         """
-        if self._class.generate is _REGISTERS:
+        if self._source.kind.generate is _REGISTERS:
             self._move_keys(KEYS - 1)
 
     def _move_keys(self, count: int) -> None:
@@ -128,7 +154,7 @@ class OperationLog:
         """Record the start of an operation, whose outcome is not yet known; return its number."""
         value = (request.expected, request.value) if request.function == "cas" else request.value
         call = client, member, request.function, request.key, value
-        position = next(self._positions)
+        position = next(self._source.positions)
         self.operations.append(Operation(*call, position, now_s, ended_s=now_s, final=final))
         return len(self.operations) - 1
 
@@ -136,15 +162,15 @@ class OperationLog:
         self, number: int, request: Request, outcome: Outcome, result: Any, error: str, now_s: float
     ) -> None:
         """Record the outcome of the operation ``number``."""
-        returned = 0 if outcome == "info" else next(self._positions)
+        returned = 0 if outcome == "info" else next(self._source.positions)
         operation = self.operations[number] = self.operations[number]._replace(
             outcome=outcome, result=result, returned=returned, ended_s=now_s, error=error
         )
         if not operation.final:
             _guarded(self._workload.on_outcome, operation.client, request, outcome, result)
-        self._answered.add(operation.client)
+        self._source.answered.add(operation.client)
         if outcome == "info":
-            self._answered.remove(operation.client)
+            self._source.answered.remove(operation.client)
             self._has_unknown_removal |= request.function == "dequeue"
         # Many libraries raise when a lock that is not held is released, so do not retry the
         # release.
@@ -158,12 +184,10 @@ class OperationLog:
         The reads of earlier rounds become ordinary reads: they lose their ``final`` mark.
         """
         self._final_count = count
-        self.operations = [
-            each._replace(final=False) if each.final else each for each in self.operations
-        ]
+        self.operations = _without_final_marks(self.operations)
 
     def history(self, subject: str, origin_s: float) -> OperationHistory:
-        """Return the current run's client operations, with times in seconds since ``origin_s``."""
+        """Return the run's client operations, with times in seconds since ``origin_s``."""
 
         def shifted(operations: Sequence[Operation]) -> tuple[Operation, ...]:
             return tuple(
@@ -173,27 +197,30 @@ class OperationLog:
 
         own, earlier = shifted(self.operations), shifted(self._earlier)
         functions = tuple(self.functions)
-        return OperationHistory(self._model, subject, functions, own, earlier, self._final_count)
+        return OperationHistory(
+            self._source.model, subject, functions, own, earlier, self._final_count
+        )
 
-    def carry_over(self) -> None:
-        """Start the next run's history, keeping only the operations that its checker needs.
+    def for_next_run(self) -> "OperationLog":
+        """Return the next run's log, with only the operations that its checker needs.
 
         Client workloads that use keys switch to new keys, and keep no operations. Unique IDs are
         kept, since new IDs must differ from them. Enqueues are kept, since an old element may still
         be delivered. A custom workload keeps its whole history.
         """
-        self.begin_final_round(0)
-        done, self.operations = self.operations, []
-        self.is_disturbed = self._has_unknown_removal = False
-        if self._class.generate in _KEYED:
+        source, done = self._source, _without_final_marks(self.operations)
+        if source.kind.generate in _KEYED:
             # A run adds at most one key per operation, so these keys are unused.
-            first_key = self._workload.mix.first_key + KEYS + len(done)
-            self._workload = _guarded(self._class, evolve(self._mix, first_key=first_key))
-        elif self._class is WORKLOADS["queue"] and self._model == "queue":
+            mix = evolve(source.mix, first_key=self._workload.mix.first_key + KEYS + len(done))
+            return OperationLog(source, _guarded(source.kind, mix))
+        if source.kind is WORKLOADS["queue"] and source.model == "queue":
             enqueues = (each for each in done if each.function == "enqueue")
-            self._earlier += (each._replace(outcome="info", returned=0) for each in enqueues)
-        else:
-            self._earlier += done
+            done = [each._replace(outcome="info", returned=0) for each in enqueues]
+        return OperationLog(source, self._workload, [*self._earlier, *done])
+
+
+def _without_final_marks(operations: Sequence[Operation]) -> list[Operation]:
+    return [each._replace(final=False) if each.final else each for each in operations]
 
 
 def _guarded(function: Any, *arguments: object) -> Any:

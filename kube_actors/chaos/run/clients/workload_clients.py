@@ -1,26 +1,23 @@
 """Runs the concurrent clients of a workload such as registers, transactions, locks or a queue."""
 
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Set
-from contextlib import asynccontextmanager
+from collections.abc import Set
 from random import Random
 from typing import Final
 
 import anyio
-from attrs import define
+from attrs import evolve
 
-from kube_actors.chaos.plan import ClientFile, Objects
-from kube_actors.chaos.record import TIMED_OUT, NoFirstResponse, OperationHistory, Rejection
+from kube_actors.chaos.plan import ClientFile
+from kube_actors.chaos.record import TIMED_OUT, NoFirstResponse, OperationHistory, Record, Rejection
 from kube_actors.chaos.run.clients.calls import Answer, Opaque, WrongResult, call_of, is_read
-from kube_actors.chaos.run.clients.copies import START_S, BrokenClient, Copy, MakeCopy
-from kube_actors.chaos.run.clients.members import UNBOUND, Member, Members
+from kube_actors.chaos.run.clients.copies import START_S, BrokenClient
+from kube_actors.chaos.run.clients.data_client import DataClient, ReadsLeft
 from kube_actors.chaos.run.clients.operation_log import KEYS, OperationLog
-from kube_actors.chaos.run.clients.writer import LAG_S, POLL_S, WRITE_S, WRITERS, ReadsLeft
+from kube_actors.chaos.run.clients.pool import UNBOUND, Client, ClientPool, Member
+from kube_actors.chaos.run.clients.writer import LAG_S, POLL_S, WRITE_S, WRITERS
 from kube_actors.consensus import Request
 
-_CLIENTS: Final = 6
-"""The number of clients: two for each member of a group of three."""
-_CLIENTS_MAX: Final = 10
 _BURST_TURNS: Final = 12
 _BURST_FAILURES: Final = 3
 """A client ends its burst after this many consecutive failures, including refused writes."""
@@ -32,50 +29,21 @@ _DEADLOCK_S: Final = 1.2
 _NO_MEMBER: Final = Rejection("found no member pod with an IP address")
 
 
-@define(eq=False)
-class _Client:
-    """A client process, which runs one operation at a time.
+class WorkloadClients(DataClient):
+    """The concurrent clients of one run, which send operations such as transactions.
 
-    ``member`` is the data store pod that the client last used.
-    """
-
-    number: int
-    copy: Copy
-    member: str = ""
-    idle: anyio.Event | None = None
-    rejection: Rejection | None = None
-    reconnects: bool = False
-
-
-class WorkloadClients:
-    """Concurrent clients that run operations, such as transactions, through ``--client``.
-
-    They send a steady load and bursts, and read the data back after the faults. If the file's
-    ``connect`` takes an address, the clients are spread over the store's members.
-
-    Attributes:
-        subject: The Service or workload that gets the operations.
-        unread: The workloads of which no pod answered a client connected to its address, with the
-            reasons.
+    They send a steady load and bursts through ``--client``, and read the data back after the
+    faults. If the file's ``connect`` takes an address, they are spread over the store's members.
     """
 
     def __init__(
-        self,
-        file: ClientFile,
-        log: OperationLog,
-        make_copy: MakeCopy,
-        objects: Callable[[], Objects],
-        random: Random,
+        self, file: ClientFile, subject: str, pool: ClientPool, log: OperationLog, random: Random
     ) -> None:
-        self._file, self._log, self._make_copy = file, log, make_copy
-        self._members, self._random = Members(objects), random
-        self.subject = ""
-        self.unread: dict[str, Rejection] = {}
-        self._clients: list[_Client] = []
-        self._regulars = [self._add_client() for _ in range(_CLIENTS)]
-        self._keepers = deque[_Client](maxlen=KEYS - 1)
+        super().__init__(subject)
+        self._file, self._pool, self._log, self._random = file, pool, log, random
+        self._keepers = deque[Client](maxlen=KEYS - 1)
         """The clients that hold a lock throughout the faults. One key stays free for the others."""
-        self._members_before = self._turn = self._steps = self._bursts = 0
+        self._steps = self._bursts = 0
         self._updated = anyio.Event()
         """Wakes the load's requests when the system answers an update of any client."""
         self._key_to_keep: int | None = None
@@ -83,11 +51,6 @@ class WorkloadClients:
         self._recovered: set[str] = set()
         self._rejections: dict[str, Rejection] = {}
         """Why the last operation of each kind did not succeed."""
-
-    def _add_client(self) -> _Client:
-        number = len(self._clients) + 1
-        self._clients.append(_Client(number, self._make_copy(f"client/{number}")))
-        return self._clients[-1]
 
     # -- the start
 
@@ -115,8 +78,10 @@ class WorkloadClients:
         lag_ends_s = anyio.current_time() + LAG_S
         while True:
             await self._find_stores()
-            self._members_before = len(await self._answering_members())
-            is_whole = not self.unread and self._members_before >= len(self._members_in_use())
+            self._pool.answering_at_first = len(await self._answering_members())
+            is_whole = not self.unread and self._pool.answering_at_first >= len(
+                self._pool.members_in_use()
+            )
             if is_whole or anyio.current_time() >= lag_ends_s:
                 return None
             await anyio.sleep(POLL_S)
@@ -127,9 +92,9 @@ class WorkloadClients:
         If the file connects by pod address, try each pod, because perhaps only the primary accepts
         the call.
         """
-        pods, rejection = self._members.of_workloads(self._members.workloads()), _NO_MEMBER
+        pods, rejection = self._pool.pods_of(self._pool.workloads()), _NO_MEMBER
         for _, address in pods if self._file.takes_address else [UNBOUND]:
-            reply = await self._clients[0].copy.call("setup", (), START_S, address=address)
+            reply = await self._pool.clients[0].copy.call("setup", (), START_S, address=address)
             if not isinstance(reply, Rejection):
                 return None
             rejection = reply
@@ -137,9 +102,9 @@ class WorkloadClients:
 
     async def _find_stores(self) -> None:
         """Find the Kubernetes workloads of the data store, by trying an operation on their pods."""
-        members, stores = self._members, self._members.stores
-        for workload in members.workloads() if self._file.takes_address else ():
-            for member in members.of_workloads([workload]):
+        pool, stores = self._pool, self._pool.stores
+        for workload in pool.workloads() if self._file.takes_address else ():
+            for member in pool.pods_of([workload]):
                 if workload in stores:
                     break
                 if rejection := await self._try_member(member):
@@ -147,11 +112,10 @@ class WorkloadClients:
                 else:
                     stores.append(workload)
                     self.unread.pop(workload, None)
-        while len(self._regulars) < min(len(members.of_workloads(stores)), _CLIENTS_MAX):
-            self._regulars.append(self._add_client())
+        pool.cover_members()
 
     async def _try_member(self, member: Member) -> Rejection | None:
-        client = self._clients[0]
+        client = self._pool.clients[0]
         for _ in range(_BURST_FAILURES):
             await self._operate(client, self._log.next_request(client.number), member)
             if not client.rejection or client.rejection.reason == TIMED_OUT:
@@ -199,27 +163,21 @@ class WorkloadClients:
             return TIMED_OUT
         self._steps += 1
         try:
-            client: _Client | None = self._free_client(refusing) or self._free_client(set())
-            client = client or self._add_client()
+            client: Client | None = self._pool.free_client(
+                refusing, self._keepers
+            ) or self._pool.free_client(set(), self._keepers)
+            client = client or self._pool.add()
             while client:
-                async with self._using(client):
+                with client.in_use():
                     await self._take_turn(client, until_update=True)
                 rejection = client.rejection
                 if not rejection or rejection.reason == TIMED_OUT:
                     break
                 refusing.add(client.member)
-                client = self._free_client(refusing)
+                client = self._pool.free_client(refusing, self._keepers)
             return rejection.reason if rejection else ""
         finally:
             self._steps -= 1
-
-    def _free_client(self, tried: set[str]) -> _Client | None:
-        """Return the next idle client that is not connected to one of the pods in ``tried``."""
-        self._turn += 1
-        first = self._turn % len(self._clients)
-        in_turn = (*self._clients[first:], *self._clients[:first])
-        free = (each for each in in_turn if not each.idle and each not in self._keepers)
-        return next((each for each in free if self._member_of(each).pod not in tried), None)
 
     async def burst(self) -> None:
         """Send updates back to back, so that the primary stands out by its count of packets.
@@ -230,7 +188,7 @@ class WorkloadClients:
         for _ in range(2 * _BURST_TURNS):
             if self._is_finishing or await self._update(refusing) == TIMED_OUT:
                 return
-            if refusing >= self._members_in_use():
+            if refusing >= self._pool.members_in_use():
                 refusing.clear()
 
     async def overlap(self, *, keeps_lock: bool = False) -> None:
@@ -254,14 +212,14 @@ class WorkloadClients:
         """
         answering: set[str] = set()
 
-        async def take_turns(client: _Client, was_finishing: bool) -> None:
+        async def take_turns(client: Client, was_finishing: bool) -> None:
             if client.idle or client in self._keepers:
                 return
             # Reconnect half of the clients, so that both the old and the new primary get
             # operations.
             is_free = not self._log.held_by(client.number)
             client.reconnects = self._log.is_disturbed and is_free and client.number % 2 == 1
-            async with self._using(client):
+            with client.in_use():
                 failures = 0
                 for _ in range(_BURST_TURNS):
                     await self._take_turn(client)
@@ -276,34 +234,25 @@ class WorkloadClients:
         self._bursts += 1
         try:
             async with anyio.create_task_group() as tasks:
-                for client in self._regulars:
+                for client in self._pool.regulars:
                     tasks.start_soon(take_turns, client, self._is_finishing)
         finally:
             self._bursts -= 1
         return answering
 
-    @asynccontextmanager
-    async def _using(self, client: _Client) -> AsyncIterator[None]:
-        idle = client.idle = anyio.Event()
-        try:
-            yield
-        finally:
-            client.idle = None
-            idle.set()
-
-    async def _take_turn(self, client: _Client, *, until_update: bool = False) -> None:
+    async def _take_turn(self, client: Client, *, until_update: bool = False) -> None:
         """Run one operation. If it acquires a lock, hold the lock briefly and then release it."""
         has_acquired = False
         for _ in range(_TURN_OPERATIONS_MAX):
             request = self._log.next_request(client.number)
-            await self._operate(client, request, self._member_of(client))
+            await self._operate(client, request, self._pool.member_of(client))
             is_timeout = client.rejection and client.rejection.reason == TIMED_OUT
             if request.function == "release" and not (has_acquired or is_timeout):
                 continue  # The token may not hold the lock, for which many libraries raise.
             if client.rejection:
                 return
             if has_acquired := bool(self._log.held_by(client.number)):
-                if request.key == self._key_to_keep and client in self._regulars:
+                if request.key == self._key_to_keep and client in self._pool.regulars:
                     self._key_to_keep = None
                     self._keepers.append(client)
                     return
@@ -312,7 +261,7 @@ class WorkloadClients:
                 return
 
     async def _operate(
-        self, client: _Client, request: Request, member: Member, *, final: bool = False
+        self, client: Client, request: Request, member: Member, *, final: bool = False
     ) -> Answer:
         """Perform an operation with the client file, and add it to the history.
 
@@ -353,12 +302,6 @@ class WorkloadClients:
         self._log.complete(number, request, *answer, error_text, now_s())
         return answer
 
-    def _member_of(self, client: _Client) -> Member:
-        return self._members.of_client(client.number)
-
-    def _members_in_use(self) -> set[str]:
-        return {self._member_of(client).pod for client in self._regulars}
-
     # -- the end
 
     async def await_answers(
@@ -374,28 +317,30 @@ class WorkloadClients:
         Members in ``damaged`` need not answer; that set may grow during the call.
         """
         self._is_finishing, self._key_to_keep = True, None
-        while idle := next((client.idle for client in self._clients if client.idle), None):
+        while idle := next((client.idle for client in self._pool.clients if client.idle), None):
             await idle.wait()
         deadline_s, answering = anyio.current_time() + timeout_s, set[str]()
         watch_s = self._file.watch_s if self._log.is_disturbed else 0
         while True:
             answered = await self._answering_members()
             answering |= answered
-            in_use = self._members_in_use()
+            in_use = self._pool.members_in_use()
             if answered and watch_s:
                 await anyio.sleep(watch_s)
                 deadline_s, watch_s, answering = deadline_s + watch_s, 0, set()
             elif answered and self._keepers:
                 self._keepers.clear()
-            elif len((answering | damaged) & in_use) >= self._members_before:
+            elif len((answering | damaged) & in_use) >= self._pool.answering_at_first:
                 self._recovered = answering
                 return None
             elif anyio.current_time() < deadline_s:
                 await anyio.sleep(POLL_S)
             else:
                 self._recovered, excused = answering, answering | damaged
-                failing = (c for c in self._regulars if c.member not in excused and c.rejection)
-                client = next(failing, self._regulars[0])
+                failing = (
+                    c for c in self._pool.regulars if c.member not in excused and c.rejection
+                )
+                client = next(failing, self._pool.regulars[0])
                 return client.member or self.subject, client.rejection or _NO_MEMBER
 
     async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> None:
@@ -416,7 +361,7 @@ class WorkloadClients:
             if any(client.rejection for client in readers) or not readers:
                 await self._answering_members()
 
-    def _final_readers(self) -> list[_Client]:
+    def _final_readers(self) -> list[Client]:
         """Return the clients that read the data back after the faults.
 
         There is one client for each data store member that has answered since the recovery,
@@ -426,13 +371,17 @@ class WorkloadClients:
         if self._log.drains:
             # Any client may have prefetched elements. Skip failing clients: a failed dequeue
             # excuses a loss.
-            return [client for client in self._regulars if not client.rejection]
-        return list({c.member: c for c in self._regulars if c.member in self._recovered}.values())
+            return [client for client in self._pool.regulars if not client.rejection]
+        return list(
+            {c.member: c for c in self._pool.regulars if c.member in self._recovered}.values()
+        )
 
-    async def _read_finally(self, client: _Client, request: Request) -> None:
+    async def _read_finally(self, client: Client, request: Request) -> None:
         # Bound the loop, in case the file's dequeue does not remove what it returns.
         for _ in range(len(self._log.operations) if self._log.drains else 1):
-            _, result = await self._operate(client, request, self._member_of(client), final=True)
+            _, result = await self._operate(
+                client, request, self._pool.member_of(client), final=True
+            )
             if result is None:
                 return
 
@@ -443,7 +392,11 @@ class WorkloadClients:
         """
         return self._log.history(self.subject, origin_s)
 
-    def carry_over(self) -> None:
-        """Start a new history of operations, for the next run on the same application."""
-        self._is_finishing = False
-        self._log.carry_over()
+    def add_to(self, record: Record, origin_s: float) -> Record:
+        """Return ``record`` with the run's client operations."""
+        return evolve(record, operations=self.history(origin_s))
+
+    def for_next_run(self) -> "WorkloadClients":
+        """Return the clients of the next run, which have the same processes and a new history."""
+        log = self._log.for_next_run()
+        return WorkloadClients(self._file, self.subject, self._pool, log, self._random)

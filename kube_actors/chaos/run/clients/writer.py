@@ -2,25 +2,25 @@
 
 import re
 from collections import Counter
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from typing import Final, Protocol, TypeVar, cast
 
 import anyio
+from attrs import Factory, evolve, frozen
 
 from kube_actors.chaos.plan import WriteCheck
 from kube_actors.chaos.record import (
     UNANSWERED,
     NoFirstResponse,
-    OperationHistory,
     Read,
+    Record,
     Rejection,
     WriteHistory,
 )
+from kube_actors.chaos.run.clients.data_client import DataClient, ReadsLeft
 from kube_actors.checkers import Write
 
 T = TypeVar("T")
-ReadsLeft = Callable[[WriteCheck, WriteHistory | OperationHistory], float]
-"""Returns for how many more seconds the final reads must go on."""
 
 WRITE_S: Final = 10.0
 """The timeout of a write. It exceeds the load's, since a late acknowledgement also counts."""
@@ -33,6 +33,7 @@ _READING_SHARE: Final = 0.05
 LAG_S: Final = 30.0
 _LEAD_WRITES: Final = 5
 _BURST_WRITES: Final = 15
+_LAST_WRITES: Final = 3
 _OVERLAPPING_WRITES: Final = 5
 """The number of writes that each writer makes in a concurrent burst."""
 _RECENT_WRITES: Final = 3
@@ -76,30 +77,51 @@ class StoreClient(Protocol):
         """
 
 
-class Writer:
-    """Keeps the history of a client's writes and reads. It never repeats a write.
-
-    Each value contains ``tag``, which distinguishes it from the values of other runs. ``now_s`` is
-    the run's clock.
+@frozen
+class _Inherited:
+    """What a run's writer takes over from the earlier runs on the same installation.
 
     Attributes:
-        subject: The Service or workload that gets the writes.
-        unread: The workloads from whose pods the client could not read, with the reasons.
+        count: The number of values that have been used.
+        writes: The earlier writes that this run checks again, by value.
+        acknowledged_s: When each earlier write was acknowledged.
+        before: Each replica's response to a read before the first fault.
+        largest_read: The most values that any read of all values returned during earlier faults.
+    """
+
+    count: int = 0
+    writes: Mapping[str, Write] = Factory(dict)
+    acknowledged_s: Mapping[str, float] = Factory(dict)
+    before: tuple[Read, ...] = ()
+    largest_read: int = 0
+
+
+class Writer(DataClient):
+    """Keeps the history of a client's writes and reads in one run. It never repeats a write.
+
+    Each value contains ``tag``, which distinguishes it from the values of other installations.
+    ``now_s`` is the run's clock.
     """
 
     def __init__(
-        self, check: WriteCheck, client: StoreClient, tag: str, now_s: Callable[[], float]
+        self,
+        check: WriteCheck,
+        subject: str,
+        client: StoreClient,
+        tag: str,
+        now_s: Callable[[], float],
+        inherited: _Inherited | None = None,
     ) -> None:
-        self._check, self._client, self._now_s = check, client, now_s
-        self.subject = ""
-        self.unread: dict[str, Rejection] = {}
-        self._prefix, self._count = f"w{tag}n", 0
-        self._writes: dict[str, Write] = {}
-        self._earlier = self._largest_earlier_read = 0
-        self._acknowledged_s: dict[str, float] = {}
+        super().__init__(subject)
+        inherited = inherited or _Inherited()
+        self._check, self._client, self._tag, self._now_s = check, client, tag, now_s
+        self._prefix, self._count = f"w{tag}n", inherited.count
+        self._writes, self._earlier = dict(inherited.writes), len(inherited.writes)
+        self._acknowledged_s = dict(inherited.acknowledged_s)
+        self._before, self._largest_earlier_read = inherited.before, inherited.largest_read
+        self._history: WriteHistory | None = None
         self._pending: list[anyio.Event] = []
         self._overlapping, self._is_reading_back = 0, False
-        self._before: tuple[Read, ...] = ()
         self._during: list[Read] = []
         self._watching = anyio.CancelScope()
         self._reading = anyio.Lock()
@@ -162,6 +184,10 @@ class Writer:
             # A standby's refusal is quick, and the next write may reach the primary.
             if await self.write() in UNANSWERED:
                 return
+
+    async def write_before_crash(self) -> None:
+        """Make a few last writes, which a store that syncs with a delay will lose."""
+        await self.burst(_LAST_WRITES)
 
     async def overlap(self, *, keeps_lock: bool = False) -> None:
         """Run several writers concurrently, each for a limited number of writes.
@@ -245,7 +271,7 @@ class Writer:
                 took_s = 0 if read.counts is None else read.ended_s - read.began_s
                 pause_s = min(max(POLL_S, took_s / _READING_SHARE), READ_S)
 
-    async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> WriteHistory:
+    async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> None:
         """After the faults, read all replicas repeatedly until the result is final or time is up.
 
         ``reads_left_s`` returns 0 when the result is final.
@@ -267,26 +293,30 @@ class Writer:
                 writes, self._before, tuple(rounds), *rest, self._largest_earlier_read
             )
             if not (left_s := reads_left_s(check, history)) or is_last:
-                return history
+                self._history = history
+                return
             # With a read of one value, each round costs one request for each write.
             longer_s = 0 if self._client.reads_all else min(left_s, check.settle_s / 4)
             await anyio.sleep(max(POLL_S, longer_s))
 
-    def carry_over(self) -> None:
-        """Start the next run's history, in which this run's writes are checked again."""
-        kept, self._is_reading_back = list(self._writes.items()), False
+    def add_to(self, record: Record, origin_s: float) -> Record:
+        """Return ``record`` with the writes and reads, if ``read_back`` has finished."""
+        return evolve(record, writes=self._history)
+
+    def for_next_run(self) -> "Writer":
+        """Return the writer of the next run, which checks this run's writes again."""
+        kept = list(self._writes.items())
         if not self._client.reads_all:
             kept = _sample([pair for pair in kept if pair[1].acknowledged], _EARLIER_WRITES)
-        self._writes = dict(kept)
         sizes = (len(read.counts or ()) for read in self._during if read.asked is None)
-        self._largest_earlier_read = max((self._largest_earlier_read, *sizes))
-        self._earlier, self._during, self._shared = len(self._writes), [], {}
+        largest = max((self._largest_earlier_read, *sizes))
+        inherited = _Inherited(self._count, dict(kept), self._acknowledged_s, self._before, largest)
+        return Writer(self._check, self.subject, self._client, self._tag, self._now_s, inherited)
 
     async def resume(self, wrong: Collection[Write]) -> bool:
         """Forget the ``wrong`` writes, and check that a new write reaches all replicas.
 
-        Call this after ``carry_over``. Otherwise the next fault would be blamed for the previous
-        fault's damage.
+        Otherwise the next fault would be blamed for the previous fault's damage.
         """
         for write in wrong:
             self._writes.pop(write.value, None)

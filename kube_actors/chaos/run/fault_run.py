@@ -1,0 +1,205 @@
+"""One run on an installation: injects faults under its workloads, and records what happens."""
+
+from functools import partial
+from typing import Final
+
+import anyio
+from attrs import evolve
+
+from kube_actors.campaign import check_failure
+from kube_actors.chaos.plan import (
+    DAMAGING,
+    Application,
+    Experiment,
+    Objects,
+    combination,
+    has_members,
+    rollout_steps_left,
+    with_members,
+)
+from kube_actors.chaos.record import CheckFails, Hit, Injection, Record, Withheld
+from kube_actors.chaos.run.clients import ReadsLeft
+from kube_actors.chaos.run.health import changed_object
+from kube_actors.chaos.run.installation import Installation
+from kube_actors.chaos.run.logs import gaps_of, lines_of
+from kube_actors.chaos.run.real_pods import real_nodes
+from kube_actors.chaos.run.recovery import Recovery
+from kube_actors.chaos.run.run_state import RunState
+from kube_actors.chaos.run.timelines import Timelines
+from kube_actors.chaos.run.workloads import ApiWrites, DataCheck, Load, Workload
+from kube_actors.cluster.faults import FaultHandle
+from kube_actors.faults import Drain, Entry, Schedule, UnknownTarget, UnsupportedFault
+
+_TAIL_S: Final = 1.0
+
+
+class FaultRun:
+    """The faults, the workloads and the observations of one run. No other run uses this object.
+
+    It records logs and container exits from its creation on, so create the first run before the
+    application starts. Then call ``begin``, ``inject`` for each fault, ``recover`` and ``record``.
+
+    Attributes:
+        experiment: The run's faults and their name. Without it, ``begin`` takes the plan's faults.
+        schedule: The faults that ``begin`` chose.
+        load: The workload that sends the steady requests.
+    """
+
+    def __init__(
+        self,
+        installation: Installation,
+        reads_left_s: ReadsLeft,
+        experiment: Experiment | None = None,
+    ) -> None:
+        self._installation, self._plan = installation, installation.plan
+        self.experiment = experiment
+        self.schedule = Schedule()
+        self.state = state = RunState(installation)
+        self.load = Load(state)
+        self._workloads: list[Workload] = [self.load, ApiWrites(state)]
+        if self._plan.write_check:
+            self._workloads.append(DataCheck(state, self.load, reads_left_s))
+        self._timelines = Timelines()
+        self._logs = [installation.logs.new_section()]
+        self._containers = installation.containers.new_events()
+        self._recovery: Recovery | None = None
+        self._withheld: list[Withheld] = []
+        self._last_objects: Objects = {}
+
+    async def begin(self) -> float:
+        """At time 0, choose the ``schedule``, and start the observers and the workloads.
+
+        Returns the time at which to heal all faults.
+        """
+        installation, state = self._installation, self.state
+        state.phase, self.schedule = "faults", self._choose_schedule()
+        is_sweep = bool(self.experiment and self.experiment.group)
+        self._recovery = Recovery(state, self._timelines, self._workloads, is_sweep=is_sweep)
+        installation.mirror.on_change = self._changed
+        installation.cluster.faults.listeners.append(self._fault_changed)
+        self._changed({"pods"})
+        # The size limit applies to each section, so noisy start-up logs crowd out no later line.
+        self._logs.append(installation.logs.new_section())
+        for workload in self._workloads:
+            await workload.begin(self.schedule)
+        entries = self.schedule.entries
+        if any(isinstance(entry.fault, Drain) for entry in entries):
+            state.start_task(partial(self._timelines.watch_drains, state))
+        is_endless = any(entry.for_s is None and entry.fault.spec.lasting for entry in entries)
+        return self.schedule.end_s + (self._plan.duration_s if is_endless else _TAIL_S)
+
+    def _choose_schedule(self) -> Schedule:
+        if self.experiment:
+            return self.experiment.schedule
+        if self._plan.schedule is not None:
+            return self._plan.schedule
+        known, masters = self._installation.record, self._installation.cluster.config.masters
+        app, inside = known.application, known.real_pod_faults
+        return combination(
+            self._plan, known.seed, app, masters, known.scripted, inside, known.groups
+        )
+
+    @property
+    def _is_preparation(self) -> bool:
+        has_begun = self.state.phase != "start"
+        return has_begun and self.experiment is not None and self.experiment.is_preparation
+
+    def _changed(self, plurals: set[str]) -> None:
+        installation, state = self._installation, self.state
+        objects = installation.objects()
+        self._timelines.changed(state.now_s, plurals, objects, installation.record.application)
+        for listener in state.on_change:
+            listener(plurals)
+        installation.changed(plurals)
+        if self._recovery and "pods" in plurals:
+            self._recovery.pods_changed(objects)
+        # Skip --always where no manifest could satisfy it, as in a restart of all pods.
+        if text := check_failure(() if self._is_preparation else self._plan.always, objects):
+            state.stop_for(CheckFails(text), changed_object(self._last_objects, objects))
+        self._last_objects = objects
+
+    def _fault_changed(self, handle: FaultHandle) -> None:
+        for listener in self.state.on_fault:
+            listener(handle)
+
+    async def lead_up_to(self, entry: Entry) -> float:
+        """Let the workloads prepare for a fault. Returns the seconds that this took."""
+        began_s = self.state.now_s
+        for workload in self._workloads:
+            await workload.before_fault(entry)
+        return self.state.now_s - began_s
+
+    def inject(self, entry: Entry) -> FaultHandle:
+        """Inject one fault. Records and raises UnknownTarget or UnsupportedFault."""
+        installation, fault = self._installation, entry.fault
+        try:
+            if has_members(fault):
+                app = Application.of(installation.objects())
+                fault = with_members(fault, app, installation.survey.lately)
+            handle = installation.cluster.faults.inject(fault, entry.for_s)
+        except (UnknownTarget, UnsupportedFault) as error:
+            self._withheld.append(Withheld(entry, isinstance(error, UnsupportedFault), str(error)))
+            raise
+        if self._recovery and fault.name in DAMAGING and real_nodes(installation.cluster):
+            self._recovery.damage.add(handle.targets, installation.objects())
+        for workload in self._workloads:
+            workload.after_fault(entry)
+        return handle
+
+    async def recover(self) -> None:
+        """After the faults, wait for the application to recover. Raises RunStopped."""
+        assert self._recovery is not None
+        self.state.phase = "recovery"
+        await self._recovery.wait(self.schedule)
+
+    def end(self) -> None:
+        """Stop this run's tasks and observers, so that the installation can serve another run."""
+        self.state.cancel_tasks()
+        self._installation.mirror.on_change = self._installation.changed
+        self._installation.cluster.faults.listeners.remove(self._fault_changed)
+
+    def record(self) -> Record:
+        """Return the record of everything that the run observed."""
+        installation, state, timelines = self._installation, self.state, self._timelines
+        cluster, objects, end_s = installation.cluster, installation.objects(), state.now_s
+        origin_s, epoch_s = anyio.current_time() - end_s, cluster.system.clock.now() - end_s
+        events = list(installation.mirror.resources.get(("", "events"), {}).values())
+        record = evolve(
+            installation.describe(has_started=state.phase != "start"),
+            schedule=self.schedule,
+            is_preparation=self._is_preparation,
+            end_s=end_s,
+            epoch_s=epoch_s,
+            stop=state.stop,
+            objects={**objects, "events": events},
+            injections=self._injections(end_s),
+            withheld=tuple(self._withheld),
+            totals=state.log.evidence(),
+            errors=tuple(state.log.errors),
+            ready=timelines.ready,
+            pods=timelines.pods,
+            holdups=timelines.holdups,
+            refused_starts=tuple(state.refused_starts.values()),
+            exits=self._containers.exits(origin_s, epoch_s),
+            cpu_waits=self._containers.cpu_waits(origin_s),
+            pod_logs=lines_of(self._logs, origin_s),
+            log_gaps=gaps_of(self._logs, origin_s),
+        )
+        if self.experiment:
+            record = evolve(record, group=self.experiment.group, title=self.experiment.title)
+        if recovery := self._recovery:
+            rolling = rollout_steps_left(objects)
+            unfinished = tuple(name for name in recovery.unfinished if name in rolling)
+            record = evolve(record, unfinished=unfinished, lost_pods=recovery.lost_pods(objects))
+        for workload in reversed(self._workloads):
+            record = workload.add_to(record)
+        return record
+
+    def _injections(self, end_s: float) -> tuple[Injection, ...]:
+        found = []
+        for each in self.state.log.injections.values():
+            handle, until_s = each.handle, end_s if each.end_s is None else each.end_s
+            hit = Hit(each.begin_s, until_s, handle.fault, (*handle.targets, *handle.peers))
+            warnings, losses = tuple(handle.warnings), tuple(handle.losses)
+            found.append(Injection(hit, str(handle), warnings, handle.error, losses))
+        return tuple(found)
