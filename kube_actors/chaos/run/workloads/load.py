@@ -131,12 +131,8 @@ class Load(Workload):
         """
         targets, dialer = self._targets.by_name.values(), self._dialer
         kinds = {backend.kind for target in targets for backend in target.route.backends}
-        if (
-            self._targets.routed
-            or dialer.has_real_proxy
-            or dialer.has_link_faults
-            or kinds - {SCRIPTED}
-        ):
+        has_programs = self._targets.routed or dialer.has_real_proxy or kinds - {SCRIPTED}
+        if has_programs or dialer.has_link_faults:
             return None
         if any(
             target.route.balancer and not target.route.balancer.is_settled for target in targets
