@@ -98,5 +98,5 @@ def test_search_resumes_from_the_cache_unless_the_operator_behaves_differently(
     first, second, other = map(run_search, ("swallowed_conflict", "swallowed_conflict", "hot_loop"))
     assert second.fault_free == first.fault_free
     assert second.covered != first.covered
-    assert re.search("from the cache: 2.*\n.*earlier commands.*: 1", str(second))
+    assert re.search("from the cache: 2.*\n.*earlier commands.*: 1", "\n".join(second.notes))
     assert (other.notes, other.findings) == ([], [])

@@ -28,7 +28,7 @@ def invoke(options: str) -> Result:
 
 
 def next_commands(result: Result) -> list[str]:
-    (line,) = re.findall("next, after a fix, repeat finding 1: (.*)", result.output)
+    (line,) = re.findall("\nnext, .*:\n  (.*)", result.output)
     return [each.removeprefix("kube-actors test ") for each in line.split(" && ")]
 
 

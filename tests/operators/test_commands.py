@@ -5,6 +5,7 @@ import shlex
 import sys
 from pathlib import Path
 from typing import Any
+from xml.etree import ElementTree
 
 import psutil
 import pytest
@@ -40,9 +41,11 @@ def test_a_shell_script_is_killed_between_its_two_writes(kube_actors_test: Any) 
             settle_s=4,
             schedules=1,
         )
-    (injected,) = broken.value.verdict.findings[0].record.injected
-    assert injected.endswith("crashes just after `create configmaps default/first`")
-    assert re.search(r"recurred in [123] of \d repetitions", str(broken.value))
+    finding = broken.value.verdict.findings[0]
+    assert [point.fault for point in finding.faults] == ["crash-after"]
+    (injected,) = finding.record.injected
+    assert "configmaps default/first" in injected
+    assert finding.recurrence[0] in (1, 2, 3)
     assert set(psutil.Process().children(recursive=True)) <= before
 
 
@@ -73,7 +76,8 @@ def test_the_command_explores_in_two_processes_and_writes_its_report(tmp_path: P
     search = ("--explore", *replayed)
     result = kube_actors("test", *scenario, *search, "--report", "out", cwd=tmp_path, timeout_s=500)
     assert (result.returncode, "Traceback" in result.stderr) == (1, False)
-    assert "fails in 1 of 2 runs" in result.stdout
+    suite = ElementTree.parse(tmp_path / "out" / "junit.xml").getroot()
+    assert (suite.get("tests"), suite.get("failures")) == ("3", "1")  # One case has no faults.
     assert '"fault":"lose-answer"' in (tmp_path / "out" / "finding-1.jsonl").read_text()
     (replay,) = re.findall("replay: kube-actors (.*)", result.stdout)
     assert shlex.split(replay) == ["test", *scenario, *replayed, "--point", "1"]

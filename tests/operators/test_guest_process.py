@@ -30,6 +30,10 @@ from tests.support.programs import find_program
 Client = Callable[[GuestProcess, OperatorNetwork], Awaitable[None]]
 
 
+EXITED = "it has exited"
+"""How ``run`` ends the output of a program that has ended by itself."""
+
+
 def run(
     folder: Path,
     text: str,
@@ -87,7 +91,7 @@ def test_the_seed_decides_the_thread_order_and_all_randomness_of_the_operator(fo
     assert first == again
     assert first[0] != other[0]
     assert set(first[1].split()).isdisjoint(other[1].split())
-    assert first[2:] == ["90000.0 1970-01-02 01:00:00", "it has exited"]
+    assert first[2:] == ["90000.0 1970-01-02 01:00:00", EXITED]
 
 
 SETS = """
@@ -109,7 +113,7 @@ def test_set_iteration_order_in_the_operator_does_not_depend_on_memory_addresses
 ) -> None:
     first, again = run(folder, SETS), run(folder, SETS)
     assert first == again
-    assert first[1:] == ["it has exited"]
+    assert first[1:] == [EXITED]
 
 
 def test_a_thread_can_close_a_stream_that_another_thread_is_reading(folder: Path) -> None:
@@ -120,7 +124,7 @@ threading.Thread(target=stream.readline, daemon=True).start()
 time.sleep(1)
 stream.close()
 """
-    assert run(folder, text) == ["it has exited"]
+    assert run(folder, text) == [EXITED]
 
 
 def test_readinto_works_on_a_partly_read_socket_file(folder: Path) -> None:
@@ -132,7 +136,7 @@ with socket.create_server(("", 80)) as server:
     stream.readline()
     print([stream.readinto(bytearray(10_240)) for _ in range(6)])
 """
-    assert run(folder, text) == [str([10_240] * 4 + [9040, 0]), "it has exited"]
+    assert run(folder, text) == [str([10_240] * 4 + [9040, 0]), EXITED]
 
 
 def test_a_tight_loop_of_requests_advances_virtual_time(folder: Path) -> None:
@@ -143,7 +147,7 @@ for _ in range(3200): api.send(b"x")
 print(round(time.time()))
 """
     note = f"the operator sends requests without a pause at {folder}/o.py:4, and is slowed"
-    assert run(folder, text) == ["86410", note, "it has exited"]
+    assert run(folder, text) == ["86410", note, EXITED]
 
 
 @pytest.mark.linux("seccomp")
@@ -190,7 +194,7 @@ key = pathlib.Path("/no/such/folder/tls.key")
 print(key.exists(), key.read_text(), list(key.parent.iterdir()) == [key])
 """
     python = find_program("python3.8")
-    assert run(folder, text, python=python) == ["True key True", "it has exited"]
+    assert run(folder, text, python=python) == ["True key True", EXITED]
 
 
 SERVERS = {
@@ -240,7 +244,7 @@ def test_connection_outside_the_simulation_fails_and_names_the_source_line(
 
 def test_time_passes_for_a_loop_that_only_reads_the_clock(folder: Path) -> None:
     text = "import time\nwhile time.time() < 86402: pass"
-    assert run(folder, text) == [f"the operator busy-waits at {folder}/o.py:2", "it has exited"]
+    assert run(folder, text) == [f"the operator busy-waits at {folder}/o.py:2", EXITED]
 
 
 def test_a_subprocess_takes_no_virtual_time(folder: Path) -> None:
@@ -274,7 +278,7 @@ async def main():
 trio.run(main)
 print(round(time.time()))
 """
-    assert run(folder, text) == ["86500", "it has exited"]
+    assert run(folder, text) == ["86500", EXITED]
 
 
 @pytest.mark.parametrize(

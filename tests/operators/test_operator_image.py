@@ -21,6 +21,7 @@ from kube_actors.operators import (
     read_deployment,
     run_once,
 )
+from kube_actors.operators.record import IncidentType
 from kube_actors.operators.run_cache.fingerprint import fingerprint
 from tests.node.real.archives import busybox, layout, saved, tar
 from tests.support.ordinary_user import UID, as_user
@@ -119,7 +120,9 @@ def test_a_non_root_user_can_run_an_operator_image_and_find_its_crash_recovery_b
 
 
 def test_a_charts_sample_resource_is_tested_even_if_the_image_of_its_pod_is_missing() -> None:
-    code, output = search("--runtime=oci", "--scenario=steps", "--runs=0", "--set=sidecar=none:1")
+    code, output = search(
+        "--runtime=oci", "--scenario=steps", "--runs=0", "--set=sidecar=none:1", "--json"
+    )
     assert code == 0, output
     assert "apply widget/offered" in output
     assert "the image never-built:1 of the pod offered could not be fetched" in output
@@ -127,7 +130,7 @@ def test_a_charts_sample_resource_is_tested_even_if_the_image_of_its_pod_is_miss
     assert "the sidecar proxy is not run, as the image none:1 could not be fetched" in output
     assert "the test ran without the sidecar proxy and the other pods' images" in output
     assert re.search("\nverdict: .*, but an image was missing", output)
-    assert re.search("\nnext, search further: .*--runtime oci", output)
+    assert re.search("\nnext, .*\n.*--runtime oci", output)
 
 
 def test_a_missing_sidecar_image_fails_the_test_in_strict_mode() -> None:
@@ -177,4 +180,5 @@ def test_rebuilding_the_operator_image_changes_the_cache_fingerprint(manager: by
 def test_a_crash_looping_sidecar_is_named_in_the_violation() -> None:
     test = image_test("sidecarStart=true")
     test.steps = []
-    assert "sidecar proxy keeps exiting" in run_once(test, 0).violations["goal"].text
+    symptom = run_once(test, 0).symptoms["goal"]
+    assert (symptom.kind, symptom.subject) == (IncidentType.SIDECAR_CRASHING, "proxy")

@@ -1,6 +1,7 @@
 """A pass names its exemptions, and needs a fault and something to compare."""
 
 import json
+import re
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
@@ -81,9 +82,8 @@ def test_a_search_that_proves_nothing_is_not_shown_as_passed_in_any_output_forma
     tmp_path: Path,
 ) -> None:
     verdict = Verdict(Record(0), Mask(), gap=Gap.NO_FAULT)
-    assert not verdict.passed
-    assert verdict.headline.startswith("the test proves nothing: no fault was injected")
-    assert "the test proves nothing" in write_report(verdict, tmp_path).read_text()
+    assert (verdict.passed, verdict.for_campaign().exit_code) == (False, 2)
+    assert 'class="pill bad"' in write_report(verdict, tmp_path).read_text()
     assert ElementTree.parse(tmp_path / "junit.xml").getroot().get("errors") == "1"
 
 
@@ -106,7 +106,7 @@ def test_junit_gets_a_case_for_a_finding_that_belongs_to_no_run() -> None:
     strict = Diagnosis("path-independence", (), record, run=1)
     verdict = Verdict(Record(0), Mask(), [strict], results=[RunResult("", (), True)])
     (failure,) = ElementTree.fromstring(junit_xml(verdict)).iter("failure")
-    assert failure.get("message") == "path-independence: it differs"
+    assert failure.get("message") == strict.lines()[0]
 
 
 @pytest.mark.system
@@ -124,9 +124,9 @@ def test_an_exemption_is_listed_in_the_terminal_json_html_and_junit_outputs(
     subjects = {row["name"]: row["subjects"] for row in json.loads(result.stdout)["exemptions"]}
     assert subjects["varies"] == ["configmaps default/result .data.token"]
     assert "500" in subjects["restarted"][0]
-    files = [(tmp_path / "report" / name).read_text() for name in ("report.html", "junit.xml")]
-    for text in (result.stderr, *files):
-        assert "varies (configmaps default/result .data.token)" in text
+    assert re.search("\nexempted: .*varies 1", result.stderr)
+    for name in ("report.html", "junit.xml"):
+        assert subjects["varies"][0] in (tmp_path / "report" / name).read_text()
 
 
 @pytest.mark.system

@@ -25,7 +25,7 @@ def search(directory: Path, *options: str, as_user: bool, more: str = "") -> tup
         (directory / f"{name}.yaml").write_text(text)
     command = [*powerless(as_user=as_user), sys.executable, "-m", "kube_actors", "test", *options]
     command += ["--from", "deploy.yaml", "--step", SITE % "a: b", "--expect", "ready.yaml"]
-    command += ["--runs", "0", "--schedules", "1", "--no-cache", "--settle", "5"]
+    command += ["--runs", "0", "--schedules", "1", "--no-cache", "--settle", "5", "--json"]
     done = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
     output = done.stdout + done.stderr
     assert "Traceback" not in output

@@ -309,7 +309,8 @@ def test_a_strict_search_fails_if_docker_or_podman_does_not_answer(project: Path
     test = OperatorTest(operator, setup=POD, runtime="oci", schedules=1, without="idempotent")
     with pytest.warns(RuntimeWarning, match="may be outdated"):
         (finding,) = search_test(test, strict=True).findings
-    assert finding.text == "the image site:1 may be outdated: podman failed: broken"
+    assert (finding.invariant, finding.symptom.subject) == ("current-image", "site:1")
+    assert finding.symptom.detail.endswith("broken")
 
 
 @pytest.mark.linux("operators as commands")

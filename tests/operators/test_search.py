@@ -21,9 +21,12 @@ from kube_actors.operators import (
     search,
     write_report,
 )
+from kube_actors.operators.judge import Unmet, UnmetType
 from kube_actors.operators.plan.injection_points import random_points
+from kube_actors.operators.record import COUNT
 from kube_actors.testing import World
 from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test, short_test
+from tests.operators.findings import first_difference
 
 
 @pytest.mark.system
@@ -105,7 +108,7 @@ def test_bug_after_a_long_delay_is_found_despite_periodic_writes_and_timestamps(
     )
     verdict = search(scenario, explore=True)
     assert (verdict.broken, verdict.runs) == (1, 2)
-    assert "there are 2, not 1" in str(verdict)
+    assert first_difference(verdict.findings[0])[2:] == (COUNT, 2, 1)
 
 
 @pytest.mark.system
@@ -146,14 +149,16 @@ def test_violations_of_the_expect_always_and_finalizers_invariants_are_reported(
 def test_operator_is_limited_by_its_service_accounts_rbac() -> None:
     account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: poor}"
     record = run_once(short_test("hot_loop", setup=(SETUP, account), account="default/poor"), 0)
-    assert record.violations["progress"].text == "`list databases` is forbidden to the operator"
+    assert record.symptoms["progress"].goals == (
+        Unmet(UnmetType.FORBIDDEN, None, "list databases"),
+    )
 
 
 @pytest.mark.usefixtures("no_workloads")
 def test_api_server_crash_is_reported_as_an_internal_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kube_actors.apiserver.pipeline.apply", crashing_apply)
     verdict = search(example_test("stuck_finalizer", settle_s=5))
-    assert "not your operator's bug" in str(verdict)
+    assert "internal-error" in [finding.invariant for finding in verdict.findings]
 
 
 async def crashing_apply(call: Any) -> Any:

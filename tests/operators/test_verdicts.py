@@ -20,8 +20,11 @@ from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.client.remote import connect
 from kube_actors.operators import OperatorTest, Program, Verdict, run_once, search, write_report
+from kube_actors.operators.judge import SymptomType, UnmetType
+from kube_actors.operators.record import COUNT
 from tests.operators.clusters import without_workloads
 from tests.operators.corpus import RESIZE, SETUP
+from tests.operators.findings import exempted, first_difference, first_goal
 
 Reconcile = Callable[[Client, Object], Awaitable[object]]
 FAILED_WRITE = "api-status:500,step=1,verb=patch,resource=configmaps"
@@ -73,8 +76,8 @@ def test_a_slowly_polling_operator_sees_every_step_and_its_poll_period_is_learne
     verdict = verdict_on(polling(reconcile, 30), steps=RESIZE)
     assert not verdict.findings + verdict.warnings, verdict
     assert {key.name for key in verdict.fault_free.end} >= {"size-1", "size-3"}
-    assert "learned poll period 30 s" in str(verdict)
-    assert "no fault was injected" in verdict.headline
+    assert round(max(verdict.fault_free.timing.polls_s.values())) == 30
+    assert (verdict.passed, verdict.runs) == (True, 0)
 
 
 @pytest.mark.system
@@ -94,9 +97,7 @@ def test_the_search_waits_out_the_leader_lease_to_find_a_bug_that_follows_a_rest
             await poll(client, reconcile)
 
     verdict = verdict_on(main, explore=True, faults="crash-after")
-    assert [finding.text for finding in verdict.findings] == [
-        "configmaps default/part-*: there are 2, not 1"
-    ]
+    assert list(map(first_difference, verdict.findings)) == [("configmaps", "part-*", COUNT, 2, 1)]
     assert [warning.invariant for warning in verdict.warnings] == ["idempotent"]
 
 
@@ -113,10 +114,7 @@ def test_an_operator_that_recovers_only_after_a_long_back_off_passes() -> None:
 
     verdict = verdict_on(polling(reconcile), inject=FAILED_WRITE)
     assert (verdict.findings, verdict.runs, verdict.missed) == ([], 1, 0)
-    assert (
-        "1 run recovered only when repeated with a longer wait, after up to 25 s"
-        in verdict.coverage
-    )
+    assert list(map(round, verdict.slow)) == [25]
     assert [warning.invariant for warning in verdict.warnings] == ["no-leak"]
     assert {"slow", "outlives"} <= {each.exemption.name for each in verdict.exemptions}
 
@@ -136,7 +134,7 @@ def test_late_write_that_also_happens_without_faults_is_not_a_finding() -> None:
 
     verdict = verdict_on(main, inject=FAILED_WRITE)
     assert "late" not in {key.name for key in verdict.fault_free.end}
-    assert "varies (configmaps default/late (count))" in str(verdict)
+    assert exempted(verdict, "varies") == [f"configmaps default/late {COUNT}"]
     assert (verdict.findings, verdict.runs, verdict.missed) == ([], 1, 0)
 
 
@@ -167,7 +165,8 @@ def test_a_path_independence_bug_that_a_fault_reveals_is_not_blamed_on_that_faul
     verdict = verdict_on(polling(reconcile), steps=RESIZE, inject="kill:operator,step=1,span=1")
     (finding,) = verdict.findings
     assert (finding.invariant, finding.faults, verdict.broken) == ("path-independence", (), 0)
-    assert finding.text == "configmaps default/size-1: there are 1, not 0 as after direct creation"
+    assert finding.symptom.kind is SymptomType.UPDATE_DIFFERS
+    assert first_difference(finding) == ("configmaps", "size-1", COUNT, 1, 0)
     assert [point.fault for point in finding.revealed_by] == ["kill:operator"]
 
 
@@ -191,8 +190,8 @@ def test_an_object_that_the_operator_creates_regardless_of_the_test_steps_is_not
         async with connect() as client:
             await asyncio.gather(announce(client), poll(client, reconcile))
 
-    warnings = [warning.text.partition(" is ")[0] for warning in verdict_on(main).warnings]
-    assert warnings == (["configmaps default/settings"] if leaks else [])
+    leaked = [(each.invariant, str(each.symptom.key)) for each in verdict_on(main).warnings]
+    assert leaked == ([("no-leak", "configmaps default/settings")] if leaks else [])
 
 
 @pytest.mark.system
@@ -215,10 +214,10 @@ def test_a_timer_driven_write_that_coincides_with_a_restart_does_not_violate_ide
     )
     due_s = restart_s - step_s + 1.5
     test = OperatorTest(Program(main), setup=SETUP, schedules=1)
-    assert "idempotent" in run_once(test, 1).violations
+    assert "idempotent" in run_once(test, 1).symptoms
     verdict = search(test)
     assert verdict.warnings == []
-    assert "varies (configmaps default/late" in str(verdict)
+    assert f"configmaps default/late {COUNT}" in exempted(verdict, "varies")
 
 
 @pytest.mark.system
@@ -229,7 +228,9 @@ def test_an_unschedulable_pod_is_a_finding_in_strict_mode() -> None:
 
     (finding,) = verdict_on(polling(reconcile), strict=True).findings
     assert finding.invariant == "goal"
-    assert finding.text.startswith("pods default/server is unschedulable: 0/1 nodes")
+    goal = first_goal(finding)
+    assert (goal.kind, str(goal.key)) == (UnmetType.UNSCHEDULABLE, "pods default/server")
+    assert goal.message.startswith("0/1 nodes")
 
 
 @pytest.mark.system
@@ -248,7 +249,7 @@ def test_a_passing_test_without_steps_or_operator_writes_suggests_the_example_op
     idle = polling(lambda client, database: asyncio.sleep(0))
     crd = next(yaml.safe_load_all(Path(SETUP).read_text()))
     verdict = verdict_on(idle, setup=[crd], settle_s=3)
-    assert any("give --example" in line for line in verdict.coverage)
+    assert any("--example" in line for line in verdict.advice)
 
 
 @pytest.mark.system
@@ -256,7 +257,7 @@ def test_a_passing_test_without_steps_or_operator_writes_suggests_the_example_op
 def test_an_operator_that_only_reads_passes_with_a_warning() -> None:
     verdict = verdict_on(polling(lambda client, database: asyncio.sleep(0)), settle_s=3)
     assert verdict.findings == []
-    assert verdict.headline.endswith("but the operator never finished its work")
+    assert [first_goal(warning).kind for warning in verdict.warnings] == [UnmetType.NO_WRITE]
 
 
 @pytest.mark.system
@@ -327,7 +328,7 @@ def test_a_url_encoded_secret_in_the_operators_log_is_detected_and_redacted(logg
         print(f"postgres://app:{urllib.parse.quote(logged, safe='')}@db")
 
     record = run_once(OperatorTest(Program(polling(reconcile)), setup=SETUP, settle_s=3), 0)
-    assert ("no-secret-logged" in record.violations) == ("xyzzy" in logged)
+    assert ("no-secret-logged" in record.symptoms) == ("xyzzy" in logged)
     assert "postgres://app:" in record.log
     assert "xyzzy" not in record.log + repr(record.output)
 
@@ -359,7 +360,8 @@ def test_one_symptom_with_two_causes_gives_two_findings_that_each_list_their_own
     two_findings: Verdict,
 ) -> None:
     restart, error = two_findings.findings
-    assert restart.text == error.text == "configmaps default/settings: there are 0, not 1"
+    assert first_difference(restart) == ("configmaps", "settings", COUNT, 0, 1)
+    assert first_difference(error) == first_difference(restart)
     triggers = [
         {(point.fault, point.verb) for run in (finding, *finding.also) for point in run.faults}
         for finding in (restart, error)
@@ -371,8 +373,9 @@ def test_one_symptom_with_two_causes_gives_two_findings_that_each_list_their_own
         ("api-status:500", "list"),
     }
     assert triggers[1] == {("api-status:500", "patch")}
-    assert "same symptom, other cause: finding 2" in str(two_findings)
-    assert "last exception: ERROR <b>giving up</b>: 500" in str(error)
+    assert two_findings.same_symptom(restart) == [2]
+    assert error.error.text in str(error)
+    assert error.error.text.endswith("</b>: 500")
 
 
 @pytest.mark.system
@@ -412,6 +415,6 @@ def test_a_verdict_names_the_pod_that_is_not_ready_because_its_claim_is_missing(
 
     lost_claim = "api-status:500,step=2,verb=patch,resource=persistentvolumeclaims"
     verdict = verdict_on(polling(reconcile), steps=RESIZE, inject=lost_claim)
-    (line,) = (line for line in str(verdict).splitlines() if "not ready:" in line)
-    assert "default/db-0" in line
-    assert "data-3" in line
+    (finding,) = (each for each in verdict.findings + verdict.warnings if each.unready_pods)
+    (pod,) = finding.unready_pods
+    assert (pod.key.name, "data-3" in pod.message) == ("db-0", True)

@@ -112,12 +112,17 @@ class Tally(Generic[_F]):
         if self.test:
             self.matched_patterns |= matched_patterns(self.test, record, self.matched_patterns)
 
-    def doubt_images(self: "Tally[Any]", record: JudgedRecord) -> None:
+    def doubt_images(self, record: JudgedRecord) -> None:
         """Warn once of each image in a run that may be older than its build in Docker or Podman."""
         for symptom in schedules.doubted_images(record, self.test.without if self.test else ()):
             warning = Failure.of(symptom, record)
             if all(known.id != warning.id for known in self.warnings):
-                self.warnings.append(warning)
+                self.warnings.append(self._kept(warning))
+
+    @staticmethod
+    def _kept(failure: Failure) -> Any:
+        """Return a failure in the form in which this tally keeps its failures."""
+        return failure
 
     @property
     def passed(self) -> bool:

@@ -126,7 +126,15 @@ class UnmatchedCall(Remark):
 
 
 @frozen
-class NamespacesDenied(Remark):
+class MachineNote(Remark):
+    """How this machine made the run, such as that it skipped idle time."""
+
+    who: str = field(default="note", init=False)
+    text: str
+
+
+@frozen
+class NamespacesDenied(MachineNote):
     """The operator's process could not get its own Linux namespaces on this machine.
 
     It then shares the machine's files and network.
@@ -153,6 +161,7 @@ REMARKS = (
     Exited,
     Injected,
     UnmatchedCall,
+    MachineNote,
     NamespacesDenied,
 )
 

@@ -10,9 +10,9 @@ from attrs import define, evolve, fields
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.campaign import CampaignVerdict, Ending, RunSummary, describe_exemptions
 from kube_actors.campaign.report import closing
-from kube_actors.operators.judge import Gap, JudgedRecord, Tally
+from kube_actors.operators.judge import Gap, Tally
 from kube_actors.operators.plan import FAULTS, OperatorTest
-from kube_actors.operators.record import IncidentType, NamespacesDenied, Record, written
+from kube_actors.operators.record import IncidentType, MachineNote, Record, written
 from kube_actors.operators.report import notes
 from kube_actors.operators.report.failures import WordedFailure
 from kube_actors.serialization import printable
@@ -41,6 +41,7 @@ class Verdict(Tally[WordedFailure]):
     """The result of a search: the attributes of ``Tally``, and their wording."""
 
     faultless = OldAttribute()
+    _kept = staticmethod(WordedFailure.wording)
 
     @classmethod
     def of(cls, tally: Tally[Any]) -> "Verdict":
@@ -50,13 +51,8 @@ class Verdict(Tally[WordedFailure]):
             name: copy(value) for name, value in values.items() if isinstance(value, Collection)
         }
         for name in ("findings", "warnings", "accepted"):
-            values[name] = list(map(WordedFailure.wording, values[name]))
+            values[name] = list(map(cls._kept, values[name]))
         return cls(**values)
-
-    def doubt_images(self, record: JudgedRecord) -> None:
-        """Warn once of each image in a run that may be older than its build in Docker or Podman."""
-        super().doubt_images(record)
-        self.warnings = list(map(WordedFailure.wording, self.warnings))
 
     def for_campaign(self, ending: Ending = Ending.COMPLETE) -> CampaignVerdict:
         """Return the verdict in the form that gives the exit code, and that every report shows."""
@@ -141,7 +137,7 @@ class Verdict(Tally[WordedFailure]):
     @property
     def advice(self) -> list[str]:
         """The lines of ``coverage`` that the user can act on, which the terminal shows."""
-        return [note for note in self._notes if isinstance(note, notes.Advice)]
+        return [str(note) for note in self._notes if isinstance(note, notes.Advice)]
 
     @property
     def _notes(self) -> list[str]:
@@ -228,7 +224,7 @@ def _describe_remarks(record: Record) -> Iterator[str]:
     """Yield how a run differed from a real cluster. The user can change all but the machine."""
     for remark in record.remarks:
         if remark.who == "note":
-            yield remark.text if isinstance(remark, NamespacesDenied) else notes.Advice(remark.text)
+            yield remark.text if isinstance(remark, MachineNote) else notes.Advice(remark.text)
 
 
 def _describe_scratch_files(record: Record) -> str:

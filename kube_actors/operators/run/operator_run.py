@@ -38,6 +38,7 @@ from kube_actors.operators.record import (
     Incident,
     IncidentType,
     Key,
+    MachineNote,
     NamespacesDenied,
     Record,
     RestartRequested,
@@ -249,7 +250,7 @@ class OperatorRun(ClusterRun[Record]):
         self._user = User(cluster.client, test, observer, self._faults)
         if test.runtime:
             if cluster.wiring.address_note:
-                observer.note(cluster.wiring.address_note)
+                observer.remark(MachineNote(cluster.wiring.address_note))
             is_reordered = bool(self._schedule) and self._timing.learned
             self._real_pods = RealPods(cluster, observer, self.record, is_reordered=is_reordered)
             self.tasks.start_soon(self._real_pods.follow)

@@ -31,6 +31,7 @@ from kube_actors.node.runtimes.process import (
     family,
     group_members,
 )
+from kube_actors.operators.record import MachineNote
 from kube_actors.operators.runners.loops import ScaledTimeLoop
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
@@ -187,6 +188,7 @@ class Process:
         self._shares_counters = stage.real_network is not None
         self._output = stage.output
         self._note = stage.note
+        self._remark = stage.remark
         self._notes = notes
         self._refused = stage.refused
         self._last_look = -math.inf, 0.0
@@ -216,7 +218,9 @@ class Process:
     def _note_skipping(self) -> None:
         status = skipping_status()
         skipped = ["idle time was skipped"] if status.jumps else []
-        for text in (*skipped, *status.notes, *self._notes):
+        for text in (*skipped, *status.notes):
+            self._remark(MachineNote(text))
+        for text in self._notes:
             self._note(text)
 
     def _on_output(self, stream: str, data: bytes) -> None:

@@ -17,6 +17,7 @@ from kube_actors.operators import (
     read_deployment,
     run_once,
 )
+from kube_actors.operators.record import IncidentType
 from tests.operators.widgets import OPERATOR, manifests, widget
 from tests.support.programs import KUBECTL
 
@@ -95,7 +96,7 @@ def test_a_test_step_is_retried_while_the_operators_webhook_is_down() -> None:
 @pytest.mark.usefixtures("no_workloads")
 def test_a_webhook_that_never_answers_is_a_finding() -> None:
     record = run(Program(OPERATOR, {"BUG": "no-webhooks"}), rendered())
-    assert "the operator's webhook does not answer" in record.violations["alive"].text
+    assert record.symptoms["alive"].kind is IncidentType.WEBHOOK_DOWN
 
 
 @pytest.mark.system
@@ -105,7 +106,7 @@ def test_an_optional_webhook_that_never_answers_is_a_warning() -> None:
     for hook in objects["MutatingWebhookConfiguration"]["webhooks"]:
         hook["failurePolicy"] = "Ignore"
     record = run(Program(OPERATOR, env={"BUG": "no-webhooks"}), objects)
-    assert "webhook answered no call" in record.violations["goal"].text
+    assert record.symptoms["goal"].kind is IncidentType.WEBHOOK_SILENT
 
 
 @pytest.mark.system

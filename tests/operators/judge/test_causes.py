@@ -96,7 +96,8 @@ def test_secret_leaks_are_grouped_into_one_finding_if_they_share_a_secret_or_a_l
 
     findings = [leak("id", "a", "b")]
     add_finding(findings, leak("key", secret))
-    assert ("other symptoms: key of" in str(findings[0])) == same
+    assert [run.other_symptom.logged[0].name for run in findings[0].also] == ["key"] * same
+    assert all(run.symptom.startswith("key of") for run in findings[0].also)
 
 
 @pytest.mark.parametrize(

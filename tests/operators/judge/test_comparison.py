@@ -28,9 +28,10 @@ def run(*objects: Any) -> Record:
     return Record(0, [Moment(0, 1, line) for line in lines], dict(objects))
 
 
-def differences(mask: Mask, one: Record, other: Record) -> list[str]:
+def differences(mask: Mask, one: Record, other: Record) -> list[tuple[Any, ...]]:
     resources = {key.resource for key in other.end}
-    return list(map(str, mask.differences(one.end, other.end, resources)))
+    found = mask.differences(one.end, other.end, resources)
+    return [(str(key), path, actual, expected) for key, path, actual, expected in found]
 
 
 def deployment(seed: int, image: str = "v1") -> Record:
@@ -54,7 +55,7 @@ def test_objects_owned_by_an_object_with_a_generated_name_are_compared_in_full(s
     assert (mask.learned, mask.names.patterns) == (frozenset(), {("deployments", "worker-*")})
     assert differences(mask, deployment(seed + 2), deployment(seed)) == []
     assert differences(mask, deployment(seed + 3, "v2"), deployment(seed)) == [
-        "pods n/worker-*-*-*: .spec.image is 'v2', not 'v1'"
+        ("pods n/worker-*-*-*", ".spec.image", "v2", "v1")
     ]
 
 
@@ -71,8 +72,8 @@ def test_objects_with_the_same_generate_name_are_paired_across_runs_by_owner_and
     expected = jobs(("a", "1"), ("a", "2"), ("b", "3"))
     assert differences(Mask(), jobs(("b", "3"), ("a", "2"), ("a", "1")), expected) == []
     assert differences(Mask(), jobs(("b", "1"), ("a", "2"), ("a", "3")), expected) == [
-        "jobs n/job-*: .data is '1', not '3'",
-        "jobs n/job-*: .data is '3', not '1'",
+        ("jobs n/job-*", ".data", "1", "3"),
+        ("jobs n/job-*", ".data", "3", "1"),
     ]
 
 
@@ -104,7 +105,7 @@ def test_a_map_with_generated_keys_is_ignored_but_its_sibling_fields_are_still_c
 
     mask = Mask().learn(run_with("x1"), run_with("x2"))
     assert differences(mask, run_with("x3", 2), run_with("x1")) == [
-        "widgets n/a: .status.size is 2, not 1"
+        ("widgets n/a", ".status.size", 2, 1)
     ]
 
 
@@ -116,8 +117,8 @@ def test_annotation_differences_are_listed_last_and_omit_kopfs_last_handled_conf
         return run(obj("a", "a", "", metadata), obj("z", "z", status={"phase": value}))
 
     assert differences(Mask(), run_with("x"), run_with("y")) == [
-        "z n/z: .status.phase is 'x', not 'y'",
-        "a n/a: .metadata.annotations.a is 'x', not 'y'",
+        ("z n/z", ".status.phase", "x", "y"),
+        ("a n/a", ".metadata.annotations.a", "x", "y"),
     ]
 
 

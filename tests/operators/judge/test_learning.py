@@ -37,7 +37,7 @@ def test_a_field_that_varies_between_fault_free_runs_is_ignored_unless_the_user_
     mask, racy = schedules.learn_variations(Mask(), runs)
     (pattern,) = notes.learned_fields(mask)
     assert (pattern, racy, mask.compare(*runs[:2])) == ("configmaps.items*.token", {}, [])
-    assert any(f"'!{pattern}'" in line for line in Verdict(runs[0], mask).coverage)
+    assert any(f"'!{pattern}'" in line for line in Verdict(runs[0], mask).advice)
     insisting, racy = schedules.learn_variations(Mask((f"!{pattern}",)), runs)
     assert list(racy) == [(CONFIG, ".items[0].token")]
     assert insisting.compare(*runs[:2])
@@ -106,8 +106,7 @@ def test_a_passing_verdict_warns_if_the_operator_wrote_only_to_objects_that_the_
 ):
     record = evolve(writing((WIDGET, {}), *writes), supplied={WIDGET})
     test = OperatorTest(never_run(), steps="wait 1s", expect=expect and (lambda objects: True))
-    first_line = str(Verdict(record, Mask(), test=test)).splitlines()[0]
-    assert ("never did its main job" in first_line) == is_idle
+    assert Verdict(record, Mask(), test=test).lacks_main_job == is_idle
 
 
 def test_a_finding_about_missing_ready_replicas_names_the_unready_pod_and_the_reason():

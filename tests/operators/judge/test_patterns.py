@@ -15,10 +15,6 @@ def verdict_with(pattern: str) -> Verdict:
     return Verdict(evolve(record, files={"/data/cache/a": "#1"}), Mask(test.ignore), test=test)
 
 
-def warnings(verdict: Verdict) -> list[str]:
-    return [line for line in verdict.coverage if "--ignore" in line]
-
-
 @pytest.mark.parametrize(
     ("pattern", "meant"),
     [
@@ -32,21 +28,21 @@ def warnings(verdict: Verdict) -> list[str]:
 def test_an_ignore_pattern_that_matches_nothing_gets_a_did_you_mean_suggestion(
     pattern: str, meant: str
 ) -> None:
-    (warning,) = warnings(verdict_with(pattern))
-    assert warning.endswith(f"did you mean {meant!r}?")
-    assert not warnings(verdict_with(meant))
+    verdict = verdict_with(pattern)
+    assert verdict.unmatched_patterns == {pattern: meant}
+    assert repr(meant) in verdict.advice[0]
+    assert not verdict_with(meant).unmatched_patterns
 
 
 @pytest.mark.parametrize("pattern", ["configmaps.data.early", "*.size"])
 def test_an_ignore_pattern_that_matches_at_any_time_in_a_run_causes_no_warning(
     pattern: str,
 ) -> None:
-    assert not warnings(verdict_with(pattern))
+    assert not verdict_with(pattern).unmatched_patterns
 
 
 def test_an_ignore_pattern_may_match_a_field_that_appears_only_under_a_fault() -> None:
     verdict = verdict_with("widgets.status.attempts")
-    (warning,) = warnings(verdict)
-    assert "did you mean" not in warning
+    assert verdict.unmatched_patterns == {"widgets.status.attempts": ""}
     verdict.match_patterns(writing(status(attempts=2)))
-    assert not warnings(verdict)
+    assert not verdict.unmatched_patterns

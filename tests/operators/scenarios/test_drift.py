@@ -10,7 +10,7 @@ from attrs import evolve
 
 from kube_actors.client.remote import connect
 from kube_actors.operators import Key, OperatorTest, Program, Verdict, search_scenarios
-from kube_actors.operators.judge import Drift, Names
+from kube_actors.operators.judge import Drift, Names, SymptomType
 from kube_actors.operators.scenarios import Scenario
 from kube_actors.operators.scenarios.drift import drift_scenarios
 from kube_actors.operators.scenarios.novelty import ScenarioQueue
@@ -64,7 +64,9 @@ def test_drift_that_only_an_operator_restart_repairs_is_a_finding() -> None:
     verdict = search_drift("at a restart")
     (finding,) = verdict.findings
     assert (finding.invariant, finding.scenario) == ("drift", "drift-delete:configmaps")
-    assert finding.text.endswith("configmaps default/one stays deleted for 130 s")
+    symptom = finding.symptom
+    assert (symptom.kind, symptom.subject) == (SymptomType.ONLY_RESTART_REPAIRS, "")
+    assert (str(symptom.key), symptom.count) == ("configmaps default/one", 130)
     assert [run.scenario for run in finding.also] == ["drift-edit:configmaps"]
     assert (verdict.warnings, verdict.runs, exemptions(verdict)) == ([], 0, set())
 
@@ -75,7 +77,7 @@ def test_drift_that_only_an_operator_restart_repairs_is_a_finding() -> None:
 def test_an_operator_that_repairs_its_objects_passes(repairs: str, exempted: set[str]) -> None:
     verdict = search_drift(repairs, with_faults=False)
     assert (verdict.passed, verdict.warnings, exemptions(verdict)) == (True, [], exempted)
-    assert "scenarios: 2 of 2 (drift-delete 1, drift-edit 1)" in verdict.coverage
+    assert (verdict.scenarios[0], verdict.comparisons) == (2, {"drift": 2})
 
 
 def test_an_operator_that_never_repairs_drift_passes_with_one_warning() -> None:

@@ -6,6 +6,7 @@ import pytest
 
 from kube_actors.client.remote import connect
 from kube_actors.operators import OperatorTest, Program, search_scenarios
+from kube_actors.operators.judge.updates import Obstacle
 from tests.operators.never_run import never_run
 from tests.operators.widgets import CRD, widget
 
@@ -70,14 +71,15 @@ def test_path_independence_is_not_measured_if_updating_and_creating_give_differe
         return spec | {"colour": colours[0]}
 
     verdict = search_update(notes_the_first_size)
-    assert "not measured" in verdict.headline
+    assert [each.obstacle for each in verdict.unmeasured] == [Obstacle.OTHER_SPEC]
     assert "change:spec.size" in verdict.not_measured[0]
     assert "path-independence" not in verdict.evidence.checked
 
 
 def test_path_independence_is_not_measured_if_the_operator_does_no_work():
     verdict = search_update(lambda spec, is_new: spec, works=False)
-    assert "wrote nothing that could be compared" in verdict.not_measured[0]
+    assert [each.obstacle for each in verdict.unmeasured] == [Obstacle.NO_WORK]
+    assert verdict.unmeasured[0].scenario in verdict.not_measured[0]
     assert "path-independence" not in verdict.evidence.checked
 
 

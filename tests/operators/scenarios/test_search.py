@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from kube_actors.campaign import Limit
 from kube_actors.client.remote import connect
 from kube_actors.operators import (
     InvalidTest,
@@ -15,6 +16,10 @@ from kube_actors.operators import (
     regression_tests,
     search_scenarios,
 )
+from kube_actors.operators.judge import Doubt, Gap, UnmetType
+from kube_actors.operators.record import COUNT
+from kube_actors.operators.report import notes
+from tests.operators.findings import first_difference, first_goal
 from tests.operators.widgets import CRD, OPERATOR, widget
 
 
@@ -64,7 +69,7 @@ def test_a_field_removal_that_the_operator_ignores_violates_path_independence() 
     verdict = search_scenarios(test, scenarios="remove:*", with_faults=False)
     (finding,) = verdict.findings
     assert (finding.invariant, finding.scenario) == ("path-independence", "remove:spec.colour")
-    assert finding.text.startswith("configmaps default/one: .data.colour is 'alpha', not None")
+    assert first_difference(finding) == ("configmaps", "one", ".data.colour", "alpha", None)
     assert 'scenarios="remove:spec.colour"' in regression_tests(test, [finding])
 
 
@@ -132,9 +137,9 @@ def test_kopf_handler_with_a_late_or_obsolete_retry_is_not_a_finding(folder: Pat
     verdict = search_scenarios(test, scenarios=scenarios, with_faults=False)
     assert verdict.findings == []
     idle, warning = verdict.warnings
-    assert "only bookkeeping" in idle.text
+    assert first_goal(idle).kind is UnmetType.ONLY_BOOKKEEPING
     assert (warning.scenario, warning.also) == ("rollback:spec.colour", ())
-    assert "does not retry" in warning.text
+    assert warning.symptom.doubt is Doubt.NOT_RETRIED
 
 
 NEEDS_DATABASE = """
@@ -172,7 +177,7 @@ def test_an_operator_that_does_not_recover_after_a_spec_rollback_gets_a_finding(
     test = widgets(bug, example=widget(size=3, colour="red"))
     verdict = search_scenarios(test, scenarios="rollback:*", with_faults=False)
     assert [finding.invariant for finding in verdict.findings] == ["path-independence"] * found
-    assert "scenarios: 1 of 1 (rollback 1)" in verdict.coverage
+    assert verdict.scenarios[0] == 1
 
 
 @pytest.mark.system
@@ -180,7 +185,7 @@ def test_an_operator_that_does_not_recover_after_a_spec_rollback_gets_a_finding(
 def test_deleting_a_resource_during_reconcile_exposes_a_leaked_object_without_an_owner() -> None:
     verdict = search_scenarios(widgets("adopts-late"), scenarios="delete-mid-*", findings_max=1)
     (finding,) = verdict.findings
-    assert finding.text == "configmaps default/one: there are 1, not 0"
+    assert first_difference(finding) == ("configmaps", "one", COUNT, 1, 0)
     assert (
         finding.replay == "--inject api-delay,step=1,verb=create,resource=configmaps,nth=1,span=1"
     )
@@ -197,8 +202,8 @@ def test_the_time_budget_stops_the_search_and_the_coverage_summary_says_so() -> 
         progress=lambda *_: progress_calls.append(None),
     )
     assert not verdict.findings
-    assert "scenarios: 2 of 13 (steps 1, delete 1)" in verdict.coverage
-    assert "stopped early, by --time" in verdict.coverage
+    assert (2, 13, "scenarios") in verdict.searched
+    assert notes.stopped_early(Limit.TIME) in verdict.advice
 
 
 @pytest.mark.system
@@ -229,7 +234,7 @@ def test_update_blocked_by_an_unreachable_server_is_only_a_warning(folder):
     test = OperatorTest(program, setup=CRD, example=widget(size=3), schedules=1, settle_s=10)
     verdict = search_scenarios(test, scenarios="remove:*", with_faults=False)
     assert verdict.findings == []
-    assert "the operator may be waiting for its server" in verdict.warnings[-1].text
+    assert verdict.warnings[-1].symptom.doubt is Doubt.OFFLINE
 
 
 def test_an_example_file_must_contain_a_custom_resource() -> None:
@@ -241,4 +246,4 @@ def test_an_example_file_must_contain_a_custom_resource() -> None:
 def test_a_search_whose_time_ends_before_the_first_scenario_does_not_pass() -> None:
     verdict = search_scenarios(widgets(), with_faults=False, time_s=0)
     assert not verdict.passed
-    assert "proves nothing: no scenario was run" in verdict.headline
+    assert (verdict.gap, verdict.for_campaign().exit_code) == (Gap.NO_SCENARIO, 2)
