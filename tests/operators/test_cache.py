@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from kube_actors.operators import Command, OperatorTest, Program, Record, search
+from kube_actors.operators import Command, OperatorTest, Program, search
+from kube_actors.operators.record import Record
 from kube_actors.operators.run_cache import Cache
 from tests.operators.corpus import FOLDER, SETUP
 

@@ -232,7 +232,7 @@ def _describe_scratch_files(record: Record) -> str:
     if record.wrote or not record.files:
         return ""
     files = notes.abbreviate([*record.files], ", ")
-    return f"files in the operator's volumes that do not count as work: {files}"
+    return notes.Advice(f"files in the operator's volumes that do not count as work: {files}")
 
 
 def _runs(count: int) -> str:

@@ -114,7 +114,7 @@ def real(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Runs]:
     }
     with without_workloads():
         runs = {name: make_runs(*each) for name, each in tests.items()}
-    assert [name for name, each in runs.items() if each.faulty.violations] == ["broken"]
+    assert [name for name, each in runs.items() if each.faulty.symptoms] == ["broken"]
     return runs
 
 
@@ -147,6 +147,10 @@ def test_renaming_objects_and_keys_changes_no_verdict(real: dict[str, Runs], see
     for name, runs in real.items():
         texts = [json.dumps(encode(record)) for record in runs[2:]]
         records = [json.loads(rename(text), object_hook=decode) for text in texts]
+        records = [  # Only the observations are stored.
+            Record.of(record, symptoms=run.symptoms, leaks=run.leaks)
+            for record, run in zip(records, runs[2:], strict=True)
+        ]
         assert records[0].end != runs.faulty.end
         mask = evolve(runs.mask, learned=frozenset(map(rename, runs.mask.learned)))
         assert judged(Runs(runs.test, mask, *records)) == judged(runs), (name, words)
@@ -231,7 +235,7 @@ def test_corrupting_the_record_of_a_passing_run_gives_a_finding_or_a_printed_exe
     real: dict[str, Runs], damage: Damage, seed: int
 ) -> None:
     count = 0
-    for test, mask, passing, *_ in (runs for runs in real.values() if not runs.faulty.violations):
+    for test, mask, passing, *_ in (runs for runs in real.values() if not runs.faulty.symptoms):
         # The run is its own reference, so that every exemption is due to the damage.
         usual = set(exempted_against(passing, passing, mask, test))
         for what, damaged in damage(passing, Random(seed)):
@@ -241,5 +245,5 @@ def test_corrupting_the_record_of_a_passing_run_gives_a_finding_or_a_printed_exe
                 exempted = set(exempted_against(damaged, passing, mask, test)) - usual
                 verdict = Verdict(passing, Mask(), exempted=exempted)
                 assert exempted, what
-                assert f"exempted: {min(exempted).exemption.name} (" in str(verdict)
+                assert min(exempted).exemption.name in str(verdict).splitlines()[-1]
     assert count

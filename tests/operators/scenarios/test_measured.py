@@ -71,14 +71,14 @@ def test_path_independence_is_not_measured_if_updating_and_creating_give_differe
         return spec | {"colour": colours[0]}
 
     verdict = search_update(notes_the_first_size)
-    assert [each.obstacle for each in verdict.unmeasured] == [Obstacle.OTHER_SPEC]
+    assert {each.obstacle for each in verdict.unmeasured} == {Obstacle.OTHER_SPEC}
     assert "change:spec.size" in verdict.not_measured[0]
     assert "path-independence" not in verdict.evidence.checked
 
 
 def test_path_independence_is_not_measured_if_the_operator_does_no_work():
     verdict = search_update(lambda spec, is_new: spec, works=False)
-    assert [each.obstacle for each in verdict.unmeasured] == [Obstacle.NO_WORK]
+    assert {each.obstacle for each in verdict.unmeasured} == {Obstacle.NO_WORK}
     assert verdict.unmeasured[0].scenario in verdict.not_measured[0]
     assert "path-independence" not in verdict.evidence.checked
 
