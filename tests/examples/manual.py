@@ -149,7 +149,7 @@ class Terminal:
             self.run(command, shown, int(code[1]) if code and last else 0)
             output = self._output
             for printed in printed_commands(output) if block.page in PAGES else ():
-                if f"keep this search in CI: {printed}" in output:
+                if f"keep this search in CI:\n  {printed}" in output:
                     self.run(printed, ["verdict: the operator has survived"])
                 elif any(trace in printed for trace in _LIVENESS_TRACES):
                     self.run(printed, ["1. "])
