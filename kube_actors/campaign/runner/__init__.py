@@ -5,9 +5,9 @@ was injected. Each command adds only its workload and its checkers. ``Forks`` fo
 their common beginning, where the platform allows it.
 """
 
+from kube_actors.campaign.runner.cluster_log import ClusterLog
 from kube_actors.campaign.runner.cluster_run import ClusterRun, settle
 from kube_actors.campaign.runner.coalescing import CoalescingLoop
 from kube_actors.campaign.runner.forks import Forks, can_fork
-from kube_actors.campaign.runner.run_log import RunLog
 
-__all__ = ["ClusterRun", "CoalescingLoop", "Forks", "RunLog", "can_fork", "settle"]
+__all__ = ["ClusterRun", "CoalescingLoop", "Forks", "ClusterLog", "can_fork", "settle"]

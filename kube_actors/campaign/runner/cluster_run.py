@@ -11,8 +11,8 @@ from anyio.abc import TaskGroup
 
 from kube_actors.actor.loop import check_helpers, unwrap_single
 from kube_actors.campaign.logs import captured_logs
+from kube_actors.campaign.runner.cluster_log import ClusterLog, Injection
 from kube_actors.campaign.runner.fork_server import ForkServer
-from kube_actors.campaign.runner.run_log import Injection, RunLog
 from kube_actors.cluster import Cluster, run
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import Entry, Evidence, Schedule, UnknownTarget, UnsupportedFault
@@ -30,7 +30,7 @@ class ClusterRun(ABC, Generic[R]):
     Attributes:
         cluster: The running cluster.
         tasks: For background tasks, which are cancelled after the last phase.
-        run_log: The faults and errors so far. ``go_on`` may replace it, to begin another run.
+        cluster_log: The faults and errors so far. ``go_on`` may replace it, to begin another run.
         input_errors: The exception types that mean invalid input. If a forked run raises one, it is
             passed on to the caller, since repeating the run without a fork would raise it too.
     """
@@ -43,7 +43,7 @@ class ClusterRun(ABC, Generic[R]):
         self.seed = seed
         self.real_time = real_time
         self.backend = backend
-        self.run_log = RunLog()
+        self.cluster_log = ClusterLog()
         self._began_s = 0.0
         self._server: ForkServer | None = None
 
@@ -91,7 +91,7 @@ class ClusterRun(ABC, Generic[R]):
     def logged(self, record: logging.LogRecord) -> None:
         """Handle a record of the ``kube_actors`` logger; by default, save errors in ``errors``."""
         if record.levelno >= logging.ERROR:
-            self.run_log.add_error(record.getMessage())
+            self.cluster_log.add_error(record.getMessage())
 
     @property
     def is_forkable(self) -> bool:
@@ -116,17 +116,17 @@ class ClusterRun(ABC, Generic[R]):
     @property
     def injections(self) -> dict[int, Injection]:
         """Every fault of the run, keyed by the id of its fault handle."""
-        return self.run_log.injections
+        return self.cluster_log.injections
 
     @property
     def skipped(self) -> list[str]:
         """The entries that ``play`` could not inject, with the reasons."""
-        return self.run_log.skipped
+        return self.cluster_log.skipped
 
     @property
     def errors(self) -> list[str]:
         """The first distinct errors that the cluster's components logged."""
-        return self.run_log.errors
+        return self.cluster_log.errors
 
     def execute(self) -> R:
         """Execute the run. An exception from a phase is raised without an ExceptionGroup.
@@ -184,7 +184,7 @@ class ClusterRun(ABC, Generic[R]):
 
         ``checked`` has the names of the checks that the run performed.
         """
-        return self.run_log.evidence(*checked)
+        return self.cluster_log.evidence(*checked)
 
     def checkpoint(self, point: int = 0) -> Any:
         """Mark a checkpoint, at which copies of this run may be forked to continue separately.
@@ -221,7 +221,9 @@ class ClusterRun(ABC, Generic[R]):
         """
         # The campaign itself reports the warnings of the fault handles.
         self.cluster.faults.logs_warnings = False
-        self.cluster.faults.listeners.append(lambda handle: self.run_log.track(handle, self.now_s))
+        self.cluster.faults.listeners.append(
+            lambda handle: self.cluster_log.track(handle, self.now_s)
+        )
         self._began_s = anyio.current_time()
         async with anyio.create_task_group() as self.tasks:
             await self.set_up()

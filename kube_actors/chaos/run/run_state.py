@@ -23,7 +23,7 @@ class RunState:
 
     def __init__(self, installation: Installation) -> None:
         self.installation, self.plan = installation, installation.plan
-        self.log = installation.host.run_log
+        self.log = installation.host.cluster_log
         self.phase: Phase = "start"
         self.stop: Stop | None = None
         self.refused_starts: dict[str, RefusedStart] = {}

@@ -7,7 +7,7 @@ from typing import Final
 
 import anyio
 
-from kube_actors.campaign.runner import ClusterRun, RunLog
+from kube_actors.campaign.runner import ClusterLog, ClusterRun
 from kube_actors.chaos.plan import Application, Experiment, Plan
 from kube_actors.chaos.record import Notice, Record
 from kube_actors.chaos.run.clients import ReadsLeft
@@ -116,16 +116,16 @@ class ChaosRun(ClusterRun[Record]):
     def outcome(self) -> Record:
         """Return the record of the current run."""
         record = self.run.record()
-        return self._series.add_to(record, self.run_log) if self._series else record
+        return self._series.add_to(record, self.cluster_log) if self._series else record
 
     async def go_on(self) -> bool:
         """In a series, hand the finished run's record over, and prepare the next run, if any."""
         series, installation = self._series, self.installation
         if series is None:
             return False
-        series.remember(record := self.outcome(), self.run_log)
+        series.remember(record := self.outcome(), self.cluster_log)
         self.run.end()
-        self.run_log = RunLog()
+        self.cluster_log = ClusterLog()
         installation.client = installation.client and installation.client.for_next_run()
         self.run = FaultRun(installation, self._reads_left_s)
         await anyio.sleep(_GAP_S)

@@ -9,7 +9,7 @@ import anyio
 from attrs import evolve
 
 from kube_actors.api import Object
-from kube_actors.campaign.runner import RunLog
+from kube_actors.campaign.runner import ClusterLog
 from kube_actors.chaos.plan import Experiment, is_spent
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.run.fault_run import FaultRun
@@ -41,7 +41,7 @@ class Series:
         """Note that the application has started, and that the first run begins now."""
         self._first_s = anyio.current_time()
 
-    def add_to(self, record: Record, log: RunLog) -> Record:
+    def add_to(self, record: Record, log: ClusterLog) -> Record:
         """Return a run's record with the faults of the earlier runs, and without their Events."""
         entries = [*self._earlier, *self._entries(log, record.end_s)]
         events = [each for each in record.objects["events"] if _time_s(each) >= self._since_s]
@@ -51,12 +51,12 @@ class Series:
             objects={**record.objects, "events": events},
         )
 
-    def remember(self, record: Record, log: RunLog) -> None:
+    def remember(self, record: Record, log: ClusterLog) -> None:
         """Note the faults and the end of a finished run, for the records of the later runs."""
         self._earlier += self._entries(log, record.end_s)
         self._since_s = record.epoch_s + record.end_s
 
-    def _entries(self, log: RunLog, end_s: float) -> list[Entry]:
+    def _entries(self, log: ClusterLog, end_s: float) -> list[Entry]:
         """Return the faults of a run that ended at ``end_s``, as schedule entries.
 
         Their times count from the start of the first run on this application.
