@@ -20,7 +20,7 @@ class Injection:
 
 
 @define
-class RunLog:
+class ClusterLog:
     """What happened to the cluster in one run. A cluster that is reused gets a new log.
 
     Attributes:
