@@ -36,7 +36,11 @@ def old_attribute(instance: object, member: str) -> Any:
 
 def set_old_attribute(instance: object, member: str, value: Any) -> None:
     """Assign to the attribute that replaced the old ``Class.attribute``."""
-    setattr(instance, ATTRIBUTES[member], value)
+    target = ATTRIBUTES[member]
+    if ":" in target:
+        resolve_name(target).__set__(instance, value)
+    else:
+        setattr(instance, target, value)
 
 
 def old_keywords(

@@ -1,15 +1,18 @@
 """The names of faults and oracles in release 5208e456 still select and describe the same things."""
 
 import importlib
+import pickle
 from pathlib import Path
 from typing import Any
 
 import pytest
+from attrs import asdict
 from click.testing import CliRunner
 from kube_actors.debug import REQUESTS, Traced
 
 from kube_actors import operators
 from kube_actors.cli import main
+from kube_actors.invariants import Violation
 from kube_actors.serialization import parse_json
 from tests.operators.corpus import FOLDER, SETUP
 
@@ -71,3 +74,17 @@ def test_a_saved_command_line_repeats_its_run_and_writes_the_same_files(tmp_path
     saved = (tmp_path / "finding-1.jsonl").read_text().splitlines()
     assert "lose-answer" in {REQUESTS.read(Traced, parse_json(line)).fault for line in saved}
     assert (tmp_path / "faultless.html").exists()
+
+
+def test_a_program_can_still_change_the_violations_of_a_record():
+    record = operators.Record(0)
+    record.violate("alive", "it exited")
+    record.violations["expect"] = Violation("expect", "no widget")
+    assert record.failed_invariants == {"alive", "expect"}
+    assert record.violations.pop("alive").text == "it exited"
+    assert [each.text for each in pickle.loads(pickle.dumps(record.violations)).values()] == [
+        "no widget"
+    ]
+    assert asdict(record)["symptoms"].keys() == {"expect"}
+    record.violations = {}
+    assert record.failed_invariants == set()

@@ -5,7 +5,12 @@ from typing import Any, NamedTuple
 
 from attrs import Factory, define, field, fields
 
-from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields, old_names
+from kube_actors._base.compat_hooks import (
+    OldAttribute,
+    WritableOldAttribute,
+    accepts_old_fields,
+    old_names,
+)
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.record import WARNINGS, Key, Record, SecretValue
 
@@ -47,7 +52,7 @@ class JudgedRecord(Record):
         symptoms: The first symptom of each violated invariant, by the invariant's name.
         leaks: The resources of which the operator left objects behind.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.
-        violations: The ``symptoms`` as worded ``Violation`` objects, for programs to read.
+        violations: The ``symptoms`` as worded ``Violation`` objects, for programs.
     """
 
     symptoms: dict[str, Symptom] = field(factory=dict, converter=_as_symptoms)
@@ -58,7 +63,7 @@ class JudgedRecord(Record):
     leaks: frozenset[str] = field(default=frozenset(), kw_only=True)
     hot_loop: bool = field(default=False, kw_only=True)
 
-    violations = OldAttribute()
+    violations = WritableOldAttribute()
     breaches = OldAttribute()
     struck = OldAttribute()
 
