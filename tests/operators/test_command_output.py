@@ -1,5 +1,6 @@
 """The next command that ``kube-actors test`` prints, and its report after an error."""
 
+import json
 import re
 import shlex
 import shutil
@@ -69,3 +70,15 @@ def test_an_error_overwrites_the_passing_report_of_an_earlier_command(
     page = Path("out/report.html").read_text("utf-8")
     assert "ended by an error" in page
     assert error in page
+
+
+def test_json_shows_no_pass_if_the_report_cannot_be_written(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def write(*_: object) -> Path:
+        raise OSError("the disk is full")
+
+    monkeypatch.setattr(Report, "write", write)
+    result = invoke(f"{TEST} --settle 5 --runs 0 --json --report out")
+    assert result.exit_code != 0
+    assert json.loads(result.stdout)["passed"] is False

@@ -203,7 +203,7 @@ Trouble = Stall | Starvation | Unstartable | UnusableClient | Limited
 
 @frozen
 class RunVerdict:
-    """The judgement of one run. It passes if it has neither ``findings`` nor ``trouble``.
+    """The judgement of one run.
 
     Attributes:
         findings: What ended the run comes first, then wrong data, then exceeded limits.
@@ -237,6 +237,16 @@ class RunVerdict:
     spared: tuple[SparedVolume, ...] = ()
     is_unread: bool = False
     outdated_images: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def passed(self) -> bool:
+        """True if the run has neither a finding nor trouble."""
+        return not (self.findings or self.trouble)
+
+    @property
+    def failed_check(self) -> str:
+        """The invariant of the first finding; "" if there is none, or trouble spoilt the run."""
+        return self.findings[0].invariant if self.findings and not self.trouble else ""
 
 
 Observations = list[RunFinding | Exempted]

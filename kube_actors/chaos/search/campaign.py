@@ -104,7 +104,7 @@ class Search:
         plan, options, outcome = self._plan, self._options, self._outcome
         if self._wants_sweep():
             self._sweep()
-        is_baseline_broken = any(result.violation for result in self._results[:1])
+        is_baseline_broken = not all(result.verdict.passed for result in self._results[:1])
         if options.sweep_only and len(self._results) == 1 and not is_baseline_broken:
             raise ValueError(describe_empty_sweep(plan, self._results[0]))
         if self._budget.reached:
@@ -113,7 +113,7 @@ class Search:
             self._try_seeds()
         if plan.skip_idle:
             self._confirm()
-        if not any(result.violation for result in self._results):
+        if all(result.verdict.passed for result in self._results):
             self._require_evidence()
         if not is_baseline_broken:
             outcome.warnings += unused_faults(plan.faults, self._results)
@@ -174,7 +174,7 @@ class Search:
             raise
 
     def _add(self, result: Result) -> None:
-        if result.set_up_error:
+        if result.verdict.trouble:
             raise SpoiltRun(result)
         self._results.append(result)
         self._progress.ran(result)

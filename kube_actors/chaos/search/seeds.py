@@ -68,7 +68,7 @@ def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
     """
     result = run_once(plan, seed)
     result = repeated(plan, result, partial(run_once, plan, seed))
-    if (found := result.violation) is None or plan.real_time or result.set_up_error or not shrink:
+    if not (check := result.verdict.failed_check) or plan.real_time or not shrink:
         return result
 
     def reproduce(entries: tuple[Entry, ...]) -> Result | None:
@@ -76,7 +76,7 @@ def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
             again = run_once(evolve(plan, schedule=Schedule(entries)), seed)
         except ValueError:
             return None
-        return again if again.violation and again.violation.invariant == found.invariant else None
+        return again if again.verdict.failed_check == check else None
 
     def shorter(entry: Entry) -> Entry | None:
         for_s = entry.for_s or 0
@@ -90,11 +90,10 @@ def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
 
 def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
     """Repeat a failed run as often as the plan says, and count how often it fails again."""
-    if result.violation is None or result.set_up_error:
+    if not (invariant := result.verdict.failed_check):
         return result
     repeats = _REPEATS * plan.skip_idle if plan.repeats is None else plan.repeats
-    invariant = result.violation.invariant
-    reruns = ({each.invariant for each in run().violations} for _ in range(repeats))
+    reruns = ({each.invariant for each in run().verdict.findings} for _ in range(repeats))
     with _keeping(result):
         repetitions = repeat(reruns, lambda violated: invariant in violated, counts_all=True)
     return evolve(result, repeats=repeats, recurrences=len(repetitions.failures))
@@ -110,8 +109,9 @@ def confirm(plan: Plan, results: Iterable[Result]) -> Iterator[Result]:
     kinds: set[tuple[str, str]] = set()
     once = evolve(plan, repeats=1) if plan.repeats is None else plan
     for result in results:
-        if (found := result.violation) is None or not once.repeats:
+        if not (result.verdict.findings and once.repeats):
             continue
+        found = result.verdict.findings[0]
         if plan.repeats is None and (found.invariant, found.object) in kinds:
             continue
         kinds.add((found.invariant, found.object))

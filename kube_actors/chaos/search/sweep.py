@@ -64,7 +64,7 @@ def run_sweep(
     def rounds() -> Iterator[Round[Experiment]]:
         yield Round([_BASELINE])
         baseline = done[0]
-        if baseline.violation:
+        if not baseline.verdict.passed:
             return
         app, inside = baseline.application, baseline.real_pod_faults
         # Real pods would not move in the same way again.

@@ -99,7 +99,6 @@ class SearchOutput:
             for kind in ("findings", "warnings", "accepted")
         }
         learned = notes.learned_fields(verdict.mask)
-        campaign.finish(shared, runs=verdict.runs, learned=learned, **found)
         injected, *_ = verdict.evidence.lines()
         echo(injected, *verdict.advice)
         if (test := verdict.test) and not (error or campaign.interrupted):
@@ -111,7 +110,11 @@ class SearchOutput:
         files: list[str] = []
         try:
             files += self._write_files(verdict, shared, campaign.report)
+        except OSError as write_error:
+            shared = evolve(shared, error=str(write_error))
+            raise
         finally:  # The verdict is shown even if the report cannot be written.
+            campaign.finish(shared, runs=verdict.runs, learned=learned, **found)
             echo("", closing.verdict_line(shared), *closing.last_lines(shared, files))
         return shared.exit_code
 
