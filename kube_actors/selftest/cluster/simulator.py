@@ -5,6 +5,7 @@ heals every fault but the permanent ones and waits for convergence. An unexpecte
 violation too. A seed gives the same bytes on one backend; asyncio and trio interleave differently.
 """
 
+import logging
 import math
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -12,6 +13,7 @@ from functools import partial
 from random import Random
 
 import anyio
+from anyio.abc import TaskGroup
 from attrs import evolve, field, frozen
 
 from kube_actors.actor import ActorSystem, Clock
@@ -104,7 +106,36 @@ class ForkPoint:
     schedule: Schedule | None
 
 
-class ClusterSimulation(ActorSimulation, ClusterRun[None]):
+class _Runner(ClusterRun[None]):
+    """Boots a simulation's cluster, calls the simulation's phases, and shuts the cluster down."""
+
+    def __init__(self, simulation: "ClusterSimulation") -> None:
+        super().__init__(simulation.seed, backend=simulation.backend)
+        self._simulation = simulation
+
+    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
+        self._simulation.drive(main)
+
+    def logged(self, record: logging.LogRecord) -> None:
+        self._simulation.logged(record)
+
+    def make_cluster(self) -> Cluster:
+        return self._simulation.make_cluster()
+
+    async def set_up(self) -> None:
+        await self._simulation.set_up()
+
+    async def disturb(self) -> None:
+        await self._simulation.disturb()
+
+    async def recover(self) -> None:
+        await self._simulation.recover()
+
+    def outcome(self) -> None:
+        self._simulation.outcome()
+
+
+class ClusterSimulation(ActorSimulation):
     """One run of a cluster. Call ``run`` once, then read ``violations``."""
 
     system: ActorSystem
@@ -131,9 +162,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         check = partial(check_fault, "cluster", names)
         check_schedule(schedule, check, shape.faults_s)
         self._entries = entries_of(schedule, "cluster", shape)
-        ClusterRun.__init__(self, seed, backend=backend)
-        ActorSimulation.__init__(
-            self,
+        super().__init__(
             seed,
             schedule,
             STORE_INVARIANTS | INVARIANTS if self.plan.protocol else INVARIANTS,
@@ -161,6 +190,17 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         self._random = Random(f"{seed}/world")
         self._disks: dict[int, SimulatedDisk] = {}
         self._fork_point: ForkPoint | None = None
+        self._runner = _Runner(self)
+
+    @property
+    def cluster(self) -> Cluster:
+        """The cluster, once the run has booted it."""
+        return self._runner.cluster
+
+    @property
+    def tasks(self) -> TaskGroup:
+        """The task group for background tasks, which are cancelled after the recovery."""
+        return self._runner.tasks
 
     @property
     def digest(self) -> str:
@@ -188,7 +228,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         """Run once. An exception inside the run becomes the violation ``crash``."""
         with self._monitored():
             with small_limits(self.seed), observing(self.history, self._must_be_silent):
-                self.execute()
+                self._runner.execute()
             self._check_backups(self.history)
         self._check_registers(CHECK_STEPS_MAX)
 
@@ -309,7 +349,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         self._step_and_time()
 
     def _evidence(self) -> Evidence:
-        return evolve(super()._evidence(), affected=self.evidence().affected)
+        return evolve(super()._evidence(), affected=self._runner.evidence().affected)
 
     async def disturb(self) -> None:
         """Run the workload's clients until the schedule ends."""
