@@ -10,8 +10,6 @@ PACKAGE = Path(__file__).parent.parent / "kube_actors"
 CLASS = re.compile(r"^ *class (\w+)(?:\(([^)]*)\))?:", re.MULTILINE)
 """Parsing the whole package would take seconds."""
 TYPE_ARGUMENTS = re.compile(r"\[[^\]]*\]")
-NOT_YET_COMPOSED = {"Trial", "ClientRun", "_CommandRun", "ClusterSimulation"}
-"""The first three derive from ``OperatorRun``; the last is also an ``ActorSimulation``."""
 
 
 def runs_with_several_ancestors(sources: Iterable[str]) -> set[str]:
@@ -30,7 +28,7 @@ def runs_with_several_ancestors(sources: Iterable[str]) -> set[str]:
 
 def test_no_run_class_has_more_than_one_ancestor_of_ours() -> None:
     sources = (path.read_text("utf-8") for path in PACKAGE.rglob("*.py"))
-    assert runs_with_several_ancestors(sources) - NOT_YET_COMPOSED == set()
+    assert runs_with_several_ancestors(sources) == set()
 
 
 @pytest.mark.parametrize(

@@ -31,11 +31,10 @@ from kube_actors.operators.record import (
     Incident,
     IncidentType,
     Key,
-    Record,
     split_log,
     with_spellings,
 )
-from kube_actors.operators.run import START_S, OperatorRun
+from kube_actors.operators.run import START_S, OperatorRun, Workload
 
 _CRASHES_MAX = 8
 _IDLE_S, _POLL_S = 6.0, 65.0
@@ -52,7 +51,7 @@ class Chooser(Protocol):
         """Receive the operator's reaction to the sample objects that were applied."""
 
 
-class Trial(OperatorRun):
+class Trial(Workload):
     """A short run without faults or checks, which applies the sample objects that a chooser picks.
 
     Each sample is removed before the next, and the run ends when none is left. A crash loop or a
@@ -64,7 +63,7 @@ class Trial(OperatorRun):
         test = copy(test)
         test.without = frozenset(INVARIANTS) - {"alive", "quiescence"}
         self._expectations = Expectations.of(test)
-        super().__init__(test, 1, (), self._expectations)
+        self._run = OperatorRun(test, 1, (), self._expectations, workload=self)
         self.has_started = False
         self._chooser = chooser
         self._watches: dict[Watch, None] = {}
@@ -73,11 +72,11 @@ class Trial(OperatorRun):
 
     async def disturb(self) -> None:
         """Start the operator, and apply one set of sample objects after another."""
-        self.cluster.app.faults.request_listeners.append(self._note_watch)
-        self._observer.step = 0
-        self.tasks.start_soon(self._supervisor.run)
+        self._run.cluster.app.faults.request_listeners.append(self._note_watch)
+        self._run.observer.step = 0
+        self._run.tasks.start_soon(self._run.supervisor.run)
         await self._await_start()
-        existing = set(self._observer.state)
+        existing = set(self._run.observer.state)
         while candidate := self._chooser.next_input(self._observation(), self._since(0, 0)):
             await self._remove_input(existing)
             await self._try(candidate)
@@ -85,15 +84,14 @@ class Trial(OperatorRun):
     async def recover(self) -> None:
         """Do nothing, since a trial run does not wait for or check a final state."""
 
-    def outcome(self) -> Record:
-        """Return the trial's record, first grading the reaction to any sample still applied."""
+    def finish(self) -> None:
+        """Grade the reaction to any sample that is still applied."""
         if self._current:
             self._report(assess(self._recent()))
-        return super().outcome()
 
     def execute(self) -> JudgedRecord:
         """Perform the trial run, and return its judged record."""
-        return self._expectations.judge(super().execute())
+        return self._expectations.judge(self._run.execute())
 
     def _note_watch(self, line: Traced, request: Request, revision: int) -> None:
         if line.verb in ("list", "watch"):
@@ -102,7 +100,7 @@ class Trial(OperatorRun):
             self._watches[Watch(line.group, line.resource, line.namespace, *selection)] = None
 
     async def _await_start(self) -> None:
-        observer, supervisor, record = self._observer, self._supervisor, self.record
+        observer, supervisor, record = self._run.observer, self._run.supervisor, self._run.record
 
         def has_failed() -> bool:
             # An operator may exit on purpose once it has written its certificates or CRDs.
@@ -110,7 +108,7 @@ class Trial(OperatorRun):
 
         def is_over() -> bool:
             # A launcher survives the crashes of the program that it restarts.
-            crashes = self._output.getvalue().count(b"Traceback (most recent call last)")
+            crashes = self._run.output.getvalue().count(b"Traceback (most recent call last)")
             return has_failed() or (crashes >= _CRASHES_MAX and not record.lines)
 
         def is_ready() -> bool:
@@ -129,9 +127,10 @@ class Trial(OperatorRun):
         def has_worked() -> bool:
             return any(not work.is_status for work in work_in(self._recent()))
 
-        self._observer.step += 1
+        self._run.observer.step += 1
         self._current = candidate
-        self._first_moment, self._first_byte = len(self.record.moments), self._output.tell()
+        self._first_moment = len(self._run.record.moments)
+        self._first_byte = self._run.output.tell()
         try:
             await self._apply(candidate.objects)
             await self._await_idle(has_worked, self._patience_s(candidate))
@@ -148,30 +147,31 @@ class Trial(OperatorRun):
             self._report(assess(self._recent()))
 
     async def _apply(self, objects: Sequence[Object]) -> None:
-        await self._user.take(
+        await self._run.user.take(
             Step("the API server rejects the sample objects", with_namespaces(objects))
         )
 
     def _patience_s(self, candidate: Input) -> float:
         kind = self._observation().kind_of(candidate.main)
         listed = {watch.resource for watch in self._watches}
-        watched = {line.resource for line in self.record.lines if line.verb == "watch"}
+        watched = {line.resource for line in self._run.record.lines if line.verb == "watch"}
         is_polled = not watched or (kind and kind.plural in listed - watched)
         # The likeliest input gets the time of a slow handler or a timer, where waiting is cheap.
-        least_s = self._test.operator.linger_s if self._observer.step == 1 else 0
+        least_s = self._run.test.operator.linger_s if self._run.observer.step == 1 else 0
         return max(least_s, candidate.wait_s, _POLL_S if is_polled else _IDLE_S)
 
     async def _await_idle(
         self, is_done: Callable[[], bool], idle_s: float, is_over: Callable[[], bool] = bool
     ) -> None:
         """Wait until the operator has done work and gone quiet, or has idled for ``idle_s``."""
-        observer, pace, quiet_s = self._observer, self._test.operator.pace, self._test.quiet_s
+        observer = self._run.observer
+        pace, quiet_s = self._run.test.operator.pace, self._run.test.quiet_s
         observer.last_activity_s = anyio.current_time()
         deadline_s = anyio.current_time() + (START_S + idle_s) * pace
         done = False
         while idle_s > 0 and anyio.current_time() < deadline_s and not is_over():
             await anyio.sleep(quiet_s / 2 * pace)
-            if self._supervisor.is_busy:
+            if self._run.supervisor.is_busy:
                 continue
             idle_s -= quiet_s / 2
             if not done and (done := is_done()):
@@ -181,22 +181,22 @@ class Trial(OperatorRun):
 
     async def _remove_input(self, existing: set[Key]) -> None:
         """Delete the sample objects that were applied last, with force if their finalizers stay."""
-        applied = self._user.applied
+        applied = self._run.user.applied
         for key in [key for key in applied if key in existing]:
             del applied[key]
         if not applied:
             return
-        await self._user.delete_applied(existing)
+        await self._run.user.delete_applied(existing)
         await self._await_idle(lambda: True, _IDLE_S)
-        if remaining := sorted(applied.keys() & self._observer.state.keys()):
+        if remaining := sorted(applied.keys() & self._run.observer.state.keys()):
             for key in remaining:
                 patch = {"metadata": {"finalizers": None}}
                 with suppress(StatusError):
-                    await self.cluster.client.patch(
+                    await self._run.cluster.client.patch(
                         applied[key], key.name, patch, key.namespace or None
                     )
             await self._await_idle(
-                lambda: self._observer.state.keys().isdisjoint(remaining), _POLL_S
+                lambda: self._run.observer.state.keys().isdisjoint(remaining), _POLL_S
             )
         applied.clear()
 
@@ -206,32 +206,32 @@ class Trial(OperatorRun):
         self._chooser.report(tried, reaction, self._observation())
 
     def _observation(self) -> Observation:
-        kinds = served_kinds(list(self._observer.objects.values()))
-        polls = all(line.verb != "watch" for line in self.record.lines)
-        is_cheap = bool(self._test.operator.linger_s)
-        return Observation(kinds, list(self._watches), self._test.namespace, polls and is_cheap)
+        kinds = served_kinds(list(self._run.observer.objects.values()))
+        polls = all(line.verb != "watch" for line in self._run.record.lines)
+        is_cheap = bool(self._run.test.operator.linger_s)
+        return Observation(kinds, list(self._watches), self._run.test.namespace, polls and is_cheap)
 
     def _recent(self) -> JudgedRecord:
         return self._since(self._first_moment, self._first_byte)
 
     def _since(self, moment: int, byte: int) -> JudgedRecord:
         """Return the run's record from event number ``moment`` and output offset ``byte`` on."""
-        output = self._output.getvalue()[byte:]
+        output = self._run.output.getvalue()[byte:]
         writes = [
             (offset - byte, at_s, position - moment)
-            for offset, at_s, position in self._output.writes
+            for offset, at_s, position in self._run.output.writes
             if offset >= byte
         ]
-        secrets = with_spellings(self._observer.secrets, output.decode(errors="replace"))
+        secrets = with_spellings(self._run.observer.secrets, output.decode(errors="replace"))
         redactions = {secret: f"‹{key}›" for secret, key in secrets.items()}
-        moments = self.record.moments[moment:]
+        moments = self._run.record.moments[moment:]
         return evolve(
-            self._expectations.judge(self.record),
+            self._expectations.judge(self._run.record),
             moments=moments,
-            end=dict(self._observer.state),
+            end=dict(self._run.observer.state),
             log=output.decode(errors="replace"),
             output=split_log(output, writes, redactions),
             refusals=[
-                each for each in self.record.refusals if moments and each[0] >= moments[0].at_s
+                each for each in self._run.record.refusals if moments and each[0] >= moments[0].at_s
             ],
         )

@@ -3,6 +3,7 @@
 import logging
 import math
 import shutil
+from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import lru_cache, partial
@@ -102,6 +103,43 @@ class Variant(NamedTuple):
     timing: Timing
 
 
+ForkRequest = tuple[Sequence[InjectionPoint], Variant | None]
+"""The faults of a forked run, and how else the run differs from its origin."""
+ServeForks = Callable[[Callable[[], Awaitable[bool]]], Awaitable[ForkRequest]]
+"""Forks the process on request while the given check passes, and returns only in the forks."""
+
+
+class Workload(ABC):
+    """What a run does after its set-up, in place of the test's steps and final checks."""
+
+    @abstractmethod
+    async def disturb(self) -> None:
+        """Start the operator, and act as its user."""
+
+    @abstractmethod
+    async def recover(self) -> None:
+        """Wait for the operator's last reactions."""
+
+    def finish(self) -> None:  # noqa: B027 - optional
+        """Read the run's record before its secrets are redacted, even if the run ended early."""
+
+
+class Forker(Protocol):
+    """Keeps a booted cluster ready for forks, for an operator that cannot be replayed."""
+
+    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
+        """Run ``main`` in an event loop that can continue in a fork."""
+
+    async def await_fork(self, serve_forks: ServeForks, observer: Observer) -> ForkRequest:
+        """Wait at the checkpoint before the operator's start. Returns only in a fork."""
+
+    def stride_s(self, timing: Timing) -> float:
+        """Return the shortest clock jump for a fork that has faults."""
+
+    def suspend(self) -> None:
+        """Stop what ``await_fork`` started in a fork."""
+
+
 def _latency_rules(schedule: int, quiet_s: float) -> list[FaultRule]:
     """Return API fault rules that add short delays, to reorder concurrent requests and events."""
     requests, events = _LATENCIES[schedule % len(_LATENCIES)]
@@ -113,7 +151,12 @@ def _latency_rules(schedule: int, quiet_s: float) -> list[FaultRule]:
 
 
 class OperatorRun(ClusterRun[Record]):
-    """One run of an operator test on a fresh cluster; ``run_once`` describes the arguments."""
+    """One run of an operator test on a fresh cluster; ``run_once`` describes most arguments.
+
+    A ``workload`` replaces the test's steps and final checks. It may use the run's ``observer``,
+    ``supervisor``, ``user`` and ``waiter``, which exist after the set-up. A run with a ``forker``
+    can only be started by ``Forks``.
+    """
 
     input_errors = (InvalidTest,)
 
@@ -125,28 +168,37 @@ class OperatorRun(ClusterRun[Record]):
         judge: Judge,
         timing: Timing | None = None,
         schedule: int = 0,
+        *,
+        workload: Workload | None = None,
+        forker: Forker | None = None,
     ) -> None:
         super().__init__(seed, real_time=test.operator.real_time)
         self._faults = list(faults)
         fault_free = judge.fault_free
         self._timing = timing or (fault_free and fault_free.timing) or initial_timing(test)
-        self._test = test
-        self._judge = judge
+        self.test = test
+        self.judge = judge
         self._schedule = schedule
+        self._workload = workload
+        self._forker = forker
         self.record = Record(seed, timing=self._timing)
-        self._output = TimedOutput(self.record)
+        self.output = TimedOutput(self.record)
         self._pod: Pod | None = None
         self._real_pods: RealPods | None = None
         self._fork_directory = ""
 
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
         """Run ``main`` on real or virtual time, as the operator needs. Raises like ``run_once``."""
-        parent = runs_directory(self._test.operator)
-        if self._test.runtime:
+        if self._forker:
+            self._directory = mkdtemp()  # ``Forks`` removes the directory.
+            self._forker.drive(main)
+            return
+        parent = runs_directory(self.test.operator)
+        if self.test.runtime:
             images.wake_podman()
         try:
             with TemporaryDirectory(prefix="kube-actors-trial-", dir=parent) as self._directory:
-                self._test.operator.drive(main, self.seed)
+                self.test.operator.drive(main, self.seed)
         except determinism.Nondeterminism as error:
             reason = str(error).partition(" in a simulated run")[0]
             raise NeedsProcess(
@@ -167,15 +219,22 @@ class OperatorRun(ClusterRun[Record]):
         else:
             return
         # A crash during the shutdown comes too late for the redaction in ``outcome``.
-        for secret, key in with_spellings(self._observer.secrets, text).items():
+        for secret, key in with_spellings(self.observer.secrets, text).items():
             text = text.replace(secret, f"‹{key}›")
         add_incident(self.record, Incident(IncidentType.CLUSTER_ERROR, text))
+
+    @property
+    def is_forkable(self) -> bool:
+        """True if the run's event loop can continue in a forked process."""
+        return self._forker is not None or super().is_forkable
 
     def suspend(self) -> bool:
         """Before the run is forked, end the operator's process.
 
         If this run is itself a fork, the files that it made for the operator are deleted.
         """
+        if self._forker:
+            self._forker.suspend()
         suspended = bool(self._pod and self._pod.suspend())
         if self._fork_directory:
             shutil.rmtree(self._fork_directory, ignore_errors=True)
@@ -183,12 +242,18 @@ class OperatorRun(ClusterRun[Record]):
 
     def resume(self) -> bool:
         """In a forked run, rebuild the operator's process by replaying its recorded input."""
-        self._fork_directory = mkdtemp(dir=runs_directory(self._test.operator))
+        self._fork_directory = mkdtemp(dir=runs_directory(self.test.operator))
         return bool(self._pod and self._pod.resume(Path(self._fork_directory)))
 
     async def _before_start(self) -> None:
         """Let other runs be forked from this run, just before the operator first starts."""
-        self._before_step(0)
+        if not self._forker:
+            self._before_step(0)
+            return
+        assert self._server
+        self._adopt(await self._forker.await_fork(partial(self._server.idle, 0), self.observer))
+        if not self.resume():
+            self._server.exit()
 
     def _before_step(self, step: int) -> None:
         """Let other runs be forked from this run before a step, each with its own faults.
@@ -198,26 +263,26 @@ class OperatorRun(ClusterRun[Record]):
         if request := self.checkpoint(step):
             self._adopt(request)
 
-    def _adopt(self, request: tuple[Sequence[InjectionPoint], Variant | None]) -> None:
+    def _adopt(self, request: ForkRequest) -> None:
         self._faults[:], variant = request
         if variant:
-            steps, self._judge, self._timing = variant
+            steps, self.judge, self._timing = variant
             self.record.timing = self._timing
             if steps is not None:
-                self._test.steps = list(steps)
-                self._test.expect = ()  # They hold only for the original steps.
+                self.test.steps = list(steps)
+                self.test.expect = ()  # They hold only for the original steps.
 
     @property
     def _is_first_run(self) -> bool:
-        return not self._timing.learned and self._judge.fault_free is None
+        return not self._timing.learned and self.judge.fault_free is None
 
     def make_cluster(self) -> Cluster:
         """Start the clock of the run's record, and return the cluster for the run."""
-        test = self._test
-        operator = self._test.operator
-        self._observer = Observer(test, self.record)
-        self._observer.may_stop = lambda: self._judge.may_stop_run(self.record)
-        self._output.clock = self._observer.clock
+        test = self.test
+        operator = self.test.operator
+        self.observer = Observer(test, self.record)
+        self.observer.may_stop = lambda: self.judge.may_stop_run(self.record)
+        self.output.clock = self.observer.clock
         single_master = _SINGLE_MASTER if operator.real_time else _SINGLE_MASTER_VIRTUAL
         if getattr(operator, "skips_idle", False):
             single_master = evolve(_SINGLE_MASTER_VIRTUAL, lazy_leases=True)
@@ -237,8 +302,8 @@ class OperatorRun(ClusterRun[Record]):
 
     async def set_up(self) -> None:
         """Apply the test's set-up, and prepare the operator's pod and its faults."""
-        test = self._test
-        observer = self._observer
+        test = self.test
+        observer = self.observer
         cluster = self.cluster
         if test.masters == 1:
             cluster.health.poll_s = math.inf  # The load balancer has no choice to make.
@@ -247,17 +312,17 @@ class OperatorRun(ClusterRun[Record]):
             observer.note(
                 "an --operator command sees this machine's date, not the date in the scenario file"
             )
-        self._user = User(cluster.client, test, observer, self._faults)
+        self.user = User(cluster.client, test, observer, self._faults)
         if test.runtime:
             if cluster.wiring.address_note:
                 observer.remark(MachineNote(cluster.wiring.address_note))
             is_reordered = bool(self._schedule) and self._timing.learned
             self._real_pods = RealPods(cluster, observer, self.record, is_reordered=is_reordered)
             self.tasks.start_soon(self._real_pods.follow)
-        namespace, token = await self._user.prepare(tries_pod=self._is_first_run)
+        namespace, token = await self.user.prepare(tries_pod=self._is_first_run)
         network = await self._real_pods.admit(self.tasks, namespace) if self._real_pods else None
         directory = Path(self._directory)
-        stage = Stage(cluster, self.tasks, directory, namespace, token, self._output, observer.note)
+        stage = Stage(cluster, self.tasks, directory, namespace, token, self.output, observer.note)
         account = test.account.partition("/")[2] or "operator"
         stage = evolve(
             stage,
@@ -275,25 +340,27 @@ class OperatorRun(ClusterRun[Record]):
             report = partial(observer.set_outside, VOLUME_FILES)
             period_s = test.quiet_s * test.operator.pace / 2
             self.tasks.start_soon(self._pod.follow_files, report, period_s, test.ignored_files)
-        self._supervisor = Supervisor(self._pod, observer)
-        self._injector = Injector(self._faults, stage, self._supervisor, observer)
-        self._waiter = Waiter(
+        self.supervisor = Supervisor(self._pod, observer)
+        self._injector = Injector(self._faults, stage, self.supervisor, observer)
+        self.waiter = Waiter(
             test,
             self._timing,
-            self._judge.matters,
+            self.judge.matters,
             self.record,
             observer,
-            self._supervisor,
-            self._user,
+            self.supervisor,
+            self.user,
             self._real_pods,
         )
+        if self._forker and self._faults:
+            self.waiter.stride_s = self._forker.stride_s(self._timing)
         if rules := _latency_rules(self._schedule, min(test.quiet_s, 2) * test.operator.pace):
             observer.latency_rules = cluster.faults.add(*rules).names
         observer.heal_faults = partial(self._injector.release, math.inf)
         self.record.happened = self._injector.happened
         cluster.app.faults.listeners += [
             observer.on_request,
-            self._supervisor.on_request,
+            self.supervisor.on_request,
             self._injector.on_request,
         ]
 
@@ -304,11 +371,11 @@ class OperatorRun(ClusterRun[Record]):
         test's ``images``. The stand-ins also answer ``exec``. Real pods are reachable without this,
         so with real pods the result is None unless the test has stand-ins.
         """
-        test, cluster = self._test, self.cluster
+        test, cluster = self.test, self.cluster
         if not (test.stand_ins or (test.images and not test.runtime)):
             return None
         script = test.stand_ins or Script()
-        stand_ins = StandIns(script, self._observer, answers_all=test.drafts_stand_ins)
+        stand_ins = StandIns(script, self.observer, answers_all=test.drafts_stand_ins)
         if self._real_pods:
             self._real_pods.script_exec(stand_ins)
             return Servers(stand_ins, None, self.tasks, partial(self._real_pods.dial, namespace))
@@ -321,46 +388,56 @@ class OperatorRun(ClusterRun[Record]):
     @contextmanager
     def observing(self) -> Iterator[None]:
         """Inside the block, end the scenario at its first failure; then record the final state."""
-        with self._observer.scenario:
+        with self.observer.scenario:
             yield
         self.cluster.app.faults.listeners.clear()
-        if not self.record.end or self.record.end is self._observer.state:
+        if not self.record.end or self.record.end is self.observer.state:
             self._record_end()
-        self.record.lasted_s = self._output.clock()
+        self.record.lasted_s = self.output.clock()
 
     def _record_end(self) -> None:
-        self.record.end = dict(self._observer.state)
+        self.record.end = dict(self.observer.state)
         self.record.files = self._pod.file_hashes() if self._pod else {}
 
     async def disturb(self) -> None:
+        """Run the workload, or by default the test's steps."""
+        await (self._workload.disturb() if self._workload else self.take_steps())
+
+    async def take_steps(self) -> None:
         """Start the operator, and take the user's steps with their faults."""
-        self.tasks.start_soon(self._supervisor.run)
+        self.tasks.start_soon(self.supervisor.run)
         await self._run_step(Step("the start"))
-        self._initial_keys = set(self._observer.state)
-        for step in self._test.steps:
+        self._initial_keys = set(self.observer.state)
+        for step in self.test.steps:
             await self._run_step(step)
 
     async def recover(self) -> None:
-        """Await the final state, then delete the user's objects and record what remains."""
+        """Await the final state, then delete the user's objects and record what remains.
+
+        A workload does its own recovery instead.
+        """
+        if self._workload:
+            await self._workload.recover()
+            return
         await self._await_final_state()
         self.cluster.faults.heal()
         await self._clean_up(self._initial_keys)
 
     def outcome(self) -> Record:
         """Record the secrets in the operator's output, and redact them throughout the record."""
-        record, public = self.record, self._observer.public_secrets()
-        secrets = {
-            text: each for text, each in self._observer.secrets.items() if text not in public
-        }
-        record.log = self._output.getvalue().decode(errors="replace")
+        if self._workload:
+            self._workload.finish()
+        record, public = self.record, self.observer.public_secrets()
+        secrets = {text: each for text, each in self.observer.secrets.items() if text not in public}
+        record.log = self.output.getvalue().decode(errors="replace")
         texts = [remark.text for remark in record.remarks]
         texts += [incident.subject for incident in record.incidents]
         secrets = with_spellings(secrets, "\n".join((record.log, *texts)))
         public = with_spellings(public, record.log)
         redactions = {secret: f"‹{value}›" for secret, value in secrets.items()}
-        record.output = split_log(self._output.getvalue(), self._output.writes, redactions)
+        record.output = split_log(self.output.getvalue(), self.output.writes, redactions)
         record.counts_refusals = not self.real_time or (
-            bool(self._pod and self._pod.has_private_network and not self._test.runtime)
+            bool(self._pod and self._pod.has_private_network and not self.test.runtime)
             and not any(isinstance(remark, NamespacesDenied) for remark in record.remarks)
         )
         names = (value for text, value in public.items() if text in record.log)
@@ -380,7 +457,7 @@ class OperatorRun(ClusterRun[Record]):
 
     async def _run_step(self, step: Step) -> None:
         """Arm the next step's faults, take the step, and wait for the operator's reaction."""
-        observer, injector = self._observer, self._injector
+        observer, injector = self.observer, self._injector
         if self._stuck_deletion():
             # Like kubectl, the user waits for a deletion to finish.
             observer.heal_faults()
@@ -391,13 +468,13 @@ class OperatorRun(ClusterRun[Record]):
         injector.begin(step.text)
         began_s = observer.elapsed_s
         if step.restarts:
-            self._supervisor.kill()
-        await self._user.take(step)
+            self.supervisor.kill()
+        await self.user.take(step)
         injector.taken()
         waited_s = observer.elapsed_s - began_s if step.wait_s or step.awaited else 0.0
-        await self._await_reaction(waited_s / self._test.operator.pace)
+        await self._await_reaction(waited_s / self.test.operator.pace)
         if injector.end():
-            await self._waiter.quiescence()
+            await self.waiter.quiescence()
             injector.release(observer.step)
 
     async def _await_reaction(self, waited_s: float) -> None:
@@ -405,11 +482,11 @@ class OperatorRun(ClusterRun[Record]):
 
         ``waited_s`` seconds of that minimum have already passed.
         """
-        waiter = self._waiter
-        step = self._observer.step
+        waiter = self.waiter
+        step = self.observer.step
         steps_s = self._timing.steps_s
         await waiter.quiescence(at_least_s=steps_s[step] - waited_s if step < len(steps_s) else 0)
-        if self._is_first_run and (step or not self._test.steps):
+        if self._is_first_run and (step or not self.test.steps):
             await waiter.linger()
 
     async def _await_final_state(self) -> None:
@@ -418,24 +495,24 @@ class OperatorRun(ClusterRun[Record]):
         The first fault-free run also validates the names in the user's checks, and restarts the
         operator to show whether a restart changes anything.
         """
-        observer = self._observer
-        test = self._test
+        observer = self.observer
+        test = self.test
         # A fault that has not been injected yet stays armed: the operator may be backing off.
         observer.heal_faults()
-        await self._waiter.retries()
-        await self._waiter.sleep(self._timing.final_wait_s)
+        await self.waiter.retries()
+        await self.waiter.sleep(self._timing.final_wait_s)
         if self._is_first_run:
             for incident in self._pod.incidents() if self._pod else ():
                 observer.observe(incident)
-            if obstacles := "; ".join(self._user.pod_obstacles):
+            if obstacles := "; ".join(self.user.pod_obstacles):
                 observer.observe(Incident(IncidentType.POD_CANNOT_START, obstacles))
             # By now the operator has installed whatever definitions it brings.
             for option, checks in (("expect", test.expect), ("always", test.always)):
                 if problem := unknown_name(checks, observer.objects):
                     raise InvalidTest(f"{option}: {problem}")
         if self._is_first_run and test.steps:
-            await self._waiter.until(lambda: "progress" in test.without or self.record.wrote)
-        observer.observe(Incident(IncidentType.STEPS_ENDED, names=(*sorted(self._user.changed),)))
+            await self.waiter.until(lambda: "progress" in test.without or self.record.wrote)
+        observer.observe(Incident(IncidentType.STEPS_ENDED, names=(*sorted(self.user.changed),)))
 
         def final_wait() -> Incident:
             self.record.end = observer.state
@@ -450,7 +527,7 @@ class OperatorRun(ClusterRun[Record]):
         observer.step += 1
         if self._is_first_run and "idempotent" not in test.without:
             observer.remark(RestartRequested())
-            self._supervisor.kill()
+            self.supervisor.kill()
             await self._await(lambda: Incident(IncidentType.RESTART_AWAITED))
         await anyio.lowlevel.checkpoint()
 
@@ -465,19 +542,19 @@ class OperatorRun(ClusterRun[Record]):
             }
             writes = ((key_of(line), line.version) for line in self.record.lines if is_write(line))
             created_by_operator = {key for key, _ in creations.intersection(writes)}
-            remaining = sorted((self._observer.state.keys() & created_by_operator) - initial_keys)
+            remaining = sorted((self.observer.state.keys() & created_by_operator) - initial_keys)
             return evolve(self._wait_of(IncidentType.CLEAN_UP_AWAITED), remaining=tuple(remaining))
 
         # The objects that a function step created are unknown, and so cannot be deleted.
-        if self._user.applied and not any(step.done for step in self._test.steps):
-            self._observer.remark(CleanUpStarted())
-            await self._user.delete_applied(initial_keys)
-            self._waiter.awaits_polls = False  # The judge says when all is gone.
+        if self.user.applied and not any(step.done for step in self.test.steps):
+            self.observer.remark(CleanUpStarted())
+            await self.user.delete_applied(initial_keys)
+            self.waiter.awaits_polls = False  # The judge says when all is gone.
             self.record.remaining = (await self._await(clean_up_wait)).remaining
 
     def _stuck_deletion(self) -> Key | None:
-        state = self._observer.state
-        remaining = sorted(self._user.deleted & state.keys())
+        state = self.observer.state
+        remaining = sorted(self.user.deleted & state.keys())
         return next(
             (key for key in remaining if "deletionTimestamp" in state[key]["metadata"]), None
         )
@@ -489,7 +566,7 @@ class OperatorRun(ClusterRun[Record]):
         its finalizers.
         """
         stuck = self._stuck_deletion()
-        finalizers = self._observer.state[stuck]["metadata"].get("finalizers", ()) if stuck else ()
+        finalizers = self.observer.state[stuck]["metadata"].get("finalizers", ()) if stuck else ()
         return Incident(kind, stuck=stuck, names=tuple(finalizers))
 
     async def _await(self, wait: Callable[[], Incident]) -> Incident:
@@ -497,9 +574,9 @@ class OperatorRun(ClusterRun[Record]):
 
         @lru_cache(1)
         def may_stop(incident: Incident, changes: int) -> bool:
-            return self._judge.may_stop_waiting(self.record, incident)
+            return self.judge.may_stop_waiting(self.record, incident)
 
-        await self._waiter.until(lambda: may_stop(wait(), self._observer.changes))
-        self._observer.observe(incident := wait())
+        await self.waiter.until(lambda: may_stop(wait(), self.observer.changes))
+        self.observer.observe(incident := wait())
         await anyio.lowlevel.checkpoint_if_cancelled()
         return incident

@@ -25,7 +25,7 @@ from kube_actors.host import exit_code, init_command
 from kube_actors.operators.judge import Expectations, JudgedRecord
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import INVARIANTS, NOISE, Key, Timing
-from kube_actors.operators.run import OperatorRun
+from kube_actors.operators.run import OperatorRun, Workload
 from kube_actors.operators.scenario_recorder.adoption import Adoption
 from kube_actors.operators.scenario_recorder.credentials import confine_to
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
@@ -37,7 +37,7 @@ _LINGER_S = 2.0
 """The wait for late writes. It is short, since a person is waiting and no timing is measured."""
 
 
-class ClientRun(OperatorRun):
+class ClientRun(Workload):
     """Starts the operator, takes the test's steps, and then records ``command`` in ``transcript``.
 
     ``exit_code`` is None until the command has ended by itself.
@@ -53,9 +53,8 @@ class ClientRun(OperatorRun):
             test.arguments.get("settle_s", 0), test.operator.settle_s, 2 * test.quiet_s
         )
         test.without = frozenset(INVARIANTS) - {"alive"}
-        super().__init__(
-            test, 1, (), Expectations.of(test), Timing(test.settle_s, linger_s=_LINGER_S)
-        )
+        timing = Timing(test.settle_s, linger_s=_LINGER_S)
+        self._run = OperatorRun(test, 1, (), Expectations.of(test), timing, workload=self)
         self._command = command
         self._started = started
         account = (test.account or "default/operator").replace("/", ":")
@@ -65,18 +64,18 @@ class ClientRun(OperatorRun):
 
     def execute(self) -> JudgedRecord:
         """Perform the run, and return its record with any violations filled in."""
-        return Expectations.of(self._test).judge(super().execute())
+        return Expectations.of(self._run.test).judge(self._run.execute())
 
     async def disturb(self) -> None:
         """Run the client command that is being recorded, once the operator is ready."""
-        self.tasks.start_soon(self._follow_store)
-        await super().disturb()
+        self._run.tasks.start_soon(self._follow_store)
+        await self._run.take_steps()
         # A crash loop must not end a person's shell. The search will report it.
-        self._test.without = frozenset(INVARIANTS)
-        self._judge = Expectations.of(self._test)
-        self.transcript.began = self._observer.revision
-        self.transcript.date_s = self.cluster.system.clock.now() // 1
-        faults = self.cluster.app.faults
+        self._run.test.without = frozenset(INVARIANTS)
+        self._run.judge = Expectations.of(self._run.test)
+        self.transcript.began = self._run.observer.revision
+        self.transcript.date_s = self._run.cluster.system.clock.now() // 1
+        faults = self._run.cluster.app.faults
         faults.listeners.append(self._on_event)
         faults.request_listeners.append(self._on_request)
         config = await self._serve_client()
@@ -89,33 +88,33 @@ class ClientRun(OperatorRun):
 
     async def _serve_client(self) -> dict[str, Any]:
         """Serve the API on a port for the client alone, and return its kubeconfig."""
-        keys = self.cluster.keys
+        keys = self._run.cluster.keys
         authority = keys.authority.certificate_pem
-        deployment = self._test.deployment
+        deployment = self._run.test.deployment
         own = deployment.objects if deployment else ()
         trusted = {(obj["kind"], obj["metadata"].get("name")) for obj in own if _holds_trust(obj)}
         installed = {
             key: (obj["kind"], key.name) in trusted
-            for key, obj in self._observer.objects.items()
-            if key in self._observer.supplied
+            for key, obj in self._run.observer.objects.items()
+            if key in self._run.observer.supplied
         }
-        app = Adoption(self.cluster.app, installed)
+        app = Adoption(self._run.cluster.app, installed)
         listener = await listen_tcp(_LOOPBACK)
 
         async def serve_client() -> None:
             async with listener:
                 await serve(app, listener, tls=server_context(keys.server, authority))
 
-        self.tasks.start_soon(serve_client)
+        self._run.tasks.start_soon(serve_client)
         url = f"https://{_LOOPBACK}:{listener.extra(SocketAttribute.local_port)}"
         return kubeconfig(url, authority, client=keys.admin)
 
     async def recover(self) -> None:
         """Wait until the operator is quiet, so that its last changes are recorded."""
-        await self._waiter.quiescence()
+        await self._run.waiter.quiescence()
 
     async def _follow_store(self) -> None:
-        async with self.cluster.store.watch(Watch(PREFIX, prefix_end(PREFIX), 2)) as batches:
+        async with self._run.cluster.store.watch(Watch(PREFIX, prefix_end(PREFIX), 2)) as batches:
             async for batch in batches:
                 for kv in (event.kv for event in batch.events):
                     if (parts := split_key(kv.key)) and Key(*parts).resource not in NOISE:

@@ -13,7 +13,6 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from contextlib import ExitStack
 from copy import copy
-from tempfile import mkdtemp
 
 import anyio
 
@@ -23,7 +22,7 @@ from kube_actors.host import is_skipping, skipped_time, tracer_process
 from kube_actors.operators.judge import Expectations, JudgedRecord, Mask
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
 from kube_actors.operators.record import NOISE, NamespacesDenied, Record, State, Timing
-from kube_actors.operators.run import OperatorRun, Variant
+from kube_actors.operators.run import ForkRequest, Observer, OperatorRun, ServeForks, Variant
 from kube_actors.operators.runners import Command, ForkableLoop, Program
 from kube_actors.operators.search.single_run import run_once
 
@@ -68,11 +67,15 @@ class Checkpoints(runner.Forks[Record]):
         for fault, _ in FAULTS.values() if points else ():
             str(fault)  # This imports and generates code, which every fork would do again.
         expectations = Expectations.of(test, fault_free, mask)
-        if isinstance(test.operator, Command):
+        is_command = isinstance(test.operator, Command)
+        if is_command:
             points = {0} if points and not _lacked_namespaces(fault_free) else ()
-            super().__init__(lambda: _CommandRun(copy(test), expectations), points)
-        else:
-            super().__init__(lambda: OperatorRun(copy(test), SEED, (), expectations), points)
+
+        def make_run() -> OperatorRun:
+            forker = _CommandForker() if is_command else None
+            return OperatorRun(copy(test), SEED, (), expectations, forker=forker)
+
+        super().__init__(make_run, points)
 
     def run(
         self,
@@ -101,53 +104,44 @@ class Checkpoints(runner.Forks[Record]):
         return run_once(test, seed, faults, fault_free, mask, timing=timing)
 
 
-class _CommandRun(OperatorRun):
-    """Boots a cluster once; each fork of it then runs the operator's command, skipping idle time.
+class _CommandForker:
+    """Keeps a booted cluster, whose forks each run the operator's command and skip idle time.
 
     A fork does not inherit the API's listener: it serves the API inside the command's own network.
     """
 
-    is_forkable = True
-
-    def __init__(self, test: OperatorTest, expectations: Expectations) -> None:
-        super().__init__(test, SEED, (), expectations)
+    def __init__(self) -> None:
         self._loop = ForkableLoop()
         self._skipping = ExitStack()
         self._settled: State | None = None
 
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
-        self._directory = mkdtemp()  # ``Forks`` removes it.
         anyio.run(main, backend_options={"loop_factory": lambda: self._loop})
 
-    async def set_up(self) -> None:
-        await super().set_up()
-        harmless_s = self._timing.lease_s / 6  # A leader renews that much later, and still in time.
-        if self._faults:
-            self._waiter.stride_s = min(max(harmless_s, _STRIDE_MIN_S), _STRIDE_MAX_S)
+    def stride_s(self, timing: Timing) -> float:
+        harmless_s = timing.lease_s / 6  # A leader renews that much later, and still in time.
+        return min(max(harmless_s, _STRIDE_MIN_S), _STRIDE_MAX_S)
 
-    def suspend(self) -> bool:
+    def suspend(self) -> None:
         self._skipping.close()
-        return super().suspend()
 
-    async def _before_start(self) -> None:
+    async def await_fork(self, serve_forks: ServeForks, observer: Observer) -> ForkRequest:
         """Let the cluster's controllers process the set-up, then wait here as a checkpoint.
 
         Runs are forked from the checkpoint only for as long as no object changes.
         """
-        assert self._server
-        observer = self._observer
+        self._observer = observer
         self._loop.call_later(_SETTLE_S, self._note_settled)
         await anyio.sleep(_REACTION_S)
         gc.freeze()  # A collection in a fork would copy every page.
         gc.set_threshold(_GC_THRESHOLD)
         ready_s = observer.elapsed_s
-        self._adopt(await self._server.idle(0, self._await_forkable))
+        request = await serve_forks(self._await_forkable)
         self._loop.continue_in_fork()
         observer.set_elapsed(ready_s)
         self._skipping.enter_context(skipped_time(observer.note, relaxed=True))
         watch_helper(tracer_process())
-        if not self.resume():
-            self._server.exit()
+        return request
 
     def _note_settled(self) -> None:
         self._settled = self._lasting_objects()
