@@ -152,7 +152,7 @@ def _distinct(rows: list[Row]) -> Iterator[Row]:
     seen: set[tuple[str, str]] = set()
     for row in sorted(rows, key=severity, reverse=True):
         kind, remedy = row.weakness.kind, row.weakness.remedy
-        key = (kind, remedy.text if remedy.patch else "")
+        key = (kind, repr(remedy.patch["spec"]) if remedy.patch else "")
         quoted = {("signal", signal) for signal in row.weakness.signals}
         if quoted - seen or (key not in seen and kind != "blocked"):
             yield row
