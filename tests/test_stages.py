@@ -63,8 +63,8 @@ def test_no_report_writes_to_a_record_or_a_verdict(finder):
 
 
 def test_only_the_shared_report_assembles_junit():
-    users = (name for name, tree in modules("").items() if "'testcase'" in ast.dump(tree))
-    assert list(users) == ["campaign/report/junit.py"]
+    users = [path for path in PACKAGE.rglob("*.py") if b'"testcase"' in path.read_bytes()]
+    assert users == [PACKAGE / "campaign/report/junit.py"]
 
 
 @pytest.mark.parametrize(

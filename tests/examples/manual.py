@@ -41,7 +41,7 @@ _BLOCK = re.compile(r"^(?:<!-- test: ([^\n]*) -->\n)?```(\w+)\n(.*?)^```", re.DO
 _NOTE = re.compile(r"|exit \d+|parse; .+")
 _SERVER = re.compile(r"kube-actors (up|master|node|store serve|lab serve|lab step(?!.* --print))\b")
 _READY = re.compile(r"export KUBECONFIG|is Ready|etcdctl|stepper: http| listens on ")
-_PRINTED = re.compile(r"^\s*\w[\w ,]*: (kube-actors .*)", re.MULTILINE)
+_PRINTED = re.compile(r"^\s*\w[\w ,]*:\s+(kube-actors .*)", re.MULTILINE)
 _LIVENESS_TRACES = ("announce.py:Announce --trace",)
 """The stepper shows these traces' steps, but does not check an ``eventually`` property."""
 

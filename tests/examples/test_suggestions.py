@@ -54,7 +54,9 @@ def test_every_exception_is_still_suggested() -> None:
 
 def test_every_command_in_shown_output_is_of_a_kind_that_is_run() -> None:
     blocks = [block for block in read_blocks() if block.page in PAGES and block.runs]
-    shown = [line for block in blocks for _, lines in block.commands for line in lines]
+    outputs = ("\n".join(lines) for block in blocks for _, lines in block.commands)
+    # A command may stand on the line below its purpose.
+    shown = [line for output in outputs for line in output.replace(":\n ", ":").splitlines()]
     offers = [line for line in shown if "kube-actors " in line and "chaos run" not in line]
     assert offers
     assert [line for line in offers if not printed_commands(line)] == []
