@@ -47,7 +47,9 @@ def measure(search: Callable[[int], int], size: int) -> tuple[int, float, float]
     search(1)
     before, began_s = status_bytes("VmRSS"), time.process_time()
     states = search(size)
-    rate = states / (time.process_time() - began_s)
+    # A search of a few states can end within one tick of the processor's clock.
+    elapsed_s = max(time.process_time() - began_s, time.get_clock_info("process_time").resolution)
+    rate = states / elapsed_s
     return states, rate, (status_bytes("VmHWM") - before) / states
 
 
