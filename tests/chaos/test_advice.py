@@ -35,15 +35,16 @@ def test_rerunning_in_real_time_as_advised_injects_the_same_fault_and_finds_the_
         argv = [*offline_module("kube_actors"), *shlex.split(command)]
         done = subprocess.run(argv, capture_output=True, text=True, check=False)
         assert done.returncode == 1, done.stderr
-        return json.loads(done.stdout), done.stderr
+        result = json.loads(done.stdout)
+        return result, "\n".join(result["notes"])
 
-    skipped, output = run(words)
-    (flag,) = re.findall(r"repeat this command with (\S+)", output)
-    real, output = run(f"{words} {flag}")
+    skipped, notes = run(words)
+    (flag,) = re.findall(r"repeat this command with (\S+)", notes)
+    real, notes = run(f"{words} {flag}")
     assert real["injected"] == skipped["injected"] == {"partition": 1}
     assert [found["property"] for found in real["findings"]] == ["max-outage"]
     assert flag in real["findings"][0]["replay"]
-    assert "repeat this command" not in output
+    assert "repeat this command" not in notes
 
 
 @pytest.mark.parametrize(

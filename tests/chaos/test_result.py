@@ -45,11 +45,11 @@ def test_the_terminal_gets_one_warning_for_many_volumes_and_no_note_about_the_ma
     found = record(
         application=Application(zones={NODE: ""}),
         injections=(injected(faults.Kill(NODE)),),
-        notes=(*volumes, Notice("no cgroups")),
+        notes=(*volumes, Notice("no cgroups", is_about_machine=True), Notice("no mmap")),
         stalls=((1, 4),),
     )
     result = conclude(PLAN, found)
-    (printed,) = (line for line in chaos.closing_notes([result], []) if "warning" in line)
-    assert "in 3 volumes" in printed
+    notice, of_volumes = (line for line in chaos.closing_notes([result], []) if "warning" in line)
+    assert (notice, "in 3 volumes" in of_volumes) == ("warning: no mmap", True)
     in_report = "\n".join(chaos.remarks([result], []))
     assert all(each in in_report for each in ("dba", "dbb", "dbc", "no cgroups", "stalled"))

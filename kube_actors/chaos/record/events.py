@@ -287,9 +287,13 @@ class Stop:
 
 @frozen
 class Notice:
-    """A warning from the cluster or the host machine, which the report quotes verbatim."""
+    """A warning from the cluster or the host machine, which the report quotes verbatim.
+
+    ``is_about_machine`` marks a notice on how well this machine could skip idle time.
+    """
 
     text: str
+    is_about_machine: bool = False
 
 
 @frozen

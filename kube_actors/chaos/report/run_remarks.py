@@ -71,7 +71,8 @@ def _on_notes(plan: Plan, record: Record) -> Iterator[Remark]:
     spared: dict[object, list[SparedVolume]] = {}
     for note in record.notes:
         if not isinstance(note, SparedVolume):
-            yield Remark(_note(note, plan), is_detail=isinstance(note, Notice))
+            is_about_machine = isinstance(note, Notice) and note.is_about_machine
+            yield Remark(_note(note, plan), is_detail=is_about_machine)
         elif has_power_cut:
             spared.setdefault(note.cause, []).append(note)
     for volumes in spared.values():

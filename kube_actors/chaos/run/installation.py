@@ -94,7 +94,8 @@ class Installation:
             for service in objects.get("services", ())
             if (address := service["spec"].get("clusterIP")) not in (None, "", "None")
         }
-        notices = map(Notice, skipping_status().notes if plan.skip_idle else ())
+        waits = skipping_status().notes if plan.skip_idle else ()
+        notices = (Notice(text, is_about_machine=True) for text in waits)
         return evolve(
             self.record,
             properties=tuple(cluster.properties.results),

@@ -57,10 +57,11 @@ def test_chaos_run_cuts_the_power_of_the_masters(tmp_path):
     command = (
         f"chaos run -f {tmp_path}/pod.json --schedule {tmp_path}/cut.json --masters 1 --nodes 1"
     )
-    command += " --seed 0 --no-shrink --no-remedies --protocol-option heartbeat_s=0.1 --protocol "
+    command += " --seed 0 --no-shrink --no-remedies --json"
+    command += " --protocol-option heartbeat_s=0.1 --protocol "
     passed, failed = (invoke(command + p) for p in ("multi-paxos", "multi-paxos/forgets-accepted"))
     assert (passed.exit_code, failed.exit_code) == (0, 1), passed.output + failed.output
-    assert "the store's protocol" in passed.output
+    assert "the store's protocol" in json.loads(passed.stdout)["checked"]
     assert "the revision went back" in failed.output
     assert "--protocol multi-paxos/forgets-accepted --protocol-option heartbeat_s" in failed.output
 

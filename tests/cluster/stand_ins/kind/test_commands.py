@@ -179,7 +179,10 @@ async def test_make_runs_the_stand_in_and_not_the_rule_that_installs_kind(
         f"KIND ?= {default}\n.PHONY: kind\ntest: {needed}; $(KIND) version\n{install}"
     )
     async with suite_in(tmp_path) as suite:
-        assert "kube-actors" in await suite.kind(f"version -q && make -s {arguments}")
+        assert "kube-actors" in await suite.kind(
+            f"version -q && make -s {arguments}",
+            MAKEFLAGS="",  # These tests may themselves run under `make -j`.
+        )
 
 
 @pytest.mark.parametrize(
