@@ -76,7 +76,8 @@ def test_etcd_is_linearizable_unless_its_reads_are_serializable(reads, tmp_path)
 def test_a_lock_in_redis_is_exclusive_only_without_a_failover():
     words = "--client redis_client.py --model lock -f"
     replicated = f"{words} {EXAMPLES / 'redis-sentinel' / 'redis.yaml'}"
-    (found,) = findings(replicated, partition("redis", 25), REDIS_FAILS_OVER="1")
+    # After a split vote, Sentinel waits 20 s before it tries the failover again.
+    (found,) = findings(replicated, partition("redis", 60), REDIS_FAILS_OVER="1")
     assert found.startswith("consistency: mutual-exclusion")
     assert findings(f"{words} redis.yaml --nodes 1", POWER_CUT) == []
 
