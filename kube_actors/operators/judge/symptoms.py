@@ -35,6 +35,7 @@ class SymptomType(Enum):
     UNMET_GOALS = auto()
     UNCOMPARED_WORK = auto()
     RACE = auto()
+    QUICK_STEPS = auto()
     STALE_IMAGE = auto()
     UPDATE_DIFFERS = auto()
     UPDATE_STUCK = auto()
@@ -49,7 +50,6 @@ class Doubt(Enum):
     NEEDS_SERVER = auto()
     NEEDS_REAL_PODS = auto()
     NOT_RETRIED = auto()
-    IGNORES_UPDATES = auto()
     IN_USE = auto()
 
 

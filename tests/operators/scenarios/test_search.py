@@ -77,19 +77,17 @@ def test_a_field_removal_that_the_operator_ignores_violates_path_independence() 
 @pytest.mark.system
 @pytest.mark.parametrize(
     ("bug", "counts"),
-    [("creates-only", (0, 1)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
+    [("creates-only", (1, 0)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_an_ignored_update_is_a_finding_if_the_operator_applies_other_updates(
-    bug: str, counts: Any
-) -> None:
+def test_an_ignored_update_is_a_finding_unless_it_needs_a_server(bug: str, counts: Any) -> None:
     test = widgets(bug, example=widget(size=3, colour="red"))
     verdict = search_scenarios(test, scenarios="change:spec.colour*", with_faults=False)
     assert (len(verdict.findings), len(verdict.warnings)) == counts
 
 
 @pytest.mark.system
-def test_injecting_faults_does_not_turn_an_ignored_update_warning_into_a_finding() -> None:
+def test_no_fault_is_blamed_for_an_update_that_the_operator_ignores() -> None:
     async def create_pods() -> None:
         async with connect() as client:
             while True:
@@ -110,8 +108,9 @@ def test_injecting_faults_does_not_turn_an_ignored_update_warning_into_a_finding
     test = OperatorTest(program, settle_s=10, faults=["kill:operator"], **options)
     verdict = search_scenarios(test, scenarios="change:spec.colour*")
     assert verdict.runs > 0
-    assert verdict.findings == []
-    assert [warning.invariant for warning in verdict.warnings] == ["path-independence"]
+    assert [(each.invariant, each.faults) for each in verdict.findings] == [
+        ("path-independence", ())
+    ]
 
 
 HANDLERS = """
