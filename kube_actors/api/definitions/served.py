@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from functools import partial
+from hashlib import sha256
 
 import attrs
 import orjson
@@ -27,7 +28,10 @@ def served_kinds(stored: bytes) -> tuple[Kind, ...]:
 
     ``stored`` is the CRD's JSON. The result is empty until the CRD's names are accepted.
     """
-    return _kinds(orjson.loads(stored), partial(_schema, stored))
+    definition = orjson.loads(stored)
+    # Equal CRDs of successive clusters get equal kinds, and so share what is cached by kind.
+    spec = orjson.dumps(definition.get("spec"), option=orjson.OPT_SORT_KEYS)
+    return _kinds(definition, partial(_schema, stored), sha256(spec).hexdigest()[:32])
 
 
 def kinds_without_schemas(definition: Object) -> tuple[Kind, ...]:
@@ -35,14 +39,14 @@ def kinds_without_schemas(definition: Object) -> tuple[Kind, ...]:
 
     The results for two revisions of a CRD are therefore equal if only its schemas changed.
     """
-    return tuple(attrs.evolve(kind, schema="") for kind in _kinds(definition, _no_schema))
+    return tuple(attrs.evolve(kind, schema="") for kind in _kinds(definition, _no_schema, ""))
 
 
 def _no_schema(version: str) -> Object:
     return {}
 
 
-def _kinds(definition: Object, schema: Callable[[str], Object]) -> tuple[Kind, ...]:
+def _kinds(definition: Object, schema: Callable[[str], Object], digest: str) -> tuple[Kind, ...]:
     if not definition.get("spec"):
         return ()
     spec, status = definition["spec"], definition.get("status") or {}
@@ -51,13 +55,12 @@ def _kinds(definition: Object, schema: Callable[[str], Object]) -> tuple[Kind, .
         return ()
     if not all(names.get(key) for key in ("plural", "singular", "kind", "listKind")):
         return ()
-    group, metadata = spec["group"], definition["metadata"]
+    group = spec["group"]
     schemas = {
         f"{group}/{each['name']}": Definition(partial(schema, each["name"]))
         for each in spec["versions"]
     }
     storage = next(each["name"] for each in spec["versions"] if each.get("storage"))
-    generation = f"{metadata.get('uid', '')}/{metadata.get('generation', 0)}"
     versions = [each for each in spec["versions"] if each.get("served")]
     versions.sort(key=lambda each: version_order(each["name"]))
     return tuple(
@@ -73,7 +76,7 @@ def _kinds(definition: Object, schema: Callable[[str], Object]) -> tuple[Kind, .
             subresources=tuple(
                 name for name in ("scale", "status") if name in (each.get("subresources") or {})
             ),
-            schema=f"{generation}/{each['name']}",
+            schema=f"{digest}/{each['name']}",
             storage="" if each["name"] == storage else f"{group}/{storage}",
             definition=schemas[f"{group}/{each['name']}"],
             custom=_custom(definition, each, names, schemas),
