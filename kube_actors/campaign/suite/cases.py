@@ -1,0 +1,104 @@
+"""One test of a user's suite, and the outcome of one run of that test."""
+
+import linecache
+from collections.abc import Mapping, Sequence
+from typing import Final, Literal, NamedTuple
+
+from attrs import Factory, frozen
+
+REPORT: Final = "{kube-actors-report}"
+"""In a test's arguments and variables, stands for the file to which a run writes its report."""
+CONTAINED_MAX: Final = 40
+"""A container with more tests is too slow to be run as one test."""
+_QUOTED_LINES: Final = 25
+
+Framework = Literal["go", "ginkgo", "pytest", "command"]
+
+
+class SuiteError(ValueError):
+    """A suite cannot be built or listed. The message quotes the end of the command's output."""
+
+    @classmethod
+    def quoting(cls, problem: str, output: Sequence[str]) -> "SuiteError":
+        """Return the error for a ``problem``, followed by the last lines of ``output``."""
+        return cls("\n".join((problem, *(f"  {line}" for line in output[-_QUOTED_LINES:]))))
+
+
+@frozen
+class TestCase:
+    """The smallest part of a suite that can run alone.
+
+    Attributes:
+        variables: The environment variables that the user's command or the framework sets.
+        group: The file or the container of the test. Tests of one group are often alike.
+        uses_envtest: The test's program can start a control plane of its own.
+        container: This test together with its neighbours, in case it needs them to run first.
+    """
+
+    __test__ = False
+
+    name: str
+    framework: Framework
+    arguments: tuple[str, ...]
+    directory: str
+    variables: Mapping[str, str] = Factory(dict)
+    group: str = ""
+    uses_envtest: bool = False
+    container: "TestCase | None" = None
+
+    @property
+    def containers(self) -> "list[TestCase]":
+        """The containers of the test, from the innermost outwards."""
+        return [self.container, *self.container.containers] if self.container else []
+
+
+class Line(NamedTuple):
+    """A line of a test's output, with the seconds since the run began."""
+
+    at_s: float
+    text: str
+
+
+@frozen
+class Failure:
+    """The assertion at which a test failed.
+
+    Attributes:
+        at_s: The seconds since the run began. The test has given up by then, and often earlier.
+        location: ``FILE:LINE``, or "" if ``message`` is only the end of the test's output.
+        source: The line of code at ``location``.
+    """
+
+    message: str
+    at_s: float
+    location: str = ""
+    source: str = ""
+
+    @classmethod
+    def at_line(cls, message: str, at_s: float, path: str, line: int) -> "Failure":
+        """Return a failure with the code that is at a line of a file."""
+        return cls(message, at_s, f"{path}:{line}", linecache.getline(path, line).strip())
+
+
+@frozen
+class Outcome:
+    """How one run of a test ended.
+
+    Attributes:
+        duration_s: The seconds on the test's clock, which include skipped time.
+        has_hung: The test was killed at its time limit.
+        output: The last lines of standard output and standard error.
+        report: The content of the file that ``REPORT`` stood for.
+    """
+
+    exit_code: int
+    duration_s: float
+    failure: Failure | None = None
+    has_hung: bool = False
+    output: tuple[Line, ...] = ()
+    report: bytes = b""
+
+    @property
+    def texts(self) -> list[str]:
+        """The lines of the output, without their times."""
+        return [line.text for line in self.output]

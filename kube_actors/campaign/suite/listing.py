@@ -1,0 +1,52 @@
+"""Turns a user's test command into its tests."""
+
+import os
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+
+from attrs import evolve
+
+from kube_actors.campaign.suite import go, pytest
+from kube_actors.campaign.suite.cases import Outcome, TestCase
+from kube_actors.campaign.suite.commands import recognize
+
+Execute = Callable[[TestCase], Outcome]
+"""Runs a program of the suite to its end, in the environment that a test would get."""
+
+
+def build(line: str, directory: Path, variables: Mapping[str, str]) -> list[TestCase]:
+    """Build what a shell command line would test, and return the programs that hold its tests.
+
+    The programs are kept in ``directory``. ``variables`` are added to their environment. Raises
+    SuiteError.
+    """
+    command = recognize(line)
+    if command.framework == "go":
+        return go.build(command, directory, variables)
+    if command.framework == "pytest":
+        return [pytest.whole_suite(line, variables)]
+    return [TestCase(line, "command", ("/bin/sh", "-c", line), os.getcwd(), variables)]
+
+
+def list_tests(programs: Sequence[TestCase], execute: Execute) -> list[TestCase]:
+    """Return the tests of the programs that ``build`` made, each with a name of its own.
+
+    Raises SuiteError.
+    """
+    tests: list[TestCase] = []
+    for program in programs:
+        if program.framework == "command":
+            tests.append(program)
+        else:
+            module = pytest if program.framework == "pytest" else go
+            tests += module.list_tests(program, execute)
+    directories: dict[str, set[str]] = {}
+    for test in (each for member in tests for each in (member, *member.containers)):
+        directories.setdefault(test.name, set()).add(test.directory)
+
+    def renamed(test: TestCase) -> TestCase:
+        prefix = f"{os.path.relpath(test.directory)}: " if len(directories[test.name]) > 1 else ""
+        container = test.container and renamed(test.container)
+        return evolve(test, name=prefix + test.name, container=container)
+
+    return list(map(renamed, tests))
