@@ -174,7 +174,7 @@ class Request:
 
     ``headers`` are raw, with lower-case names. ``source_ips`` are the addresses of the client and
     its proxies, as they report them; ``audit_id`` is the client's ID for the audit log. ``as_of``
-    is the revision of an injected stale read, or 0.
+    is the revision of an injected stale read, or 0. ``peer_port`` is the client's TCP port, or 0.
     """
 
     method: str
@@ -188,6 +188,7 @@ class Request:
     source_ips: tuple[str, ...] = ()
     audit_id: str = ""
     as_of: int = 0
+    peer_port: int = 0
     headers: Sequence[tuple[bytes, bytes]] = attrs.field(default=(), repr=False)
 
 

@@ -7,10 +7,12 @@ from kube_actors.chaos.judge import exemptions as chaos_exemptions
 from kube_actors.chaos.judge.checks import CHECKS
 from kube_actors.operators import INVARIANTS
 from kube_actors.operators.judge import exemptions as operator_exemptions
+from kube_actors.operators.suite.judge import STILL_FINDINGS
 from tests.docs.markdown import escaped, generated_note
 
 _EXAMPLES = {
     "expect": "No run creates the ConfigMap that you expect.",
+    "suite": "The error of a status update is dropped, so a finished Job is never reported.",
     "always": "An object that you require is missing for a moment.",
     "final-state": "After a crash, a handler runs again and creates a second backup.",
     "race": "Two handlers write `status.phase`, and either may be the last.",
@@ -61,6 +63,7 @@ def page() -> str:
     oracles = ((name, text, _EXAMPLES[name]) for name, text in INVARIANTS.items())
     limits = operator_exemptions.STILL_FINDINGS
     exemptions = ((each.name, each.reason, limits[each]) for each in operator_exemptions.EXEMPTIONS)
+    of_suite = ((each.name, each.reason, limit) for each, limit in STILL_FINDINGS.items())
     blocks = [
         "# Checks and exemptions",
         generated_note("check_reference"),
@@ -81,5 +84,8 @@ def page() -> str:
         "## Exemptions of an operator",
         "[How operator testing works](operator-verdicts.md) explains the terms in this table.",
         _table(("Exemption", "Reason", "Still a finding"), exemptions),
+        "## Exemptions of a suite",
+        "These apply to [`test --suite`](operator-suites.md#what-is-a-finding).",
+        _table(("Exemption", "Reason", "Still a finding"), of_suite),
     ]
     return "\n\n".join(blocks) + "\n"

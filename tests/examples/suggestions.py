@@ -74,7 +74,6 @@ LEFT_OUT = {
     "pip install git+URL": _INSTALLS,
     "pip install pytest 'kube-actors[operators] @ git+URL'": _INSTALLS,
     "python -m venv .venv && . .venv/bin/activate": _INSTALLS,
-    "kube-actors test": "only the command's name; operators.md runs it",
     "kube-actors doctor": "it copies an image from the machine's own Docker and Podman",
     "kube-actors run --config cluster.yaml --isolation auto -- sh e2e.sh": (
         "it starts real pods once more; the page runs it without `--isolation auto`"

@@ -89,7 +89,8 @@ def writes(tree):
 
 
 def test_only_the_judge_package_detects_violations_and_grants_exemptions():
-    outside = ((name, tree) for name, tree in modules() if not name.startswith("judge/"))
+    judges = ("judge/", "suite/judge.py")
+    outside = ((name, tree) for name, tree in modules() if not name.startswith(judges))
     assert {name: found for name, tree in outside if (found := calls(tree, DECISIONS))} == {}
 
 

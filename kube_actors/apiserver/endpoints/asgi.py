@@ -149,6 +149,7 @@ def _read(scope: Scope, headers: Mapping[bytes, bytes]) -> Request:
         accept=headers.get(b"accept", b"application/json").decode("latin-1"),
         user_agent=headers.get(b"user-agent", b"").decode("latin-1"),
         source_ips=_source_ips(scope, headers),
+        peer_port=(scope.get("client") or ("", 0))[1],
         audit_id=headers.get(b"audit-id", b"").decode("latin-1"),
         headers=scope["headers"] if scope["type"] == "http" else without_token(scope),
     )

@@ -7,11 +7,13 @@ listeners, the cost per request is a check of an empty dict and an empty list.
 
 from kube_actors.apiserver.faults.events import Step, plan, trace_events, watched
 from kube_actors.apiserver.faults.filters import check_filters
-from kube_actors.apiserver.faults.injector import Injector, cut_short
-from kube_actors.apiserver.faults.rule_set import FaultRuleSet, Subject
+from kube_actors.apiserver.faults.injector import INJECTED, Injector, cut_short
+from kube_actors.apiserver.faults.rule_set import FaultRuleSet, Intercepted, Subject
 
 __all__ = [
+    "INJECTED",
     "Injector",
+    "Intercepted",
     "FaultRuleSet",
     "Step",
     "Subject",

@@ -12,11 +12,12 @@ import attrs
 import orjson
 
 from kube_actors.api import StatusError, decimal_of, errors
+from kube_actors.api.selectors import parse_label_selector
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.asgi_types import Send
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.faults.applicability import is_possible, stale_revision
-from kube_actors.apiserver.faults.rule_set import ActiveRule, FaultRuleSet, Subject
+from kube_actors.apiserver.faults.rule_set import ActiveRule, FaultRuleSet, Intercepted, Subject
 from kube_actors.apiserver.faults.skew import skewed
 from kube_actors.apiserver.http import HALF_A_HEAD
 from kube_actors.apiserver.objects import decode_token, encode_token
@@ -70,6 +71,10 @@ class Injector:
         server = self._server
         subject = await self._subject(request, user, target)
         self._request_subject = subject = attrs.evolve(subject, revision=server.cache.revision)
+        if self._book.interceptor and target.kind is not None:
+            intercepted = Intercepted(subject, request, user, server.cached(target.kind))
+            if rule := await self._book.interceptor(intercepted):
+                await self._strike(ActiveRule(rule, 0, parse_label_selector("")), request, target)
         possible = partial(is_possible, target=target, query=request.query, server=server)
         for standing in self._book.triggered(subject, possible):
             if standing.rule.fault == "stale-read":

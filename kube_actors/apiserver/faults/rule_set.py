@@ -4,7 +4,7 @@ Matching is pure, given a clock; only ``hold`` waits.
 """
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 from random import Random
 from typing import Any
@@ -15,7 +15,8 @@ import attrs
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, StatusError
 from kube_actors.api.selectors import LabelSelector, parse_label_selector
-from kube_actors.apiserver.request import Request
+from kube_actors.apiserver.cache import ResourceCache
+from kube_actors.apiserver.request import Request, User
 from kube_actors.faults import KINDS, ApiFaults, FaultHit, FaultRule, StandingRule, Traced
 
 HITS_MAX = 1000
@@ -41,6 +42,16 @@ class Subject:
     labels: Mapping[str, str] | None = None
     revision: int = 0
     certificate: str = ""
+
+
+@frozen
+class Intercepted:
+    """A request for a resource, before its execution, and the stored ``objects`` of its kind."""
+
+    subject: Subject
+    request: Request
+    user: User
+    objects: ResourceCache
 
 
 Possible = Callable[[FaultRule], bool]
@@ -142,6 +153,8 @@ class FaultRuleSet:
         self.listeners: list[Callable[[Traced], None]] = []
         self.request_listeners: list[Callable[[Traced, Request, int], None]] = []
         """Get each traced request with its body, and the store's revision when it came."""
+        self.interceptor: Callable[[Intercepted], Awaitable[FaultRule | None]] | None = None
+        """While there are listeners, may delay each request, and return a fault to inject."""
         self.on_change: Callable[[], None] = lambda: None
         self.definitions: Callable[[], Iterable[Object]] = tuple
         """Returns the cluster's CustomResourceDefinitions."""

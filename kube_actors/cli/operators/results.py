@@ -2,9 +2,9 @@
 
 import math
 import shlex
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 from attrs import evolve
@@ -192,26 +192,36 @@ class SearchOutput:
         """Return the user's command, with ``words`` in place of the options that select runs."""
         arguments = self._options["arguments"][self._options["python"] == "-m" :]
         rest = ["--", *arguments] if arguments else []
-        return shlex.join(["kube-actors", "test", *self._scenario(words), *words, *rest])
+        own = given_words(self._context, self._options, words)
+        return shlex.join(["kube-actors", "test", *own, *words, *rest])
 
-    def _scenario(self, replaced: Collection[str]) -> Iterator[str]:
-        """Yield the user's options, except the ``replaced`` ones and those that select runs."""
-        for option in self._context.command.params:
-            if option.opts[0] in replaced:
-                continue
-            name = option.name or ""
-            given = self._context.get_parameter_source(name) is ParameterSource.COMMANDLINE
-            if given and isinstance(option, click.Option) and name not in _NOT_REPLAYED:
-                for value in self._options[name] if option.multiple else [self._options[name]]:
-                    if option.is_flag:
-                        yield option.opts[0] if value else option.secondary_opts[0]
-                    elif (name, value) == ("python", "-m"):
-                        # click reads the module's name as the first of the operator's arguments.
-                        yield from (option.opts[0], value, *self._options["arguments"][:1])
-                    elif str(value).startswith("-") and name != "python":
-                        yield f"{option.opts[0]}={value}"
-                    else:
-                        yield from (
-                            option.opts[0],
-                            f"{value:g}" if isinstance(value, float) else str(value),
-                        )
+
+def given_words(
+    context: click.Context,
+    options: Mapping[str, Any],
+    replaced: Collection[str],
+    kept: Collection[str] = (),
+) -> Iterator[str]:
+    """Yield the user's options, except the ``replaced`` ones and those that select runs.
+
+    ``kept`` names options that select runs and stay all the same.
+    """
+    for option in context.command.params:
+        if option.opts[0] in replaced:
+            continue
+        name = option.name or ""
+        given = context.get_parameter_source(name) is ParameterSource.COMMANDLINE
+        if given and isinstance(option, click.Option) and name not in _NOT_REPLAYED - {*kept}:
+            for value in options[name] if option.multiple else [options[name]]:
+                if option.is_flag:
+                    yield option.opts[0] if value else option.secondary_opts[0]
+                elif (name, value) == ("python", "-m"):
+                    # click reads the module's name as the first of the operator's arguments.
+                    yield from (option.opts[0], value, *options["arguments"][:1])
+                elif str(value).startswith("-") and name != "python":
+                    yield f"{option.opts[0]}={value}"
+                else:
+                    yield from (
+                        option.opts[0],
+                        f"{value:g}" if isinstance(value, float) else str(value),
+                    )

@@ -1,6 +1,7 @@
 """Builds the operator under test from the options of ``kube-actors test``."""
 
 import shlex
+from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -23,6 +24,23 @@ def _parse_copy(text: str) -> tuple[str, str]:
     if not (source and separator):
         raise click.UsageError(f"--copy takes SOURCE:/PATH, not {text!r}")
     return f"/{target}", source
+
+
+def parse_variables(settings: Iterable[str]) -> dict[str, str]:
+    """Read the values of ``--env``. Raises UsageError."""
+    variables = {}
+    for setting in settings:
+        name, equals, value = setting.partition("=")
+        if not name or not equals:
+            raise click.UsageError(f"--env takes NAME=VALUE, not {setting!r}")
+        variables[name] = value
+    return variables
+
+
+def run_build(command: str, *, sandbox: bool) -> None:
+    """Run the command of ``--build``, unless it has run already. Raises UsageError."""
+    if failure := once(_build, command, sandbox):
+        raise click.UsageError(failure)
 
 
 def _build(command: str, sandbox: bool) -> str:
@@ -81,20 +99,16 @@ def make_runner(
     """
     from kube_actors import operators
 
-    interpreter, arguments, env = options.pop("interpreter"), options.pop("arguments"), {}
-    for setting in options.pop("env"):
-        name, equals, value = setting.partition("=")
-        if not name or not equals:
-            raise click.UsageError(f"--env takes NAME=VALUE, not {setting!r}")
-        env[name] = value
+    interpreter, arguments = options.pop("interpreter"), options.pop("arguments")
+    env = parse_variables(options.pop("env"))
     skip_idle = options.pop("skip_idle")
     if python and skip_idle is not None:
         time = "skipped" if options["runtime"] else "virtual"
         raise click.UsageError(f"--skip-idle needs --operator: --python runs on {time} time")
     workdir, copies = options.pop("workdir"), dict(map(_parse_copy, options.pop("copy")))
     sandbox = bool(options.pop("sandbox"))
-    if (build := options.pop("build")) and (failure := once(_build, build, sandbox)):
-        raise click.UsageError(failure)
+    if build := options.pop("build"):
+        run_build(build, sandbox=sandbox)
     is_image = options.pop("operator_image")
     # After the build, which may need the user's own Podman.
     map_user_ids([options["runtime"], "oci" if is_image else None])

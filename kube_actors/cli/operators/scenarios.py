@@ -27,9 +27,13 @@ scenario_options = together(
         "scenarios",
         multiple=True,
         metavar="NAME",
-        help="With --example: run only these scenarios; * is a wildcard.",
+        help="Run only these tests of --suite, or scenarios of --example; * is a wildcard.",
     ),
-    click.option("--list-scenarios", is_flag=True, help="With --example: list the scenarios."),
+    click.option(
+        "--list-scenarios",
+        is_flag=True,
+        help="List the tests of --suite, or the scenarios of --example.",
+    ),
 )
 """Adds ``--example``, from which test scenarios are generated, and its related options."""
 

@@ -19,6 +19,7 @@ from kube_actors.cli.operators.stand_ins import (
     save_stand_ins,
     stand_in_options,
 )
+from kube_actors.cli.operators.suite import suite_option, test_suite
 from kube_actors.cli.output import echo, show_progress
 from kube_actors.cli.parameters import NODES, InputPath, Manifest, Number
 
@@ -35,7 +36,7 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
 @click.command(
     cls=RecordingCommand,
     sections={
-        "Usual options": "--python --operator --from --example --setup --explore --time --report",
+        "Usual options": "--suite --python --operator --from --example --setup --time --report",
         "Finding and saving the options": "--discover --dry-run --save-config --config",
         "Running the operator": "--operator-image --build --env --copy --interpreter --workdir "
         "--sandbox --account",
@@ -44,11 +45,12 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
         "Scenarios": "--step --record --scenario --list-scenarios",
         "The operator's pods and servers": "--runtime --images --stand-ins --save-stand-ins",
         "Checks": "--expect --always --ignore --without --strict --accepted --update-accepted",
-        "The search": "--fault --list --point --inject --schedules --budget --findings --seed "
-        "--runs --seeds --jobs --no-cache",
+        "The search": "--explore --fault --list --point --inject --schedules --budget --findings "
+        "--seed --runs --seeds --jobs --no-cache",
         "The cluster and its clock": "--masters --nodes --quiet --settle --pace --skip-idle",
     },
 )
+@suite_option
 @configuration_options
 @record_option
 @click.option(
@@ -169,7 +171,7 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
     runs=_SEEDS,
     bare_is_count=True,
     seeds="Run this range of seeds, both ends included; a bare number is a count.",
-    time="Start no further run after this long [default with --example: 5m].",
+    time="Start no further run after this long [default with --suite or --example: 5m].",
     jobs="The number of parallel runs [default: one per core; with --operator, up to four per "
     "core].",
     fault="Inject only these faults; see --list.",
@@ -218,10 +220,11 @@ def test(
     campaign: CampaignOptions,
     **options: Any,
 ) -> None:
-    """Test an operator: with injected faults it must reach the same final state as without.
+    """Test an operator: with injected faults it must pass its tests, or end as it does without.
 
     \b
     Examples:
+      kube-actors test --suite 'go test ./...'
       kube-actors test    # in an operator's repository
       kube-actors test --from chart/ --runtime oci --example sample.yaml
       kube-actors test --python main.py --setup setup.yaml --explore
@@ -237,6 +240,11 @@ def test(
     if listing:
         _list_faults_and_oracles()
         return
+    if options["suite"] is not None:
+        if (operator, python) != (None, None):
+            raise click.UsageError("--suite replaces --operator and --python: give only one")
+        sys.exit(test_suite(options, campaign))
+    del options["suite"]
     pace = options.pop("pace")
     shown = SearchOutput(click.get_current_context(), campaign.deadline_s)
     options |= {"faults": campaign.faults, "jobs": campaign.jobs}

@@ -8,7 +8,7 @@ keeps a snapshot of the store while the suite restarts its API server.
 import re
 import shutil
 import ssl
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from fnmatch import fnmatchcase
 from functools import partial
@@ -66,10 +66,16 @@ class _Etcd:
 class Envtest:
     """The programs of envtest. Each control plane runs the built-in ``controllers``, or none.
 
-    Raises InvalidConfig if a controller is unknown.
+    ``on_start`` gets each control plane before the control plane serves its first request. Raises
+    InvalidConfig if a controller is unknown.
     """
 
-    def __init__(self, controllers: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        controllers: Sequence[str] = (),
+        on_start: Callable[[Cluster], object] = lambda cluster: None,
+    ) -> None:
+        self._on_start = on_start
         self._controllers = ClusterConfig(controllers=tuple(controllers or ["-*"])).controllers
         self._etcd_by_url: dict[str, _Etcd] = {}
         self._was_used = False
@@ -152,6 +158,7 @@ class Envtest:
         etcd.is_in_use = True
         try:
             async with self._control_plane(flags, etcd.snapshot) as cluster:
+                self._on_start(cluster)
                 async with (
                     _serving(_events_first(cluster.app), flags.listen, tls),
                     anyio.create_task_group() as tasks,

@@ -105,7 +105,7 @@ class Tool(Protocol):
 
     @property
     def programs(self) -> Mapping[str, Program]:
-        """The stand-ins, by the name of the program that each replaces."""
+        """The stand-ins, by the name of the program that each replaces, perhaps in a folder."""
 
     def environment(self, scripts: Path) -> dict[str, str | None]:
         """Return the variables that lead a command to ``scripts``; None unsets a variable."""
@@ -175,6 +175,7 @@ def _go_flags() -> str:
 
 def _write_script(path: Path, address: Path) -> None:
     command = [sys.executable, "-I", "-S", relay.__file__, str(address), path.name]
+    path.parent.mkdir(exist_ok=True)
     path.write_bytes(os.fsencode(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n'))
     path.chmod(0o700)
     if not os.access(path, os.X_OK):
@@ -213,8 +214,9 @@ async def _serve(
             return
         invocation = Invocation(stream, arguments, Path(directory), environment, background, report)
         tasks.start_soon(invocation._listen, messages)
+        programs = {Path(path).name: program for path, program in tool.programs.items()}
         try:
-            code = await tool.programs[name](invocation)
+            code = await programs[name](invocation)
         except Refused as refusal:
             code, text = 1, f"the stand-in for {name} refuses to run: {refusal}"
             # The report goes to the standard error of this process, which may be the same file.

@@ -16,6 +16,7 @@ from kube_actors.operators.record.instants import NEAR_S, UNIX_TIME, instant_of,
 
 INVARIANTS: Mapping[str, str] = {
     "expect": "the `expect` checks pass once the faults have stopped",
+    "suite": "with --suite, a test that passes without faults also passes with a fault",
     "always": "the `always` checks pass after every change",
     "final-state": "the final state is the same as without faults",
     "race": "without faults, every timing of requests leads to the same final state",

@@ -7,6 +7,7 @@ cause is shrunk and confirmed before it becomes a finding.
 from kube_actors.operators.search import baseline, checkpoints, confirmation
 from kube_actors.operators.search.acceptance import (
     add_accepted,
+    append_accepted,
     conclude,
     count_new,
     is_accepted,
@@ -31,6 +32,7 @@ __all__ = [
     "Progress",
     "SEED",
     "add_accepted",
+    "append_accepted",
     "baseline",
     "can_fork",
     "check_start",

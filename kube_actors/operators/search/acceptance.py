@@ -1,7 +1,7 @@
 """The file of accepted findings: one identifier on each line, and comments after ``#``."""
 
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 from kube_actors.operators.judge import Cause, Failure, Tally
@@ -49,6 +49,12 @@ def add_accepted(path: str | Path, findings: Iterable[Failure]) -> int:
 
     The file is created if it does not exist. Raises InvalidTest or OSError.
     """
+    comments = {id: describe(finding.symptom) for finding in findings for id in finding.ids}
+    return append_accepted(path, comments)
+
+
+def append_accepted(path: str | Path, comments: Mapping[str, str]) -> int:
+    """Do as ``add_accepted`` does, given a comment for each identifier."""
     path = expand_home(path)
     known: frozenset[str] = frozenset()
     text = _HEADER
@@ -57,9 +63,8 @@ def add_accepted(path: str | Path, findings: Iterable[Failure]) -> int:
         known = read_accepted(path)
         text = read_text(path)
     lines = {
-        identifier: f"{identifier}  # {printable(' '.join(describe(finding.symptom).split()))}\n"
-        for finding in findings
-        for identifier in finding.ids
+        identifier: f"{identifier}  # {printable(' '.join(comment.split()))}\n"
+        for identifier, comment in comments.items()
         if identifier not in known
     }
     if lines or not exists:

@@ -4,6 +4,7 @@ package operator
 import (
 	"context"
 	"errors"
+	"os"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -54,7 +55,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 		return ctrl.Result{RequeueAfter: left}, nil
 	}
 	site.Object["status"] = map[string]any{"ready": true}
-	return ctrl.Result{}, r.Status().Update(ctx, site)
+	err = r.Status().Update(ctx, site)
+	if os.Getenv("DROP_ERRORS") != "" { // A bug for `test --suite` to find.
+		err = nil
+	}
+	return ctrl.Result{}, err
 }
 
 // RejectLatest is a validating webhook for pods.

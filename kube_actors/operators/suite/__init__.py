@@ -1,0 +1,25 @@
+"""``kube-actors test --suite``: injects faults under an operator's own tests.
+
+Each test runs without faults, and its API requests are grouped into ``kinds``. The ``search`` then
+repeats a test with one fault at one of its ``points``. If the test fails, ``confirmation`` asks for
+further runs, from whose records the ``judge`` tells a bug of the operator from a fault that hit the
+test itself, and ``patience`` tells it from a test that gave the operator too little time.
+"""
+
+from kube_actors.operators.suite.record import FAULTS, Point, check_fault, parse_point
+from kube_actors.operators.suite.run import Clusters
+from kube_actors.operators.suite.search import Search, Settings, prepared
+from kube_actors.operators.suite.tally import Found, Tally
+
+__all__ = [
+    "FAULTS",
+    "Clusters",
+    "Found",
+    "Point",
+    "Search",
+    "Settings",
+    "Tally",
+    "check_fault",
+    "parse_point",
+    "prepared",
+]

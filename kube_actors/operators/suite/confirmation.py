@@ -1,0 +1,162 @@
+"""Decides by further runs whether a symptom is a bug of the operator. Pure.
+
+Each function is a generator, which yields the plan of a run and is sent that run's record.
+"""
+
+from collections.abc import Collection, Generator, Sequence
+from typing import Final, TypeVar
+
+from attrs import evolve, frozen
+
+from kube_actors.campaign import Exemption
+from kube_actors.operators.suite import judge, patience
+from kube_actors.operators.suite.judge import Symptom
+from kube_actors.operators.suite.kinds import EVENT
+from kube_actors.operators.suite.record import CRASHES, ERROR, PATIENCE_S, Call, Plan, Point, Run
+
+T = TypeVar("T")
+Steps = Generator[Plan, Run, T]
+
+_RERUNS_MAX, _RERUNS_NEEDED = 3, 2
+_HOLDS_MAX: Final = 5
+
+
+@frozen
+class Bug:
+    """A confirmed symptom, with the evidence.
+
+    Attributes:
+        run: The first run with the symptom. Its plan has the fault, if the symptom needs a fault.
+        recurrence: The runs with the symptom, and all runs with the same plan.
+        differences: What was written that is never written without the fault.
+        given_s: The symptom stayed when the operator got this long to recover; 0 if unknown.
+        is_warning: The symptom may be intended, or may have gone with more time.
+    """
+
+    symptom: Symptom
+    run: Run
+    recurrence: tuple[int, int]
+    differences: tuple[str, ...] = ()
+    given_s: float = 0.0
+    is_warning: bool = False
+
+
+@frozen
+class Varies:
+    """The test has failed in ``run``, which had no fault."""
+
+    run: Run
+
+
+Conclusion = Bug | Exemption | Varies
+
+
+def is_tests_own(run: Run, call: Call) -> Steps[bool | None]:
+    """Find out whether the test itself sends one of a run's calls; None if that is unknown."""
+    if call.is_from_pod:
+        return False
+    probe = yield Plan(hold=judge.blocking_hold(run, call))
+    can_hang = run.outcome.has_hung or not run.outcome.failure
+    return judge.has_waited(probe, can_hang=can_hang) if probe.held else None
+
+
+def examine(
+    failed: Run, symptom: Symptom, baselines: Sequence[Run], without: Collection[str]
+) -> Steps[Conclusion]:
+    """Decide about the symptom of a run, given the test's fault-free runs."""
+    if exemption := (yield from _blame_test(failed, symptom)):
+        return exemption
+    if failed.hit:
+        control = yield Plan()
+        if control.outcome.failure:
+            return Varies(control)
+        baselines = [*baselines, control]
+
+    def is_same(run: Run) -> bool:
+        has_fault = bool(run.hit) == bool(failed.hit)
+        return has_fault and symptom in judge.symptoms_of(run, baselines, without)
+
+    if not is_same(failed):
+        return judge.NOT_CONFIRMED
+    surplus = judge.surplus(failed, baselines) if failed.hit else []
+    unusual = judge.unusual_values(failed, baselines) if failed.hit else []
+    if symptom.invariant == "suite" and failed.hit and not surplus:
+        if judge.fails_with_watch(failed):
+            return judge.OWN_WATCH
+        is_damaged = unusual or judge.lacks_creation(failed, baselines[0])
+        if judge.only_counts(failed) and not is_damaged:
+            return judge.COUNTS
+    given_s = yield from _give_time(failed, symptom, baselines, may_reorder=not surplus)
+    if given_s is None or (symptom.invariant == "finalizers" and not given_s):
+        return judge.IMPATIENT
+    reruns: list[bool] = []
+    while sum(reruns) < _RERUNS_NEEDED:
+        if reruns.count(False) > _RERUNS_MAX - _RERUNS_NEEDED:
+            return judge.NOT_CONFIRMED
+        reruns.append(is_same((yield failed.plan)))
+    if (yield from _fails_at_any_restart(failed)):
+        return judge.NO_RESTART
+    is_certain = symptom.invariant == "quiescence" or bool(failed.hit and (given_s or surplus))
+    recurrence = 1 + sum(reruns), 1 + len(reruns)
+    differences = (*surplus, *unusual)
+    return Bug(symptom, failed, recurrence, differences, given_s, is_warning=not is_certain)
+
+
+def _blame_test(failed: Run, symptom: Symptom) -> Steps[Exemption | None]:
+    """Return an exemption if the fault, or a fault-free hot loop, was at the test's own request."""
+    call = failed.hit or (judge.hot_loop(failed) if symptom.invariant == "quiescence" else None)
+    if not call or call.kind.verb == EVENT or call.is_from_pod:
+        return None
+    if judge.quotes_fault(failed):
+        return judge.OWN_REQUEST
+    is_own = yield from is_tests_own(failed, call)
+    if is_own is None:
+        return judge.NOT_CONFIRMED
+    point = failed.plan.point
+    if not is_own and point and point.fault != ERROR:
+        # The test's client may have timed out during the delay.
+        is_own = judge.quotes_fault((yield Plan(point._replace(fault=ERROR))))
+    return judge.OWN_REQUEST if is_own else None
+
+
+def _give_time(
+    failed: Run, symptom: Symptom, baselines: Sequence[Run], *, may_reorder: bool
+) -> Steps[float | None]:
+    """Return for how many seconds the symptom was shown to stay; None if it went with time."""
+    if symptom.invariant == "quiescence":
+        return 0.0
+    waited_s = judge.failed_s(failed) - failed.hit.at_s if failed.hit else 0.0
+    if symptom.invariant == "suite" and waited_s >= PATIENCE_S:
+        return waited_s
+    for hold in patience.find_holds(failed, symptom, may_reorder=may_reorder)[:_HOLDS_MAX]:
+        patient = yield evolve(failed.plan, hold=hold)
+        if not (patient.held and bool(patient.hit) == bool(failed.hit)):
+            continue
+        given_s = patience.time_given_s(patient)
+        if symptom.invariant == "finalizers":
+            stuck = (each for each in patient.terminating if each.resource == symptom.subject)
+            if given_s:
+                return given_s if any(each.since_s > given_s * 0.9 for each in stuck) else None
+        elif _has_recovered(patient, failed, baselines):
+            return None
+        # A delay can itself make a test fail, and that failure says nothing about this symptom.
+        elif given_s and (patient.is_cut or symptom in judge.symptoms_of(patient, (), ())):
+            return given_s
+    return 0.0
+
+
+def _has_recovered(patient: Run, failed: Run, baselines: Sequence[Run]) -> bool:
+    if not patient.outcome.failure:
+        return True
+    is_damaged = judge.surplus(patient, baselines) or judge.unusual_values(patient, baselines)
+    return patience.resumed_late(patient, failed) and not is_damaged
+
+
+def _fails_at_any_restart(failed: Run) -> Steps[bool]:
+    """Find out whether the test, which has started the operator, fails after any crash."""
+    point, hit = failed.plan.point, failed.hit
+    if not (point and hit and point.fault in CRASHES) or hit.is_from_pod:
+        return False
+    first = next(call for call in failed.calls if call.client == hit.client)
+    control = yield Plan(Point("crash-before", first.kind, first.nth))
+    return bool(control.hit and control.outcome.failure)

@@ -1,0 +1,115 @@
+"""Finds the injection points of a test in a fault-free run, and rates each of them. Pure."""
+
+from collections.abc import Iterator, Sequence
+from enum import IntEnum
+from typing import Final, NamedTuple
+
+from kube_actors.operators.record import NOISE
+from kube_actors.operators.suite.kinds import EVENT, NO_EFFECT, OWNED, Kind
+from kube_actors.operators.suite.record import (
+    CONFLICT,
+    CRASHES,
+    ERROR,
+    LOST_RESPONSE,
+    THROTTLED,
+    WATCH_FAULTS,
+    Call,
+    Point,
+    Run,
+)
+
+_CALLS_PER_KIND_MAX: Final = 6
+
+
+class Promise(IntEnum):
+    """How likely a fault at a call is to show a bug. It orders the search, and excludes nothing."""
+
+    HIGH = 0
+    """A write that only operators tend to make, or that the operator is known to have sent."""
+    WRITE = 1
+    WATCH_EVENT = 2
+    READ = 3
+    LOW = 4
+    """The call is probably the test's own, or a part of the start of a client library."""
+
+
+class Candidate(NamedTuple):
+    """A point, and what the search needs for its order.
+
+    ``is_repaired`` says that a later write to the same object may repair the damage of the fault.
+    """
+
+    point: Point
+    promise: Promise
+    is_repaired: bool
+
+
+def find_candidates(run: Run) -> list[Candidate]:
+    """Return the points of a fault-free run. A kind's most promising calls come first."""
+    watches = [call for call in run.calls if call.kind.verb == "watch"]
+    operators = run.separate_clients & {call.client for call in watches}
+    operators |= {call.client for call in run.calls if call.is_from_pod}
+    started_s = watches[0].at_s if watches else 0.0
+    last_changes = {(call.kind.resource, call.name): call for call in run.calls if call.is_applied}
+    calls_by_kind: dict[Kind, list[Call]] = {}
+    for call in filter(_can_have_fault, run.calls):
+        calls_by_kind.setdefault(call.kind, []).append(call)
+
+    def is_repaired(call: Call) -> bool:
+        last = last_changes.get((call.kind.resource, call.name), call)
+        return call.is_applied and last is not call and last.kind.verb != "delete"
+
+    def promise(call: Call) -> Promise:
+        if call.kind.verb == EVENT:
+            return Promise.WATCH_EVENT
+        is_of_other = bool(operators) and call.client not in operators
+        if is_of_other or call.kind.verb == "watch" or (not operators and call.at_s < started_s):
+            return Promise.LOW
+        if not call.kind.is_change:
+            return Promise.READ
+        return Promise.HIGH if operators or _is_typical(call.kind) else Promise.WRITE
+
+    return [
+        Candidate(Point(fault, kind, call.nth), promise(call), is_repaired(call))
+        for kind, calls in calls_by_kind.items()
+        for call in _representatives(sorted(calls, key=lambda call: (is_repaired(call), -call.nth)))
+        for fault in _faults(call, run)
+    ]
+
+
+def _can_have_fault(call: Call) -> bool:
+    is_noise = call.kind.resource.partition("/")[0] in NOISE
+    is_write_in_vain = call.kind.fields == NO_EFFECT or (call.kind.is_change and call.code >= 300)
+    return not (is_noise or is_write_in_vain or call.is_from_tool)
+
+
+def _is_typical(kind: Kind) -> bool:
+    typical = ("status", "metadata.finalizers", OWNED)
+    return any(name.startswith(typical) for name in kind.fields)
+
+
+def _representatives(calls: Sequence[Call]) -> list[Call]:
+    """Choose among the calls of one kind, which are sorted by their promise."""
+    first = min(calls, key=lambda call: call.nth)
+    if calls[0].kind.is_change:
+        chosen = [*calls[: _CALLS_PER_KIND_MAX - 1], first]
+    elif calls[0].kind.verb == EVENT:  # A watch that lags from its first event lags for the most.
+        chosen = [first, *calls[: _CALLS_PER_KIND_MAX - 1]]
+    else:  # A test that polls makes any number of reads.
+        chosen = [first, *sorted(calls, key=lambda call: call.nth)[1:3], calls[0]]
+    return list({call.nth: call for call in chosen}.values())
+
+
+def _faults(call: Call, run: Run) -> Iterator[str]:
+    if call.kind.verb == EVENT:
+        yield from WATCH_FAULTS
+        return
+    yield ERROR
+    if call.kind.is_change:
+        if call.has_version:
+            yield CONFLICT
+        yield LOST_RESPONSE
+        if call.client in run.separate_clients:
+            yield from CRASHES
+        if call.nth == 1:
+            yield THROTTLED

@@ -1,0 +1,187 @@
+"""What one run of a user's test is told to do (``Plan``), and what the run observed (``Run``)."""
+
+from collections.abc import Iterable
+from typing import Final, NamedTuple
+
+from attrs import frozen
+
+from kube_actors.campaign import suggestion
+from kube_actors.campaign.suite import Outcome
+from kube_actors.operators.suite.kinds import EVENT, Kind
+
+ERROR: Final = "api-status:500"
+CONFLICT: Final = "conflict"
+LOST_RESPONSE: Final = "api-lose-answer"
+THROTTLED: Final = "api-status:429"
+CRASHES: Final = ("crash-after", "crash-before")
+STALE_WATCH: Final = "api-hold-event"
+WATCH_FAULTS: Final = (STALE_WATCH, "api-expire-watch", "api-cut-watch")
+FAULTS: Final = (ERROR, CONFLICT, LOST_RESPONSE, *CRASHES, THROTTLED, *WATCH_FAULTS)
+"""The faults of ``operators.FAULTS`` that apply to a suite, in the order of the search."""
+ERROR_LASTS_S: Final = 0.5
+"""How long a write goes on failing. Else any event's reconcile would hide a dropped error."""
+PATIENCE_S: Final = 330.0
+"""The time that an operator gets to retry: more than a back-off or a requeue of five minutes."""
+WATCH_LAG_S: Final = 1.0
+"""How long a stale watch lags. Few tests give the operator less time than that."""
+
+
+class Point(NamedTuple):
+    """A fault, injected at the ``nth`` request or watch event of one kind in a test's run."""
+
+    fault: str
+    kind: Kind
+    nth: int
+
+    def __str__(self) -> str:
+        """Return the point as text that ``parse_point`` can read."""
+        verb, resource, fields = self.kind
+        named_fields = f",fields={'+'.join(fields)}" if fields else ""
+        return f"{self.fault},verb={verb},resource={resource}{named_fields},nth={self.nth}"
+
+
+def check_fault(fault: str) -> None:
+    """Raise ValueError unless a suite can have this fault."""
+    if fault not in FAULTS:
+        hint = suggestion(fault, FAULTS)
+        raise ValueError(f"the faults of --suite are {', '.join(FAULTS)}, not {fault!r}{hint}")
+
+
+def parse_point(text: str) -> Point:
+    """Read a point such as ``conflict,verb=update,resource=pods,fields=spec,nth=2``.
+
+    Raises ValueError.
+    """
+    fault, *settings = (part.strip() for part in text.split(","))
+    check_fault(fault)
+    values = {"fields": "", "nth": "1"}
+    for name, _, value in (setting.partition("=") for setting in settings):
+        if name not in ("verb", "resource", "fields", "nth") or not value:
+            expected = "verb=VERB, resource=RESOURCE, fields=FIELD+FIELD or nth=N"
+            raise ValueError(f"expected {expected}, not {name}={value} in {text!r}")
+        values[name] = value
+    if missing := [name for name in ("verb", "resource") if name not in values]:
+        raise ValueError(f"{text!r} needs {missing[0]}=…")
+    if not (values["nth"].isdecimal() and int(values["nth"])):
+        raise ValueError(f"nth counts from 1 in {text!r}")
+    if (fault in WATCH_FAULTS) != (values["verb"] == EVENT):
+        raise ValueError(f"verb={EVENT} goes with the faults {', '.join(WATCH_FAULTS)}: {text!r}")
+    if fault in WATCH_FAULTS and values["fields"] not in ("ADDED", "MODIFIED", "DELETED"):
+        raise ValueError(f"{text!r} needs fields=ADDED, fields=MODIFIED or fields=DELETED")
+    fields = tuple(sorted(filter(None, values["fields"].split("+"))))
+    return Point(fault, Kind(values["verb"], values["resource"], fields), int(values["nth"]))
+
+
+@frozen
+class Hold:
+    """Delays one request, which blocks whoever has sent the request.
+
+    Attributes:
+        nth: The request's number among those of its kind; 0 to use ``after_fault_s`` instead.
+        after_fault_s: Holds the first request of the kind that comes this long after the fault.
+        is_of_response: The request is executed at once, and only its response is delayed.
+        real_max_s: The run is cut when the delay has taken this much real time. An operator with a
+            short period leaves little time to skip.
+        min_s: The run is not cut before the delay has lasted this long.
+    """
+
+    kind: Kind
+    seconds: float
+    nth: int = 0
+    after_fault_s: float = 0.0
+    is_of_response: bool = False
+    real_max_s: float = 75.0
+    min_s: float = 0.0
+
+
+@frozen
+class Plan:
+    """One run of a test: at most one fault, and at most one delayed request."""
+
+    point: Point | None = None
+    hold: Hold | None = None
+
+
+@frozen
+class Call:
+    """An API request, or a watch event that was sent. Times count from the start of the run.
+
+    Attributes:
+        nth: The number among the run's calls of this kind, from 1.
+        name: ``NAMESPACE/NAME`` of the object, without the parts that the call lacks.
+        code: The status of the response; 0 if there was none.
+        client: ``pod/NAMESPACE/NAME``, ``process/PID``, or "" if the sender is unknown.
+        is_from_tool: kubectl or Helm has sent the request, from outside a pod.
+        has_version: The write names the version that it replaces, and so can meet a conflict.
+        values: The numbers, booleans and enums that the write sets, by their path.
+    """
+
+    at_s: float
+    kind: Kind
+    nth: int
+    name: str = ""
+    code: int = 0
+    client: str = ""
+    is_from_tool: bool = False
+    has_version: bool = False
+    values: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def is_applied(self) -> bool:
+        """True for a write that has changed the store."""
+        return self.kind.is_change and 200 <= self.code < 300
+
+    @property
+    def is_from_pod(self) -> bool:
+        """True if a pod has sent the request, which is then not the test's own."""
+        return self.client.startswith("pod/")
+
+
+def clients_of(call: Call, calls: Iterable[Call]) -> set[str]:
+    """Return the sender of a request, or the clients that may have received a watch event."""
+    if call.kind.verb != EVENT:
+        return {call.client}
+    return {each.client for each in calls if each.kind[:2] == ("watch", call.kind.resource)}
+
+
+class Terminating(NamedTuple):
+    """An object whose finalizers had kept it from its deletion for ``since_s`` when a run ended."""
+
+    resource: str
+    name: str
+    finalizers: tuple[str, ...]
+    since_s: float
+
+
+@frozen
+class Run:
+    """The record of one run of a test.
+
+    Attributes:
+        hit: The call that got the fault; None if the run never reached the point.
+        held: The call that was delayed; None if the run never reached that call.
+        separate_clients: The clients that can be killed without ending the test.
+        has_stored_error: Some write has quoted the injected error, as in a status or an Event.
+        uses_kubeconfig: A request went to the cluster in ``$KUBECONFIG``.
+        is_cut: The test was ended during its delay, in which too little time could be skipped.
+        cost_s: The real seconds that the run took.
+        notes: What the stand-ins and the skipped clock have remarked.
+    """
+
+    plan: Plan
+    outcome: Outcome
+    calls: tuple[Call, ...] = ()
+    hit: Call | None = None
+    held: Call | None = None
+    terminating: tuple[Terminating, ...] = ()
+    separate_clients: frozenset[str] = frozenset()
+    has_stored_error: bool = False
+    uses_kubeconfig: bool = False
+    is_cut: bool = False
+    cost_s: float = 0.0
+    notes: tuple[str, ...] = ()
+
+    @property
+    def release_s(self) -> float:
+        """The time at which the hold was due to end; 0 if nothing was held."""
+        return self.held.at_s + self.plan.hold.seconds if self.held and self.plan.hold else 0.0

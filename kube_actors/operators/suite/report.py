@@ -1,0 +1,288 @@
+"""Words the results of a suite's search: for the terminal, as a ``CampaignVerdict``, and as a page.
+
+Nothing here is escaped yet: names and assertions are the user's own text.
+"""
+
+import os
+from collections.abc import Callable, Iterator, Sequence
+from itertools import groupby
+from typing import Final
+
+from kube_actors.campaign import CampaignVerdict, Ending, Finding, NextCommand, RunSummary
+from kube_actors.campaign.report import Block, Code, Report, Section, Table, Text
+from kube_actors.campaign.suite import Failure
+from kube_actors.faults import Evidence
+from kube_actors.operators.plan import FAULTS
+from kube_actors.operators.record import HOT_LOOP_WINDOW_S, NOISE, truncated
+from kube_actors.operators.suite import judge
+from kube_actors.operators.suite.kinds import EVENT
+from kube_actors.operators.suite.record import ERROR, ERROR_LASTS_S, Call, Run
+from kube_actors.operators.suite.tally import Found, LeftOut, Tally
+
+Commands = Callable[..., str]
+"""Returns the user's command with these words in place of the options that select runs."""
+
+_MESSAGE_LINES: Final = 6
+_LISTED_MAX: Final = 5
+_ROWS_BEFORE, _ROWS_AFTER, _OUTPUT_LINES = 25, 40, 300
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
+
+
+def _request(call: Call) -> str:
+    verb, resource, fields = call.kind
+    return " ".join(filter(None, (fields[0] if verb == EVENT else verb, resource, call.name)))
+
+
+def _changes(call: Call) -> str:
+    fields = call.kind.fields if call.kind.is_change and call.kind.verb != "create" else ()
+    parents = {name.rpartition(".")[0] for name in fields}
+    return ", ".join(name for name in fields if name not in parents)
+
+
+def _place(failure: Failure) -> str:
+    is_inside = failure.location.startswith(os.getcwd() + os.sep)
+    return os.path.relpath(failure.location) if is_inside else failure.location
+
+
+def _assertion(failure: Failure) -> Iterator[str]:
+    lines = [line for line in failure.message.splitlines() if line.strip()]
+    yield f"assertion: {_place(failure)}" if failure.location else "the test ended with:"
+    yield from (f"  {truncated(line, 200)}" for line in lines[:_MESSAGE_LINES])
+    if len(lines) > _MESSAGE_LINES:
+        yield f"  … and {_count(len(lines) - _MESSAGE_LINES, 'more line')}"
+
+
+def describe(found: Found) -> str:
+    """Return what is wrong, in one line."""
+    (invariant, subject), run = found.bug.symptom, found.bug.run
+    if invariant == "quiescence":
+        return (
+            f"`{subject}` was sent {judge.HOT_LOOP_WRITES} times within {HOT_LOOP_WINDOW_S} s, "
+            f"in the test `{found.test}`"
+        )
+    if invariant == "finalizers":
+        stuck = next(each for each in run.terminating if each.resource == subject)
+        finalizers = ", ".join(stuck.finalizers)
+        return f"{subject} {stuck.name} is stuck on {finalizers}, after the test `{found.test}`"
+    return f"the test `{found.test}` fails"
+
+
+def _evidence(found: Found) -> Iterator[str]:
+    bug, run = found.bug, found.bug.run
+    if found.point and run.hit:
+        effect = FAULTS[found.point.fault].effect.rsplit(maxsplit=2)[0]
+        changes = f", which changes {_changes(run.hit)}" if _changes(run.hit) else ""
+        lasts = found.point.fault == ERROR and run.hit.kind.is_change
+        duration = f", for up to {ERROR_LASTS_S} s" if lasts else ""
+        yield f"{found.point.fault}: {effect} `{_request(run.hit)}`{changes}{duration}"
+    if run.outcome.failure:
+        yield from _assertion(run.outcome.failure)
+    yield from bug.differences[:_LISTED_MAX]
+    if bug.given_s:
+        if run.hit and run.hit.kind.verb != EVENT and not judge.retry_of(run):
+            yield "the request was not repeated after the fault"
+        yield f"the same happens if the operator gets {bug.given_s:.0f} s to recover"
+    elif bug.is_warning and run.hit:
+        waited_s = judge.failed_s(run) - run.hit.at_s
+        yield f"the run failed {waited_s:.1f} s after the fault, and could not be made to last"
+    same, runs = bug.recurrence
+    with_fault = " with the fault, and in none without" if run.hit else ", without any fault"
+    yield f"seen in {same} of {runs} runs{with_fault}"
+
+
+def _replay(found: Found, commands: Commands) -> str:
+    point = ["--inject", str(found.point)] if found.point else []
+    return commands("--scenario", found.test, *point)
+
+
+def _details(group: Sequence[Found]) -> list[str]:
+    first, *others = group
+    lines = [*_evidence(first), f"id: {first.id}"]
+    for found in others:
+        if not (found.point and found.bug.run.hit):
+            continue  # Only bugs with a fault share a group.
+        request = truncated(_changes(found.bug.run.hit) or found.point.kind.resource, 80)
+        lines.append(f"also {found.id}: {found.point.fault} at {request}")
+        lines.append(f"  in `{found.test}`")
+    return lines
+
+
+def finding_of(group: Sequence[Found], commands: Commands) -> Finding:
+    """Return a group of bugs in the form that all bug finders share."""
+    found, run = group[0], group[0].bug.run
+    return Finding(
+        found.test,
+        seed=0,
+        property=found.bug.symptom.invariant,
+        text=describe(found),
+        step=0,
+        time_s=judge.failed_s(run),
+        faults=(str(found.point),) if found.point else (),
+        replay=_replay(found, commands),
+        details=tuple(_details(group)),
+    )
+
+
+def _labelled(tally: Tally) -> Iterator[tuple[str, Sequence[Found]]]:
+    yield from ((f"{number:2}.", group) for number, group in enumerate(tally.findings, 1))
+    yield from (("warning:", group) for group in tally.warnings)
+    yield from (("accepted:", group) for group in tally.accepted_findings)
+
+
+def _left_out(name: str, left_out: LeftOut) -> str:
+    result = "sometimes fails" if left_out.has_passed else "fails"
+    reason = truncated(" ".join(left_out.failure.message.split()), 160)
+    place = f"{_place(left_out.failure)}: " if left_out.failure.location else ""
+    return f"`{name}` {result} without faults: {place}{reason}"
+
+
+def terminal_lines(tally: Tally, commands: Commands) -> Iterator[str]:
+    """Yield the lines that come before the verdict."""
+    left_out = [f"left out: {_left_out(*each)}" for each in tally.left_out.items()]
+    yield from left_out
+    if tally.left_out and not tally.passed:
+        name, first = next(iter(tally.left_out.items()))
+        yield f"the output of `{name}` ends with:"
+        yield from (f"  {text}" for text in first.output[-20:])
+    yield from _earlier(tally)
+    yield Evidence(injected=tally.faults).lines()[0]
+    for label, group in _labelled(tally):
+        yield ""
+        yield f"{label} {group[0].bug.symptom.invariant}: {describe(group[0])}"
+        if label != "accepted:":
+            yield from (f"    {line}" for line in _details(group))
+            yield f"    replay: {_replay(group[0], commands)}"
+
+
+def _earlier(tally: Tally) -> Iterator[str]:
+    if tally.earlier:
+        points = _count(tally.earlier, "injection point")
+        yield f"continued after {points} of earlier commands; --no-cache starts again"
+
+
+def _headline(tally: Tally) -> str:
+    faults = tally.faults.total()
+    if tally.findings:
+        return f"{_count(len(tally.findings), 'finding')} in {_count(faults, 'run')} with faults"
+    if not tally.is_inconclusive:
+        bug = "new bug" if tally.accepted_findings else "bug"
+        warnings = f", but {_count(len(tally.warnings), 'warning')}" if tally.warnings else ""
+        return f"no {bug} in {_count(faults, 'run')} with faults{warnings}"
+    if tally.left_out and not tally.passed:
+        return "nothing was tested: no test passes without faults"
+    if tally.passed and tally.passed <= tally.silent:
+        return (
+            "nothing was tested: no test that has run makes a request to a cluster of kube_actors"
+        )
+    if tally.ending is Ending.INTERRUPTED:
+        return "nothing was tested"
+    if not faults:
+        return "nothing was tested: no run reached a fault; check --inject, --fault and --time"
+    return (
+        "nothing was tested: no fault is known to have hit an operator, as when the tests call "
+        "Reconcile themselves and start no manager"
+    )
+
+
+def _runs(tally: Tally, findings: Sequence[Finding]) -> Iterator[RunSummary]:
+    for name in dict.fromkeys(
+        (*tally.tests, *tally.injected, *(each.scenario for each in findings))
+    ):
+        own = [finding for finding in findings if finding.scenario == name]
+        if own:
+            yield from (RunSummary(name, each.text, details=each.lines()[1:]) for each in own)
+        elif name in tally.left_out:
+            yield RunSummary(name, skipped=_left_out(name, tally.left_out[name]))
+        elif faults := tally.injected.get(name):
+            yield RunSummary(name, details=Evidence(injected=faults).lines()[:1])
+        else:
+            yield RunSummary(name, skipped="no fault was injected")
+
+
+def verdict_of(tally: Tally, commands: Commands, error: str = "") -> CampaignVerdict:
+    """Return the verdict of a search, which ``error`` may have ended."""
+    findings = [finding_of(group, commands) for group in tally.findings]
+    left_out = len(tally.left_out)
+    not_measured = [f"not measured: {_count(left_out, 'test')} that failed without faults"]
+    return CampaignVerdict(
+        _headline(tally),
+        runs=list(_runs(tally, findings)),
+        findings=findings,
+        exemptions=tally.exempted,
+        not_measured=not_measured if left_out else [],
+        searched=tally.searched,
+        evidence=Evidence(injected=tally.faults),
+        notes=[*_earlier(tally), *sorted(tally.notes)],
+        ending=tally.ending,
+        error=error,
+        is_inconclusive=tally.is_inconclusive,
+        has_weaknesses=bool(tally.warnings),
+        suggestion=_next_command(tally, commands),
+    )
+
+
+def _next_command(tally: Tally, commands: Commands) -> NextCommand | None:
+    if tally.findings:
+        found = tally.findings[0][0]
+        # A fix may change the operator's requests, so the fault is tried at all of them.
+        fault = ["--fault", found.point.fault] if found.point else []
+        return NextCommand(
+            "after a fix, repeat finding 1", commands("--scenario", found.test, *fault)
+        )
+    if any(share.done < share.total for share in tally.searched[2:]) or (
+        tally.searched and tally.searched[0].done + len(tally.left_out) < len(tally.tests)
+    ):
+        return NextCommand("search for longer", commands("--time", "30m"))
+    return None
+
+
+def page(tally: Tally, verdict: CampaignVerdict, commands: Commands) -> Report:
+    """Return the HTML report."""
+    blocks: list[Block] = []
+    for label, group in _labelled(tally):
+        found = group[0]
+        parts: list[Block] = [
+            Code("\n".join(_details(group))),
+            Code(_replay(found, commands), "Replay", copy=True),
+            Table(("time", "request", "changes", "status"), list(_rows(found.bug.run))),
+            _output(found.bug.run.outcome.texts),
+        ]
+        title = f"{label.strip()} {found.bug.symptom.invariant}: {describe(found)}"
+        blocks.append(Section(title, parts, folded=label == "accepted:"))
+    for name, left_out in tally.left_out.items():
+        parts = [Code("\n".join(_assertion(left_out.failure))), _output(left_out.output)]
+        blocks.append(Section(f"Left out: {name}", parts, folded=True))
+    rows = [(name, counts.total()) for name, counts in tally.injected.items()]
+    blocks.append(Section("Faults by test", [Table(("test", "faults"), rows)], folded=True))
+    return Report("kube-actors test --suite", verdict, blocks, commands())
+
+
+def _output(lines: Sequence[str]) -> Section:
+    return Section("The test's output", [Code("\n".join(lines[-_OUTPUT_LINES:]))], folded=True)
+
+
+def _rows(run: Run) -> Iterator[Sequence[str | Text]]:
+    """Yield the requests around a run's fault. A request that repeats has one row."""
+    calls = [
+        call
+        for call in run.calls
+        if call is run.hit or (call.kind.verb != EVENT and call.kind.resource not in NOISE)
+    ]
+    groups = [
+        list(group)
+        for _, group in groupby(
+            calls, lambda call: (call.kind, call.name, call.code, call is run.hit)
+        )
+    ]
+    at = next((index for index, group in enumerate(groups) if group[0] is run.hit), len(groups))
+    for group in groups[max(at - _ROWS_BEFORE, 0) : at + _ROWS_AFTER]:
+        call = group[0]
+        request = _request(call) + (f" ×{len(group)}" if len(group) > 1 else "")
+        status = str(call.code or "")
+        if call is run.hit and run.plan.point:
+            status = f"{status} ← {run.plan.point.fault}".strip()
+        tone = "fault" if call is run.hit else "" if call.kind.is_change else "faint"
+        yield [Text(text, tone) for text in (f"{call.at_s:.3f} s", request, _changes(call), status)]

@@ -1,0 +1,113 @@
+"""``Tally``: everything that a suite's search has established so far."""
+
+import hashlib
+from collections import Counter
+from collections.abc import Collection
+
+from attrs import Factory, define, frozen
+
+from kube_actors.campaign import Ending, Exempted, Share
+from kube_actors.campaign.suite import Failure
+from kube_actors.operators.suite.confirmation import Bug
+from kube_actors.operators.suite.record import Point
+
+
+@frozen
+class Found:
+    """A bug, and the test that has shown the bug."""
+
+    test: str
+    bug: Bug
+
+    @property
+    def point(self) -> Point | None:
+        """The fault that the bug needs, if any."""
+        return self.bug.run.plan.point
+
+    @property
+    def id(self) -> str:
+        """The identifier for a file of accepted findings. Users store it, so it must not change.
+
+        It depends on the fault and the kind of request, and not on the test.
+        """
+        invariant, subject = self.bug.symptom
+        if self.point:
+            verb, resource, fields = self.point.kind
+            subject = " ".join((self.point.fault, verb, resource, *fields))
+        return f"{invariant}-{hashlib.sha256(subject.encode()).hexdigest()[:8]}"
+
+
+@frozen
+class LeftOut:
+    """A test that has failed without faults; it ``has_passed`` too if its result varies."""
+
+    failure: Failure
+    has_passed: bool
+    output: tuple[str, ...] = ()
+
+
+@define
+class Tally:
+    """The results of a search.
+
+    Attributes:
+        tests: The names of the tests that the command selects.
+        injected: The number of faults that hit a request, by the test and then by the fault.
+        passed: The tests that have passed without faults.
+        silent: Those of them that made no request at which a fault can be injected.
+        has_operator: Some fault has been shown to hit a request of the operator.
+        lost: The tests of which a run was lost, with the reason.
+        earlier: The number of points that earlier commands have tried.
+    """
+
+    tests: list[str]
+    accepted: Collection[str] = ()
+    strict: bool = False
+    found: list[Found] = Factory(list)
+    exempted: list[Exempted] = Factory(list)
+    left_out: dict[str, LeftOut] = Factory(dict)
+    injected: dict[str, Counter[str]] = Factory(dict)
+    passed: set[str] = Factory(set)
+    silent: set[str] = Factory(set)
+    has_operator: bool = False
+    lost: dict[str, str] = Factory(dict)
+    runs: int = 0
+    earlier: int = 0
+    searched: list[Share] = Factory(list)
+    notes: set[str] = Factory(set)
+    ending: Ending = Ending.OUT_OF_TIME
+
+    @property
+    def findings(self) -> list[list[Found]]:
+        """The bugs that fail the search, in groups that probably have one cause."""
+        failing = (each for each in self.found if self.strict or not each.bug.is_warning)
+        return _grouped([each for each in failing if each.id not in self.accepted])
+
+    @property
+    def warnings(self) -> list[list[Found]]:
+        """The bugs that fail only a strict search, in groups."""
+        mild = (each for each in self.found if each.bug.is_warning and not self.strict)
+        return _grouped([each for each in mild if each.id not in self.accepted])
+
+    @property
+    def accepted_findings(self) -> list[list[Found]]:
+        """The bugs that the user has accepted, in groups."""
+        return _grouped([each for each in self.found if each.id in self.accepted])
+
+    @property
+    def faults(self) -> Counter[str]:
+        """The number of faults that hit a request, by the fault."""
+        return sum(self.injected.values(), Counter[str]())
+
+    @property
+    def is_inconclusive(self) -> bool:
+        """True if the search has found nothing, and no fault is known to have hit an operator."""
+        return not (self.has_operator or any(each.point for each in self.found))
+
+
+def _grouped(found: list[Found]) -> list[list[Found]]:
+    groups: dict[object, list[Found]] = {}
+    for each in found:
+        cause = each.point.kind[:2] if each.point else each.bug.symptom.subject
+        groups.setdefault((each.bug.symptom.invariant, cause), []).append(each)
+    return list(groups.values())

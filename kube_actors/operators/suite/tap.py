@@ -1,0 +1,300 @@
+"""Records the API calls of one run of a test, and injects the run's fault and its delay."""
+
+import time
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, nullcontext, suppress
+from datetime import datetime
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+import anyio
+from anyio.abc import TaskGroup
+from attrs import evolve
+
+from kube_actors.actor import ActorError
+from kube_actors.api import StatusError
+from kube_actors.apiserver import Request, decode_body
+from kube_actors.apiserver.cache import ResourceCache
+from kube_actors.apiserver.faults import INJECTED, Intercepted
+from kube_actors.campaign.suite import Outcome, TestProcess
+from kube_actors.cluster import Cluster
+from kube_actors.faults import EVENTS, ContainerExit, FaultRule, Traced
+from kube_actors.host import is_skipping
+from kube_actors.operators.suite import kinds
+from kube_actors.operators.suite.kinds import EVENT, Kind
+from kube_actors.operators.suite.processes import Crash, lineage_of_client, paused
+from kube_actors.operators.suite.record import (
+    CONFLICT,
+    CRASHES,
+    ERROR,
+    ERROR_LASTS_S,
+    LOST_RESPONSE,
+    STALE_WATCH,
+    THROTTLED,
+    WATCH_LAG_S,
+    Call,
+    Hold,
+    Plan,
+    Run,
+    Terminating,
+    clients_of,
+)
+
+_RULES: Final = {
+    ERROR: FaultRule("status", code=500),
+    THROTTLED: FaultRule("status", code=429, retry_after_s=1),
+    LOST_RESPONSE: FaultRule("lose-answer"),
+    "crash-after": FaultRule("lose-answer"),
+    "crash-before": FaultRule("lose-request"),
+    STALE_WATCH: FaultRule("hold-event", delay_s=WATCH_LAG_S),
+    "api-expire-watch": FaultRule("expire-watch"),
+    "api-cut-watch": FaultRule("cut-watch"),
+}
+_TOOLS: Final = ("kubectl", "helm")
+_POD_NAME: Final = "authentication.kubernetes.io/pod-name"
+_BUILT_IN_FINALIZERS: Final = (
+    "foregroundDeletion",
+    "orphan",
+    "kubernetes.io/",
+    "batch.kubernetes.",
+)
+_REPEATS_MAX: Final = 7
+"""Each failed write doubles a controller's back-off, which must stay at about a second."""
+_CALLS_MAX: Final = 100_000
+_REAL_TIME_CHECK_S: Final = 5.0
+
+
+class Tap:
+    """Stands between a test's clients and every cluster that the test uses."""
+
+    def __init__(self, plan: Plan, process: TestProcess, tasks: TaskGroup) -> None:
+        self._plan, self._process, self._tasks = plan, process, tasks
+        self._calls: list[Call] = []
+        self._counts: Counter[Kind] = Counter()
+        self._unanswered: dict[int, int] = {}
+        """The index of each call that awaits its response, by the identity of its request."""
+        self._hit: int | None = None
+        self._held: int | None = None
+        self._repeats = 0
+        self._has_stored_error = self._is_cut = False
+        self._lineages: dict[int, tuple[int, ...]] = {}
+        """The process behind each client port, after its ancestors."""
+        self._objects: dict[str, ResourceCache] = {}
+        self.used: list[Cluster] = []
+        """The clusters that have got a request."""
+
+    def attach(self, cluster: Cluster) -> None:
+        """Record the requests to a cluster from now on."""
+        rules = cluster.app.faults
+        rules.interceptor = partial(self._intercept, cluster)
+        rules.listeners.append(self._on_watch_event)
+        rules.request_listeners.append(partial(self._on_response, cluster))
+        if (point := self._plan.point) and point.kind.verb == EVENT:
+            _, resource, types = point.kind
+            where: dict[str, Any] = {"resources": (resource,), "events": types}
+            rules.add(evolve(_RULES[point.fault], after=point.nth - 1, times=1, **where))
+
+    def record(self, outcome: Outcome) -> Run:
+        """Return the record of the run, which has ended with ``outcome``."""
+        lineages = set(filter(None, self._lineages.values()))
+        parents = {pid for lineage in lineages for pid in lineage[:-1]}
+        separate = {call.client for call in self._calls if call.is_from_pod}
+        if len(lineages) > 1:
+            separate |= {f"process/{each[-1]}" for each in lineages if each[-1] not in parents}
+        return Run(
+            self._plan,
+            outcome,
+            tuple(self._calls),
+            hit=None if self._hit is None else self._calls[self._hit],
+            held=None if self._held is None else self._calls[self._held],
+            terminating=tuple(self._terminating()),
+            separate_clients=frozenset(separate),
+            has_stored_error=self._has_stored_error,
+            is_cut=self._is_cut,
+        )
+
+    def _add(self, kind: Kind, namespace: str, name: str, **details: Any) -> int:
+        self._counts[kind] += 1
+        name = "/".join(filter(None, (namespace, name)))
+        call = Call(self._process.elapsed_s(), kind, self._counts[kind], name, **details)
+        self._calls.append(call)
+        return len(self._calls) - 1
+
+    def _on_watch_event(self, line: Traced) -> None:
+        if line.fault and self._plan.point and self._hit is None:
+            self._hit = self._add(self._plan.point.kind, line.namespace, line.name)
+        elif line.event in EVENTS and len(self._calls) < _CALLS_MAX:
+            self._add(Kind(EVENT, line.resource, (line.event,)), line.namespace, line.name)
+
+    async def _intercept(self, cluster: Cluster, intercepted: Intercepted) -> FaultRule | None:
+        subject, request = intercepted.subject, intercepted.request
+        if len(self._calls) >= _CALLS_MAX or request.query.has("dryRun"):
+            return None
+        if cluster not in self.used:
+            self.used.append(cluster)
+        self._objects[subject.resource.partition("/")[0]] = intercepted.objects
+        self._has_stored_error |= INJECTED.encode() in request.body
+        fields, details = _effect(intercepted)
+        client = self._client(intercepted)
+        is_tool = subject.user_agent.lower().startswith(_TOOLS) and not client.startswith("pod/")
+        kind = Kind(subject.verb, subject.resource, fields)
+        details |= {"client": client, "is_from_tool": is_tool}
+        index = self._add(kind, subject.namespace, subject.name, **details)
+        self._unanswered[id(request)] = index
+        call, point, hold = self._calls[index], self._plan.point, self._plan.hold
+        if point and (point.kind, point.nth) == (kind, call.nth):
+            return await self._inject(cluster, intercepted, point.fault, index)
+        if self._repeats_failed_write(call) and self._repeats < _REPEATS_MAX:
+            self._repeats += 1
+            return _RULES[ERROR]
+        if hold and self._is_due(call):
+            self._held = index
+            self._tasks.start_soon(self._limit_real_time, hold)
+            if hold.is_of_response:
+                return FaultRule("slow-answer", delay_s=hold.seconds)
+            with self._sender_paused(call):
+                await anyio.sleep(hold.seconds)
+        return None
+
+    async def _limit_real_time(self, hold: Hold) -> None:
+        deadline_s = _real_s() + hold.real_max_s
+        with anyio.move_on_after(hold.seconds):
+            await anyio.sleep(hold.min_s)
+            while _real_s() < deadline_s:  # noqa: ASYNC110 - no event tells real time
+                await anyio.sleep(_REAL_TIME_CHECK_S)
+            self._is_cut = True
+            self._process.end()
+
+    def _sender_paused(self, call: Call) -> AbstractContextManager[None]:
+        """Pause the sender of a held call, lest the call time out, unless it has the fault."""
+        hit_clients = (
+            set() if self._hit is None else clients_of(self._calls[self._hit], self._calls)
+        )
+        is_other = bool(hit_clients) and hit_clients.isdisjoint(("", call.client))
+        if is_other and call.client.startswith("process/"):
+            return paused(int(call.client.removeprefix("process/")))
+        return nullcontext()
+
+    def _repeats_failed_write(self, call: Call) -> bool:
+        if self._hit is None or not (self._plan.point and self._plan.point.fault == ERROR):
+            return False
+        hit = self._calls[self._hit]
+        is_same = (call.kind, call.name, call.client) == (hit.kind, hit.name, hit.client)
+        return is_same and hit.kind.is_change and call.at_s < hit.at_s + ERROR_LASTS_S
+
+    def _is_due(self, call: Call) -> bool:
+        hold = self._plan.hold
+        if not hold or self._held is not None or call.kind != hold.kind:
+            return False
+        if hold.nth or self._hit is None:
+            return call.nth == hold.nth
+        return call.at_s >= self._calls[self._hit].at_s + hold.after_fault_s
+
+    def _client(self, intercepted: Intercepted) -> str:
+        user, port = intercepted.user, intercepted.request.peer_port
+        if pod := dict(user.extra).get(_POD_NAME):
+            return f"pod/{user.name.split(':')[2]}/{pod[0]}"
+        if port not in self._lineages:
+            self._lineages[port] = lineage_of_client(self._process.pid, port)
+        return f"process/{self._lineages[port][-1]}" if self._lineages[port] else ""
+
+    async def _inject(
+        self, cluster: Cluster, intercepted: Intercepted, fault: str, index: int
+    ) -> FaultRule | None:
+        client = self._calls[index].client
+        if fault in CRASHES and not client:
+            return None
+        if fault == CONFLICT and not await _touch(cluster, intercepted):
+            return None
+        self._hit = index
+        if fault == "crash-before":
+            self._crash(cluster, client)
+        return _RULES.get(fault)
+
+    def _on_response(self, cluster: Cluster, line: Traced, request: Request, _: int) -> None:
+        if (index := self._unanswered.pop(id(request), None)) is None:
+            return
+        name = "/".join(filter(None, (line.namespace, line.name)))
+        self._calls[index] = evolve(self._calls[index], code=line.code, name=name)
+        if index == self._hit and self._plan.point and self._plan.point.fault == "crash-after":
+            self._crash(cluster, self._calls[index].client)
+
+    def _crash(self, cluster: Cluster, client: str) -> None:
+        try:
+            if client.startswith("pod/"):
+                cluster.faults.inject(ContainerExit(client))
+            else:
+                crash = Crash(int(client.removeprefix("process/")))
+                self._tasks.start_soon(crash.restart, self._process.pid)
+        except (OSError, ValueError):  # The client has just ended.
+            self._hit = None
+
+    def _terminating(self) -> Iterator[Terminating]:
+        for resource, objects in self._objects.items():
+            for entry in objects.entries():
+                metadata = entry.decode()["metadata"] if b"deletionTime" in entry.value else {}
+                finalizers = tuple(
+                    name
+                    for name in metadata.get("finalizers") or ()
+                    if not name.startswith(_BUILT_IN_FINALIZERS)
+                )
+                if finalizers and (deleted := metadata.get("deletionTimestamp")):
+                    since_s = time.time() - datetime.fromisoformat(deleted).timestamp()
+                    name = "/".join(filter(None, (entry.namespace, entry.name)))
+                    yield Terminating(resource, name, finalizers, since_s)
+
+
+def _real_s() -> float:
+    """Read a clock that does not jump."""
+    if is_skipping():
+        return float(Path("/proc/uptime").read_text("ascii").split()[0])
+    return time.monotonic()
+
+
+def _effect(intercepted: Intercepted) -> tuple[tuple[str, ...], dict[str, Any]]:
+    """Return the fields of a request's kind, and the other attributes of its ``Call``."""
+    subject, request = intercepted.subject, intercepted.request
+    resource, _, subresource = subject.resource.partition("/")
+    if subject.verb not in kinds.WRITES or resource == "customresourcedefinitions":
+        return (), {}
+    objects = intercepted.objects
+    entry = objects.get(subject.namespace, subject.name) or objects.get("", subject.name)
+    if subject.verb.startswith("delete"):
+        return (kinds.NO_EFFECT if subject.name and not entry else ()), {}
+    body = _body(request)
+    metadata = body.get("metadata") if isinstance(body, dict) else None
+    metadata = metadata if isinstance(metadata, dict) else {}
+    if subject.verb == "create" and entry and not subresource:
+        return kinds.NO_EFFECT, {}
+    if subject.verb == "create" or not entry:
+        return kinds.creation_fields(metadata), {}
+    version = metadata.get("resourceVersion")
+    if version and version != str(entry.revision):
+        return kinds.NO_EFFECT, {}
+    is_patch = subject.verb == "patch"
+    changed = kinds.changes(body, entry.decode(), is_patch=is_patch, subresource=subresource)
+    details = {"has_version": bool(version), "values": kinds.plain_values(changed)}
+    return kinds.field_names(changed), details
+
+
+def _body(request: Request) -> Any:
+    if "patch" in request.content_type:
+        as_yaml = "apply-patch" in request.content_type
+        request = evolve(request, content_type=f"application/{'yaml' if as_yaml else 'json'}")
+    with suppress(StatusError):  # The verb's handler reports the error.
+        return decode_body(request).value
+    return None
+
+
+async def _touch(cluster: Cluster, intercepted: Intercepted) -> bool:
+    """Change a request's object and change it back, as a competing writer; True if that worked."""
+    subject = intercepted.subject
+    kind = f"{subject.resource.partition('/')[0]}.{subject.group}".rstrip(".")
+    with suppress(ActorError, StatusError):
+        for value in ("touched", None):
+            patch = {"metadata": {"annotations": {"kube-actors.dev/conflict": value}}}
+            await cluster.client.patch(kind, subject.name, patch, subject.namespace or None)
+        return True
+    return False

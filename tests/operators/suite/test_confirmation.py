@@ -1,0 +1,127 @@
+"""The decision about a failed run, against records of a test that polls for a status."""
+
+import pytest
+from attrs import evolve
+
+from kube_actors.operators.suite import judge
+from kube_actors.operators.suite.confirmation import Varies, examine, is_tests_own
+from kube_actors.operators.suite.kinds import NO_EFFECT
+from kube_actors.operators.suite.record import ERROR, PATIENCE_S, Plan, Point
+from tests.operators.suite.runs import CHILD, CREATE, POLL, STATUS, call, run
+
+FAULT = Plan(Point(ERROR, STATUS, 1))
+PASSED = run(call(1, CREATE), call(2, STATUS), call(3, POLL))
+CALLS = call(1, CREATE), call(2, STATUS, code=500), call(3, POLL)
+FAILED = run(*CALLS, plan=FAULT, fails_at=12)
+
+
+def never_retries(plan):
+    return run(*CALLS, plan=plan, fails_at=340)
+
+
+def decide(failed=FAILED, *, probe=None, control=PASSED, patient=never_retries, rerun=None):
+    """Examine a run, and answer each further plan with one of these records."""
+    (symptom,) = judge.symptoms_of(failed, [PASSED], ())
+    steps = examine(failed, symptom, [PASSED], ())
+    try:
+        plan = next(steps)
+        while True:
+            if plan.point:
+                answer = patient(plan) if plan.hold else rerun or failed
+            elif plan.hold:
+                answer = probe(plan) if probe else run(*CALLS, plan=plan, fails_at=12)
+            else:
+                answer = control
+            plan = steps.send(answer)
+    except StopIteration as end:
+        return end.value
+
+
+def test_a_write_that_is_never_repeated_is_a_finding():
+    bug = decide()
+    assert (bug.is_warning, bug.given_s, bug.recurrence) == (False, PATIENCE_S, (3, 3))
+
+
+def test_a_request_that_the_test_waits_for_is_its_own():
+    assert decide(probe=lambda plan: run(*CALLS, plan=plan, duration_s=999)) == judge.OWN_REQUEST
+
+
+def test_a_test_that_outwaits_a_delay_has_not_sent_the_request_if_it_polls():
+    steps = is_tests_own(PASSED, PASSED.calls[1])
+    with pytest.raises(StopIteration) as end:
+        steps.send(run(*CALLS, call(9, POLL), plan=next(steps), duration_s=999))
+    assert end.value.value is False
+
+
+def test_a_quoted_error_blames_the_test_unless_it_may_come_from_the_operator():
+    def quoting(at_s, **details):
+        failure = evolve(FAILED.outcome.failure, message=f"500: {judge.INJECTED}", at_s=at_s)
+        return evolve(FAILED, outcome=evolve(FAILED.outcome, failure=failure), **details)
+
+    assert decide(quoting(2.1)) == judge.OWN_REQUEST
+    others = quoting(12), quoting(2.1, has_stored_error=True), quoting(2.1, separate_clients={""})
+    assert [judge.quotes_fault(each) for each in others] == [False] * 3
+
+
+def test_a_test_that_also_fails_without_the_fault_is_left_out():
+    assert isinstance(decide(control=run(fails_at=5)), Varies)
+
+
+@pytest.mark.parametrize("rerun", [PASSED, run(*CALLS, plan=FAULT, fails_at=12, line=2)])
+def test_a_failure_that_does_not_repeat_is_no_finding(rerun):
+    assert decide(rerun=rerun) == judge.NOT_CONFIRMED
+
+
+def test_a_late_retry_is_no_bug_even_if_the_test_has_given_up():
+    def retries(plan):
+        return run(*CALLS, call(100, STATUS), plan=plan, fails_at=340)
+
+    assert decide(patient=retries) == judge.IMPATIENT
+
+
+@pytest.mark.parametrize(("fails_at", "line"), [(12, 1), (340, 2)])
+def test_without_proof_that_the_operator_had_time_a_failure_is_a_warning(fails_at, line):
+    bug = decide(patient=lambda plan: run(*CALLS, plan=plan, fails_at=fails_at, line=line))
+    assert (bug.is_warning, bug.given_s) == (True, 0)
+
+
+@pytest.mark.parametrize(
+    ("source", "is_count"),
+    [
+        ("Expect(recordedEvents).To(HaveLen(1))", True),
+        ('exists(t, "metrics")', False),
+        ("assert call(GET)", False),
+    ],
+)
+def test_only_the_code_of_an_assertion_makes_it_a_count(source, is_count):
+    failed = run(*CALLS, call(4, STATUS), plan=FAULT, fails_at=12)
+    outcome = evolve(failed.outcome, failure=evolve(failed.outcome.failure, source=source))
+    assert judge.only_counts(evolve(failed, outcome=outcome)) == is_count
+
+
+def test_a_count_is_excused_only_if_the_operator_finished_its_work():
+    baseline = run(call(2, STATUS), call(2.01, CHILD), call(2.1, CREATE))
+    without_child = run(call(2, STATUS), plan=FAULT, fails_at=12)
+    with_child = run(call(2, STATUS), call(3, CHILD), plan=FAULT, fails_at=12)
+    assert judge.lacks_creation(without_child, baseline)
+    assert not judge.lacks_creation(with_child, baseline)
+
+
+def test_an_object_too_many_needs_no_more_time():
+    failed = run(*CALLS, call(4, CREATE), call(4, CHILD), plan=FAULT, fails_at=12)
+    bug = decide(failed, patient=lambda plan: run(*CALLS, plan=plan, fails_at=12))
+    assert (bug.is_warning, bug.differences) == (False, ("`create jobs` succeeded 2 times, not 1",))
+
+
+@pytest.mark.parametrize(
+    ("fields", "period_s", "is_hot"),
+    [
+        (STATUS.fields, 0.05, True),
+        (STATUS.fields, 1, False),
+        (NO_EFFECT, 0.05, False),
+        (NO_EFFECT, 0.002, True),
+    ],
+)
+def test_writes_without_effect_on_a_short_timer_are_no_hot_loop(fields, period_s, is_hot):
+    calls = (call(step * period_s, STATUS._replace(fields=fields)) for step in range(200))
+    assert bool(judge.hot_loop(run(*calls))) == is_hot

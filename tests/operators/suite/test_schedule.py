@@ -1,0 +1,93 @@
+"""Kinds of requests, their points, and the order in which the search tries them."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from kube_actors.operators.suite import kinds
+from kube_actors.operators.suite.kinds import NO_EFFECT, Kind
+from kube_actors.operators.suite.points import find_candidates
+from kube_actors.operators.suite.record import ERROR, FAULTS, Point, parse_point
+from kube_actors.operators.suite.schedule import Profile, Schedule
+from tests.operators.suite.runs import CHILD, CREATE, POLL, STATUS, WATCH, call, run
+
+STORED = {"metadata": {"finalizers": ["a"]}, "spec": {"size": 1}, "status": {"phase": "New"}}
+READY = {"conditions": [{"type": "Ready", "status": "True"}]}
+
+
+def fields(body, *, is_patch=True, subresource=""):
+    changed = kinds.changes(body, STORED, is_patch=is_patch, subresource=subresource)
+    return kinds.field_names(changed)
+
+
+def test_a_kind_names_the_fields_that_change_however_they_are_sent():
+    update = STORED | {"spec": {"size": 2}}
+    json_patch = [{"op": "replace", "path": "/spec/size", "value": 2}]
+    forms = fields(update, is_patch=False), fields({"spec": {"size": 3}}), fields(json_patch)
+    assert set(forms) == {("spec.size",)}
+    assert fields(STORED, is_patch=False) == fields({"spec": {"absent": None}}) == NO_EFFECT
+    assert fields({"metadata": {"finalizers": []}}) == ("metadata.finalizers:none",)
+    assert fields({"status": {"phase": "Done"}}, subresource="status") == ("status.phase:Done",)
+    assert "status.conditions.Ready:True" in fields({"status": READY}, subresource="status")
+
+
+VALUES = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.text(),
+    lambda inner: (
+        st.lists(inner)
+        | st.dictionaries(
+            st.sampled_from([*STORED, "conditions", "path", "type"]) | st.text(), inner
+        )
+    ),
+)
+
+
+@given(VALUES, st.booleans(), st.sampled_from(["", "status", "scale"]))
+def test_the_point_of_any_request_can_be_given_to_inject(body, is_patch, subresource):
+    kind = Kind("patch", "jobs", fields(body, is_patch=is_patch, subresource=subresource))
+    assert parse_point(str(Point(ERROR, kind, 2))) == Point(ERROR, kind, 2)
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("conflikt,verb=update,resource=jobs", "conflict"),
+        ("conflict,verb=update", "needs resource"),
+        ("conflict,verb=update,resource=jobs,nth=0", "counts from 1"),
+        ("conflict,verb=update,resource=jobs,step=1", "not step=1"),
+        ("api-cut-watch,verb=update,resource=jobs", "verb=event"),
+    ],
+)
+def test_a_wrong_point_is_explained(text, problem):
+    with pytest.raises(ValueError, match=problem):
+        parse_point(text)
+
+
+def order(**tests):
+    """Return all points in the order of the search; each test is its cost and its calls."""
+    schedule, found = Schedule(FAULTS), []
+    for name, (cost_s, *calls) in tests.items():
+        schedule.add(name, "", Profile(cost_s, False, find_candidates(run(call(0, WATCH), *calls))))
+    while best := schedule.best():
+        schedule.profiles[best[0]].tried.add(best[1])
+        found.append(best)
+    return found
+
+
+def test_each_kind_is_tried_once_in_its_cheapest_test_before_any_twice():
+    calls = [call(1, CREATE), call(2, CHILD), call(3, POLL)]
+    found = order(slow=(9, *calls, call(4, STATUS)), fast=(1, *calls))
+    first = [(name, point.kind) for name, point in found[:4]]
+    assert first == [("fast", CHILD), ("slow", STATUS), ("fast", CREATE), ("fast", POLL)]
+
+
+def test_the_last_write_to_an_object_fails_first():
+    found = order(test=(1, *(call(at_s, STATUS) for at_s in (1, 2, 3))))
+    assert [point.nth for _, point in found if point[:2] == (ERROR, STATUS)] == [3, 2, 1]
+
+
+def test_only_an_operator_of_its_own_is_crashed_and_kubectl_gets_no_fault():
+    calls = call(1, STATUS, client="pod/a/b"), call(2, CREATE, is_from_tool=True), call(3, CHILD)
+    points = [each.point for each in find_candidates(run(*calls, separate_clients={"pod/a/b"}))]
+    assert {point.kind for point in points if point.fault == "crash-after"} == {STATUS}
+    assert {point.kind for point in points} == {STATUS, CHILD}
