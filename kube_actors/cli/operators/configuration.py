@@ -40,7 +40,7 @@ _ACTIONS = ("config", "discover", "save-config", "dry-run", "list", "save-stand-
 _ONE_RUN = ("seed", "point", "inject", "scenario", "list-scenarios")
 _RUNS = ("seed", "seeds", "runs", "point")
 _OF_TRIALS = ("setup", "nodes", "account", "stand_ins", "images", "runtime", "quiet_s", "settle_s")
-_PROGRAMS = ("python", "operator", "operator-image")
+_PROGRAMS = ("python", "operator", "operator-image", "suite")
 _AS_TYPED = ("env", "set", _ARGUMENTS)
 _TO_COMPLETE = (
     "example: FILE         # a custom resource that the operator acts on",
@@ -109,6 +109,10 @@ class ConfiguredCommand(SectionedCommand):
             echo(f"options from {path}", err=True)
             ctx = self._with(ctx, _read_file(ctx, path))
             ctx.meta[OUTDATED_REPORT] = ctx.params["report"]
+        if "suite" in _given(ctx):
+            if given.keys() & {"discover", "record"}:
+                ctx.fail("omit --discover and --record: --suite needs neither")
+            return self._finish(ctx)
         # A trial names a CRD that an image lacks. The replay of a run needs no trial.
         tries_image = "operator-image" in given and given.keys().isdisjoint(_ONE_RUN)
         if "discover" in given or tries_image or _given(ctx).keys().isdisjoint(_PROGRAMS):
@@ -120,6 +124,9 @@ class ConfiguredCommand(SectionedCommand):
         from kube_actors.operators import NeedsProcess, discovery, read_deployment
 
         given = _given(ctx)
+        if suite := discovery.envtest_command(discovery.Repository()):
+            echo("this repository has an envtest suite, with which faults find more:", err=True)
+            echo(_suite_command(suite), err=True)
         try:
             if "dry-run" in given:
                 return self._finish(self._with(ctx, _shown(ctx, discovery.discover(given))))
@@ -131,7 +138,8 @@ class ConfiguredCommand(SectionedCommand):
         except discovery.NothingWorks as error:
             if str(error).startswith("operator image: "):  # No further option would help.
                 ctx.fail(str(error))
-            _give_up(self._with(ctx, [each[:2] for each in _adapted(ctx, error.choices)]), error)
+            closest = [each[:2] for each in _adapted(ctx, error.choices)]
+            _give_up(self._with(ctx, closest), error, suite)
         except (ValueError, OSError, StatusError) as error:
             ctx.fail(str(error))
         try:
@@ -311,19 +319,26 @@ def _as_file(option: str, value: str) -> str:
     return path.as_posix()
 
 
-def _give_up(ctx: click.Context, error: Exception) -> NoReturn:
+def _suite_command(suite: str) -> str:
+    return f"  {shlex.join(['kube-actors', 'test', '--suite', suite])}"
+
+
+def _give_up(ctx: click.Context, error: Exception, suite: str) -> NoReturn:
     """Print why no candidate works, and the options of the closest as a file to complete."""
     text = _file_text(ctx)
     text += "".join(f"# {line}\n" for line in _TO_COMPLETE if line.split(":")[0] not in _given(ctx))
     lines = [
         *f"error: {error}".splitlines(),
         "",
-        f"Complete this template, and save it as {DEFAULT_FILE}:",
+        "If the operator has tests that use a cluster, inject faults under them:",
+        _suite_command(suite or "COMMAND"),
+        "",
+        f"Or complete this template, and save it as {DEFAULT_FILE}:",
         "",
     ]
     lines += text.splitlines()
     if "record" not in _given(ctx):
-        lines += ["", "Or record the inputs from your end-to-end test, or from a shell:"]
+        lines += ["", "Or record the inputs from a shell:"]
         lines.append("  kube-actors test --record -- COMMAND")
     if _given(ctx).get("sandbox"):
         lines += ["", "If the operator needs this machine's servers or sockets, add --no-sandbox."]

@@ -10,6 +10,7 @@ from kube_actors.operators.discovery.builds import build_prefix
 from kube_actors.operators.discovery.choices import Candidates, discover
 from kube_actors.operators.discovery.repository import Choice, NotDiscovered, Repository
 from kube_actors.operators.discovery.selection import NothingWorks, Selection
+from kube_actors.operators.discovery.suites import envtest_command
 
 __all__ = [
     "build_prefix",
@@ -20,4 +21,5 @@ __all__ = [
     "Repository",
     "Selection",
     "discover",
+    "envtest_command",
 ]

@@ -260,7 +260,8 @@ def discover(given: Mapping[str, Any], *, as_process: bool = False) -> Iterator[
     ranked = ranked or [each for each in candidates.inputs.built_in(seen) if not each.is_made_up]
     if not ranked:
         raise NotDiscovered(
-            "no sample object was found: give a custom resource with --example FILE, "
+            "no sample object was found: run the operator's own tests with --suite COMMAND, "
+            "give a custom resource with --example FILE, "
             "or any objects that the operator acts on with --step FILE"
         )
     yield from input_options(ranked[0], ranked)

@@ -512,6 +512,7 @@ def test_discovery_saves_a_config_template_if_the_operator_does_no_work() -> Non
     text = "api('/version'), time.sleep(9999)"
     code, output = tried(text, {}, "--save-config", "--from", "deploy")
     assert (code, "does no real work" in output, "--record -- COMMAND" in output) == (2, True, True)
+    assert "kube-actors test --suite COMMAND" in output
     assert "--python op.py" in run("--dry-run")[1]
 
 
@@ -538,3 +539,22 @@ def test_writing_only_finalizers_or_kopf_annotations_does_not_count_as_operator_
     assert (Unmet(UnmetType.ONLY_BOOKKEEPING) in unfinished_work(record, 1)) == (
         grade is Grade.IDLE
     )
+
+
+ENVTEST = 'import "sigs.k8s.io/controller-runtime/pkg/envtest"'
+
+
+@pytest.mark.parametrize(
+    ("files", "command"),
+    [
+        (["go.mod", "a/suite_test.go"], "go test ./a"),
+        (["op/go.mod", "op/suite_test.go"], "cd op && go test ."),
+        (["go.mod", *(f"test/{name}/suite_test.go" for name in "abcd")], "go test ./test/..."),
+        (["go.mod", "framework/start.go"], "go test ./..."),
+        (["go.mod", "vendor/a/suite_test.go"], ""),
+    ],
+)
+def test_discovery_advises_the_envtest_suite_of_a_repository(files, command):
+    repository({"h.py": HANDLERS} | dict.fromkeys(files, ENVTEST))
+    advice = [line for line in run("--dry-run")[1].splitlines() if "--suite" in line]
+    assert [shlex.split(line)[-1] for line in advice] == ([command] if command else [])
