@@ -69,6 +69,13 @@ ALLOWED = {
     "kube_actors/host/time_skipping/self_test.py": {"time.monotonic"},
     "kube_actors/host/time_skipping/tracer.py": {"time.sleep"},
     "kube_actors/host/time_skipping/vdso.py": {"time.time_ns"},
+    # A user's tests run as processes, on the machine's time or on skipped time.
+    "kube_actors/campaign/suite/plugin/kube_actors_suite_plugin.py": {"time.time"},
+    "kube_actors/campaign/suite/process.py": {"time.time"},
+    "kube_actors/cli/operators/suite.py": {"time.monotonic"},
+    "kube_actors/operators/suite/run.py": {"time.monotonic"},
+    "kube_actors/operators/suite/search.py": {"time.monotonic"},
+    "kube_actors/operators/suite/tap.py": {"time.monotonic", "time.time"},
     # Disables them for the whole process during a run.
     "kube_actors/simulation/determinism.py": {
         "os.urandom",
@@ -145,6 +152,7 @@ SLEEPING = {
     "tests/cluster/test_up.py": {"time.sleep"},
     # An operator under test, on skipped or virtual time.
     "tests/operators/site_operator.py": {"time.sleep"},
+    "tests/operators/suite/project.py": {"time.sleep"},
     # Inside ``kube_actors.run``, it takes virtual time.
     "tests/simulation/processes/programs/member.py": {"time.sleep"},
     "tests/simulation/processes/programs/threads_and_clocks.py": {"time.sleep"},
@@ -189,6 +197,9 @@ RAW_WRITERS = {
     "apiserver/auth/pki.py": {"write_private"},
     "campaign/runner/fork_server.py": {"rmtree"},
     "campaign/runner/forks.py": {"rmtree"},
+    "campaign/suite/go_recorder.py": {"copy", "open"},
+    "campaign/suite/plugin/kube_actors_suite_plugin.py": {"open"},
+    "operators/suite/progress.py": {"unlink", "write_private"},
     "chaos/run/helm.py": {"write_private"},
     "chaos/run/storage.py": {"remove_tree"},
     "chaos/search/chart_values.py": {"copyfile", "copytree", "write_bytes", "write_text"},

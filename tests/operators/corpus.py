@@ -7,7 +7,7 @@ from kube_actors.operators import OperatorTest, Program
 
 FOLDER = Path(__file__).parents[2] / "examples" / "operators"
 SETUP, RESIZE, DELETE = FOLDER / "setup.yaml", FOLDER / "resize.yaml", "delete database/main"
-NAMES = sorted(path.stem for path in FOLDER.glob("*.py") if path.stem != "framework")
+NAMES = sorted({path.stem for path in FOLDER.glob("*.py")} - {"framework", "database_tests"})
 SCENARIOS = {
     "time_travel": (DELETE, RESIZE),
     "stuck_finalizer": (DELETE,),

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from kube_actors.campaign.suite.cases import Framework
 
-_WORD: Final = r"""(?:[^\s;&|<>()'"`\\]|\\.|'[^']*'|"(?:[^"\\]|\\.)*"|\((?<=\$\()[^()]*\))++"""
+_WORD: Final = r"""(?>(?:[^\s;&|<>()'"`\\]|\\.|'[^']*'|"(?:[^"\\]|\\.)*"|\((?<=\$\()[^()]*\))+)"""
 _COMMAND: Final = re.compile(
     rf"(?P<setting>\s*(?:(?:cd|export)(?:[ \t]+{_WORD})+\s*&&\s*)*"
     rf"(?:env[ \t]+)?(?:\w+=(?:{_WORD})?[ \t]+)*)"

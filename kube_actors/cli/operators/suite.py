@@ -149,12 +149,12 @@ class _Progress:
         self._bar = ProgressBar(UNBOUNDED, "runs", deadline_s=time.monotonic() + time_s)
 
     def show(self) -> None:
-        from kube_actors.operators.suite import report
+        from kube_actors.operators import suite
 
         findings = self._tally.findings
         for group in findings[self._announced :]:
             self._bar.clear()
-            echo(f"found {group[0].bug.symptom.invariant}: {report.describe(group[0])}", err=True)
+            echo(f"found {group[0].bug.symptom.invariant}: {suite.describe(group[0])}", err=True)
         self._announced = len(findings)
         shares = [f"{done} of {total} {unit}" for done, total, unit in self._tally.searched[:2]]
         self._bar.update(self._tally.runs, ", ".join([*shares, f"{len(findings)} found"]))
@@ -173,29 +173,29 @@ def _finish(
     """Print the findings and the verdict, write the reports, and return the exit code."""
     from kube_actors.campaign import Ending
     from kube_actors.campaign.report import closing
+    from kube_actors.operators import suite
     from kube_actors.operators.search import append_accepted
-    from kube_actors.operators.suite import report
 
     context = click.get_current_context()
     commands = partial(_command_with, context)
     if campaign.interrupted:
         tally.ending = Ending.INTERRUPTED
-    verdict = report.verdict_of(tally, commands, error)
+    verdict = suite.verdict_of(tally, commands, error)
     show_progress("", err=True)
     files = []
     if tally.runs:
-        echo(*report.terminal_lines(tally, commands))
+        echo(*suite.terminal_lines(tally, commands))
     try:
         if options["update_accepted"] and not campaign.interrupted:
-            new = {each.id: report.describe(each) for group in tally.findings for each in group}
+            new = {each.id: suite.describe(each) for group in tally.findings for each in group}
             added = append_accepted(options["accepted"], new)
             files.append(f"finding ids added to {options['accepted']}: {added}")
         if campaign.report:
-            files.append(f"report: {report.page(tally, verdict, commands).write(campaign.report)}")
+            files.append(f"report: {suite.page(tally, verdict, commands).write(campaign.report)}")
             context.meta[OUTDATED_REPORT] = None
     except (OSError, ValueError) as write_error:
         echo(f"error: {write_error}", err=True)
-        verdict = report.verdict_of(tally, commands, str(write_error))
+        verdict = suite.verdict_of(tally, commands, str(write_error))
     groups = {
         "findings": tally.findings,
         "warnings": tally.warnings,
@@ -203,7 +203,7 @@ def _finish(
     }
     found = {
         kind: [
-            report.finding_of(group, commands).to_data() | {"ids": [each.id for each in group]}
+            suite.finding_of(group, commands).to_data() | {"ids": [each.id for each in group]}
             for group in listed
         ]
         for kind, listed in groups.items()

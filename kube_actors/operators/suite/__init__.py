@@ -7,6 +7,13 @@ test itself, and ``patience`` tells it from a test that gave the operator too li
 """
 
 from kube_actors.operators.suite.record import FAULTS, Point, check_fault, parse_point
+from kube_actors.operators.suite.report import (
+    describe,
+    finding_of,
+    page,
+    terminal_lines,
+    verdict_of,
+)
 from kube_actors.operators.suite.run import Clusters
 from kube_actors.operators.suite.search import Search, Settings, prepared
 from kube_actors.operators.suite.tally import Found, Tally
@@ -20,6 +27,11 @@ __all__ = [
     "Settings",
     "Tally",
     "check_fault",
+    "describe",
+    "finding_of",
+    "page",
     "parse_point",
     "prepared",
+    "terminal_lines",
+    "verdict_of",
 ]
