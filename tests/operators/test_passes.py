@@ -54,7 +54,7 @@ def test_a_search_passes_only_if_it_injected_a_fault_and_had_something_to_check(
     hidden: list[str], options: Any, injected: int, gap: Gap | None
 ) -> None:
     test = OperatorTest(never_run(), steps=[ORDER], **options)
-    mask = Mask(tuple(CONFIG.resource + path for path in hidden))
+    mask = Mask().hide([(CONFIG, path) for path in hidden])
     assert find_gap(test, writing(*UPDATES), mask, wanted_faults=True, injected=injected) is gap
 
 

@@ -2,7 +2,7 @@
 
 Values that the cluster assigned are recognized by ``provenance``, and histories by ``histories``.
 All other varying values are learned from the fault-free runs. Objects with generated names are
-matched by owner and shape. Which objects exist is never learned to vary.
+matched by owner and shape.
 """
 
 import re
@@ -28,7 +28,7 @@ from kube_actors.operators.judge.copies import Copies, diverged_copies, find_cop
 from kube_actors.operators.judge.final_states import Comparison
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.passwords import lost_values
-from kube_actors.operators.judge.patterns import is_count_ignored, is_ignored, is_insisted_on
+from kube_actors.operators.judge.patterns import is_ignored, is_insisted_on
 from kube_actors.operators.judge.repeats import Lists
 from kube_actors.operators.judge.rollouts import missed_rollouts
 from kube_actors.operators.judge.view import RULES, View, is_compared
@@ -58,22 +58,19 @@ class Mask:
             ``!`` keeps its fields from being ignored or learned.
         learned: Fields that vary without faults, each an object's alias (its key with ``*`` for
             the generated part of its name) and a field path. A path that ends in ``.*``
-            covers a map with generated keys.
+            covers a map with generated keys, and ``COUNT`` all such objects that still have an
+            owner.
         nameless: Resources whose names are never compared.
         names: The patterns of generated names.
         leaks: Resources that the operator leaves behind without faults.
-        leaked: The aliases of the objects that it leaves behind. If any are known, the other
-            objects of those resources must go.
         standing: The aliases of objects that the operator creates before the user's first step.
         given: The times and UUIDs in the user's manifests, or in every fault-free run. These values
             do not vary, so they are compared.
         copies: The fields that share a generated value. The value is masked, but the fields must
             agree.
         lists: How the history lists (lists that only grow) outside ``status`` vary without faults.
-        reported: Fields, in the form of ``learned``, that a finding shows to be in a race. No
-            fault is blamed for these fields.
-        alternatives: Fields, each with the ``repr`` of another final value that a run without
-            faults has reached. No fault is blamed for that value, but for any other.
+        reported: Fields, in the form of ``learned``, that are wrong without any fault, or that
+            depend on how the spec was reached. No fault is blamed for these fields.
         varying_lines: For each text field in ``learned``, the parts of its text that stay constant,
             if any.
     """
@@ -89,13 +86,11 @@ class Mask:
     lists: Lists = attrs.field(factory=Lists, kw_only=True)
     reported: frozenset[str] = attrs.field(default=frozenset(), kw_only=True)
     varying_lines: VaryingLines = attrs.field(factory=dict, kw_only=True, hash=False)
-    leaked: frozenset[Key] = attrs.field(default=frozenset(), kw_only=True)
-    alternatives: frozenset[tuple[Key, str, str]] = attrs.field(default=frozenset(), kw_only=True)
 
     taught = OldAttribute()
 
     def learn(self, one: Record, other: Record, *more: Record) -> "Mask":
-        """Return a mask that also hides the fields in which these fault-free runs differ."""
+        """Return a mask under which these fault-free runs end in the same state."""
         records = (one, other, *more)
         mask = self.learn_volatile(records)
         return mask.hide(mask.variations(records), records)
@@ -126,29 +121,16 @@ class Mask:
         created = (aliases[change.key] for change in startup_changes if change.before is None)
         return evolve(self, standing=self.standing.union(created))
 
-    def learn_leaks(self, reference: Record) -> "Mask":
-        """Return a mask that lets only those objects remain that a fault-free run has left."""
-        left = self.names.aliases(reference.objects, reference.remaining).values()
-        leaked = frozenset(left) - self.standing
-        return evolve(self, leaks=frozenset(key.resource for key in leaked), leaked=leaked)
-
     def may_remain(self, key: Key, state: State) -> bool:
         """Check whether an object may remain after the clean-up, as it does in fault-free runs."""
-        if key.resource in self.leaks and not self.leaked:
-            return True
-        return self.names.aliases(state, [key])[key] in self.standing | self.leaked
+        return key.resource in self.leaks or self.names.aliases(state, [key])[key] in self.standing
 
     def hide(self, fields: Collection[tuple[Key, str]], records: Sequence[Record] = ()) -> "Mask":
         """Return a mask that also ignores ``fields``, given as (object alias, field path).
 
-        The parts of a text on which all ``records`` agree are still compared, and so is the number
-        of objects.
+        The parts of a text on which all ``records`` agree are still compared.
         """
-        hidden = [
-            (key, path)
-            for key, path in fields
-            if path != COUNT and not is_insisted_on(key, path, self.ignored)
-        ]
+        hidden = [field for field in fields if not is_insisted_on(*field, self.ignored)]
         unlearned = evolve(self, learned=frozenset())
         resources = {key.resource for key, _ in hidden}
         ends = Comparison(unlearned, records, resources).final_states(RULES) if records else []
@@ -166,11 +148,6 @@ class Mask:
     def with_reported(self, fields: Iterable[tuple[Key, str]]) -> "Mask":
         """Return a mask that marks fields as already reported, so no fault is blamed for them."""
         return evolve(self, reported=self.reported.union(f"{key} {path}" for key, path in fields))
-
-    def with_alternatives(self, values: Iterable[tuple[Key, str, object]]) -> "Mask":
-        """Return a mask that lets fields, given as (alias, path, value), end with these values."""
-        added = ((key, path, repr(value)) for key, path, value in values)
-        return evolve(self, alternatives=self.alternatives.union(added))
 
     def variations(self, records: Sequence[Record]) -> dict[tuple[Key, str], list[str]]:
         """Return the fields whose final values differ between runs, with each run's value or ""."""
@@ -346,8 +323,7 @@ def exempted_differences(
 def is_checked(mask: Mask, change: Change, objects: State) -> bool:
     """Check whether a change of an object alters any field that the mask does not hide."""
     alias = mask.names.aliases(objects, [change.key])[change.key]
-    is_hidden = f"{alias} {COUNT}" in mask.reported or is_count_ignored(alias, mask.ignored)
-    return not is_hidden and mask.matters(change)
+    return f"{alias} {COUNT}" not in mask.learned | mask.reported and mask.matters(change)
 
 
 def _generated_keys(variations: Mapping[tuple[Key, str], list[str]]) -> list[tuple[Key, str]]:

@@ -21,8 +21,8 @@ VARIES: Final = Exemption(
 )
 REPORTED: Final = Exemption(
     "reported",
-    "The field is in a race that is a finding, or has the same final value as in another run "
-    "without faults, such as one that creates the final spec directly.",
+    "The field is already reported, or has the same final value as when the "
+    "final spec is created directly.",
 )
 HISTORY: Final = Exemption(
     "history",
@@ -80,7 +80,7 @@ BY_DESIGN: Final = Exemption(
     "by-design",
     (
         "An update or deletion had no effect, perhaps on purpose: the field is fixed at creation, "
-        "or the object is in use."
+        "the operator ignores most updates, or the object is in use."
     ),
 )
 OTHER_INPUT: Final = Exemption(
@@ -122,10 +122,10 @@ STILL_FINDINGS: Final = {
         "outdated generation; copies of a generated value that differ"
     ),
     VARIES: (
-        "any other field; a race; copies of a generated value that differ; a missing or extra "
-        "object"
+        "any other field; a race; copies of a generated value that differ; an object that outlives "
+        "its owner"
     ),
-    REPORTED: "any other field; any other value, unless the field is in such a race",
+    REPORTED: "any other field",
     HISTORY: (
         "another newest entry; a repeated entry outside a status; the order of a list in a spec"
     ),
@@ -133,7 +133,7 @@ STILL_FINDINGS: Final = {
     LAPSED: "a condition that was never True; `Ready`, `Available`, `Reconciled` or `Synced`",
     IGNORED: "any other field; a container that keeps crashing",
     OPAQUE_FILE: "other text files; a missing binary file",
-    OUTLIVES: "a leak of another object",
+    OUTLIVES: "a leak of another resource",
     RESTARTED: "the third exit, not counting three for each fault",
     SLOW: "a violation that outlasts the longer wait",
     NOT_REPEATED: (
@@ -144,7 +144,7 @@ STILL_FINDINGS: Final = {
     NEEDS_SERVER: "a difference with only a log line about a connection",
     BY_DESIGN: (
         "a condition's status; a stuck deletion, unless another of your objects names the deleted "
-        "object; an ignored update"
+        "object; a single ignored field"
     ),
     OTHER_INPUT: (
         "a difference although direct creation did all its work, and only logged an error"

@@ -7,15 +7,16 @@ from fnmatch import fnmatchcase
 
 from kube_actors.campaign import Exemption
 from kube_actors.operators.judge.exemptions import (
-    IGNORED,
     ISSUED,
     LAPSED,
     OPAQUE_FILE,
     REPORTED,
+    VARIES,
 )
 from kube_actors.operators.judge.goal import GOOD_CONDITIONS
 from kube_actors.operators.judge.histories import find_histories
-from kube_actors.operators.judge.patterns import is_count_ignored, is_insisted_on
+from kube_actors.operators.judge.orphans import orphans
+from kube_actors.operators.judge.patterns import is_insisted_on
 from kube_actors.operators.judge.provenance import Issued
 from kube_actors.operators.judge.view import Masking, View, is_compared
 from kube_actors.operators.record import (
@@ -49,28 +50,40 @@ class Comparison:
         self._resources = resources
         self._histories = find_histories(records, resources, mask.given)
         self._issued = [Issued(record, mask.names) for record in records]
+        has_varying_counts = any(field.endswith(COUNT) for field in mask.learned)
+        self._orphans = [orphans(record) if has_varying_counts else set() for record in records]
 
     def final_states(self, rules: Collection[Exemption]) -> list[dict[Key, list[Fields]]]:
-        """Group each run's final objects by alias: the name with ``*`` for its generated part."""
+        """Group each run's final objects by alias: the name with ``*`` for its generated part.
+
+        If the number of such objects varies, only the objects that outlive their owner are kept.
+        """
         states = []
-        for record in self._records:
+        for record, orphaned in zip(self._records, self._orphans, strict=True):
             view = View(self._mask, record.end, self._histories, rules, record)
             by_alias: dict[Key, list[Fields]] = defaultdict(list)
             for key, obj in record.end.items():
                 alias = view.aliases[key]
                 is_reported = REPORTED in rules and f"{alias} {COUNT}" in self._mask.reported
-                is_ignored = IGNORED in rules and is_count_ignored(key, self._mask.ignored)
-                if is_compared(key, self._resources) and not (is_reported or is_ignored):
+                if is_reported or not is_compared(key, self._resources):
+                    continue
+                if not self._count_varies(alias, rules):
                     by_alias[alias].append(view.fields(key, obj))
+                elif key in orphaned:
+                    by_alias[alias].append({})
             states.append(by_alias)
         return states
+
+    def _count_varies(self, alias: Key, rules: Collection[Exemption]) -> bool:
+        return VARIES in rules and f"{alias} {COUNT}" in self._mask.learned
 
     def differences(self, rules: Collection[Exemption]) -> list[Difference]:
         """List how the first run's final state differs from the second's, likely causes first."""
         actual, expected = states = self.final_states(rules)
-        alternatives = self._mask.alternatives if REPORTED in rules else frozenset()
         ranked = []
         for key in sorted(actual | expected):
+            if len(actual[key]) < len(expected[key]) and self._count_varies(key, rules):
+                continue  # The other run may have ended before its orphans were collected.
             owner_kind = (actual[key] or expected[key])[0].get(".metadata.ownerReferences[0].kind")
             if len(actual[key]) != len(expected[key]):
                 differences = [Difference(key, COUNT, len(actual[key]), len(expected[key]))]
@@ -79,8 +92,7 @@ class Comparison:
             for difference in differences:
                 path = difference.path
                 rank = (field_rank(path), owner_kind in _WORKLOADS, path != COUNT)
-                if (key, path, repr(difference.actual)) not in alternatives:
-                    ranked.append((rank, difference))
+                ranked.append((rank, difference))
         ranked.sort(key=lambda pair: pair[0])
         return [difference for _, difference in ranked]
 

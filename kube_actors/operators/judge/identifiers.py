@@ -71,6 +71,7 @@ _DOUBTS: Final = {
         "the update may need a real server: {listed} (--runtime oci runs the pods' images)"
     ),
     Doubt.NOT_RETRIED: "it is not retried, so this may be only kopf's record of an undone change",
+    Doubt.IGNORES_UPDATES: "it ignores most updates, which may be intended",
 }
 _RACE: Final = "; another fault-free schedule passed, so this is a race"
 _GOALS_MAX, _MESSAGE_MAX = 3, 160

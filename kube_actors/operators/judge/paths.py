@@ -36,7 +36,7 @@ from kube_actors.operators.record import (
 )
 
 ORACLE = "path-independence"
-_REVISIONS = ("controllerrevisions", "replicasets")
+_HISTORY = ("controllerrevisions", "replicasets")
 _LASTING = ("jobs", "persistentvolumeclaims")
 """Resources that may keep traces of an earlier spec by design.
 
@@ -83,30 +83,14 @@ def judge_path_dependence(
     run is wrong in the fields where these two agree. A fault can hide a step from the operator,
     which must then reach the same state without the step.
 
-    Returns the symptom if there is one, the tolerated differences, and a mask under which no fault
-    is blamed for the values of direct creation.
+    Returns the symptom if there is one, the tolerated differences, and a mask that marks the wrong
+    fields as reported.
     """
-    if not (agreed := _agreed_differences(record, fault_free, direct, mask)):
+    if not (fields := _agreed_fields(record, fault_free, direct, mask)):
         return None, [], mask
     symptom = update_differs(*compare_paths(fault_free, direct, mask))
-    tolerant = with_direct_values(symptom, fault_free, direct, mask)
-    exempted = list(exempted_paths(fault_free, direct, mask))
-    return symptom, exempted, tolerant.with_alternatives(each[:3] for each in agreed)
-
-
-def with_direct_values(
-    symptom: Symptom | None, changed: Record, direct: Record, mask: Mask
-) -> Mask:
-    """Return a mask that allows the values of ``direct`` in the fields that ``symptom`` shows.
-
-    A fault can hide a step from the operator, and is not to blame for these values. That includes
-    the status fields that the cluster derives from them. Any other value is still a difference.
-    """
-    shown = symptom.differences if symptom and symptom.invariant == ORACLE else ()
-    specs = {key for key, path, *_ in shown if path.startswith(".spec.") and not is_custom(key)}
-    others = mask.between(changed, direct, {key.resource for key in specs})
-    derived = (d for d in others if d.key in specs and d.path.startswith(".status."))
-    return mask.with_alternatives((d.key, d.path, d.expected) for d in (*shown, *derived))
+    fields = fields.union(each[:2] for each in symptom.differences) if symptom else fields
+    return symptom, list(exempted_paths(fault_free, direct, mask)), mask.with_reported(fields)
 
 
 def update_differs(errors: Sequence[Difference], doubtful: Sequence[Difference]) -> Symptom | None:
@@ -117,10 +101,10 @@ def update_differs(errors: Sequence[Difference], doubtful: Sequence[Difference])
     return symptom.as_warning() if doubtful else None
 
 
-def _agreed_differences(
+def _agreed_fields(
     record: Record, fault_free: Record, direct: Record, mask: Mask
-) -> list[Difference]:
-    """Return the differences of ``record`` from ``fault_free`` in which it equals ``direct``.
+) -> set[tuple[Key, str]]:
+    """Return the fields in which ``record`` agrees with ``direct`` but not with ``fault_free``.
 
     A string that holds a list is split into entries only if it grew in one of the two runs
     compared. One comparison may therefore name ``.data.items``, and the other
@@ -138,9 +122,19 @@ def _agreed_differences(
             for other in (each.path for each in disputed if each.key == key)
         )
 
-    inconsistent = {each[:2] for each in mask.inconsistencies(record, fault_free)}
-    differences = mask.compare(record, fault_free)
-    return [d for d in differences if d[:2] not in inconsistent and not is_disputed(*d[:2])]
+    fields = {each[:2] for each in mask.compare(record, fault_free)}
+    fields -= {each[:2] for each in mask.inconsistencies(record, fault_free)}
+    return {field for field in fields if not is_disputed(*field)}
+
+
+def dependent_fields(
+    reported: Sequence[Difference], changed: Record, direct: Record, mask: Mask
+) -> list[tuple[Key, str]]:
+    """Return the ``reported`` fields, and the status fields that the cluster derives from them."""
+    specs = {key for key, path, *_ in reported if path.startswith(".spec.") and not is_custom(key)}
+    differences = mask.between(changed, direct, {key.resource for key in specs})
+    following = (d for d in differences if d.key in specs and d.path.startswith(".status."))
+    return [(key, path) for key, path, *_ in (*reported, *following)]
 
 
 def _classify(
@@ -159,8 +153,7 @@ def _classify(
         key, path, actual, expected = difference
         extra = path == COUNT and actual > expected
         in_both = None not in (actual, expected)
-        is_snapshot = key.resource == "controllerrevisions" and path != COUNT
-        if is_snapshot or (key.resource == "replicasets" and is_annotation(path)):
+        if key.resource in _HISTORY:
             yield difference, HISTORY, False
         elif consumed or is_stuck:
             yield difference, OTHER_INPUT, True
@@ -171,14 +164,10 @@ def _classify(
         elif path.startswith(".status."):
             is_doubtful = is_custom(key) and in_both and not path.startswith(".status.conditions")
             yield difference, BY_DESIGN, is_doubtful
-        elif _is_time_or_counter(difference, changed):
+        elif _is_time_or_counter(difference, changed) or (extra and key.resource in _LASTING):
             yield difference, HISTORY, False
-        elif extra and key.resource in (*_REVISIONS, *_LASTING):
-            yield difference, HISTORY, True
-        elif extra and key.resource in mask.leaks and _deletion_steps(changed):
-            yield difference, OUTLIVES, True
-        elif path == COUNT:
-            yield difference, None, False
+        elif extra and key.resource in mask.leaks:
+            yield difference, OUTLIVES, False
         else:
             yield difference, BY_DESIGN if key.resource in _LASTING else None, True
 
@@ -203,18 +192,14 @@ def _work_done(record: Record, steps: int) -> Counter[tuple[str, bool]]:
 
 def has_consumed(changed: Record, direct: Record) -> bool:
     """Check whether deleting one of the user's objects also removed another that the user made."""
-    delete_steps = _deletion_steps(changed)
+    delete_steps = {
+        step
+        for _, step, event in changed.moments
+        if isinstance(event, StepTaken) and event.is_deletion
+    }
     events = (event for _, step, event in changed.moments if step in delete_steps)
     deleted = {event.key for event in events if isinstance(event, Change) and not event.after}
     return bool((deleted - changed.end.keys()) & direct.supplied & direct.end.keys())
-
-
-def _deletion_steps(record: Record) -> set[int]:
-    return {
-        step
-        for _, step, event in record.moments
-        if isinstance(event, StepTaken) and event.is_deletion
-    }
 
 
 def _is_time_or_counter(difference: Difference, record: Record) -> bool:

@@ -1,9 +1,10 @@
 """Judges the fault-free runs of one scenario against each other. Pure.
 
 A field that ends with a new value in almost every run is volatile. A field that alternates between
-a few final values shows a race, and so does any difference in which objects exist.
+a few final values shows a race.
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 
 from attrs import evolve
@@ -17,7 +18,7 @@ from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.judge.work import real_work
-from kube_actors.operators.record import COUNT, WARNINGS, Key, Record, is_custom, written
+from kube_actors.operators.record import WARNINGS, Key, Record, is_custom, written
 
 Variations = dict[tuple[Key, str], list[str]]
 """The value of fields in each run. The first run waits longest, and the second is the reference."""
@@ -27,63 +28,25 @@ def learn_variations(mask: Mask, runs: Sequence[Record]) -> tuple[Mask, Variatio
     """Split the fields that vary between passing runs into those to mask, and possible races."""
     mask = mask.learn_volatile(runs)
     varying = mask.variations(runs)
-    volatile = [field for field, values in varying.items() if _is_volatile(field, values)]
-    mask = mask.hide(volatile, runs)
-    # No mask hides the number of objects, or a field that the user insists on.
-    unmasked = mask.variations(runs) if volatile else varying
+    racy = {field: values for field, values in varying.items() if _has_few_outcomes(field, values)}
+    mask = mask.hide(varying.keys() - racy.keys(), runs)
+    # No mask hides the number of orphans, or a field that the user insists on.
+    unmasked = mask.variations(runs) if len(racy) < len(varying) else racy
     return mask, {field: values for field, values in unmasked.items() if len(set(values[1:])) > 1}
 
 
-def _is_volatile(field: tuple[Key, str], values: list[str]) -> bool:
-    """Check whether a field that varies has a new value in most runs, or is not the operator's."""
-    has_many_outcomes = len(values) == 2 or len(set(values)) > max(2, len(values) // 2)
-    return has_many_outcomes or not _is_chosen(field, values)
+def _has_few_outcomes(field: tuple[Key, str], values: list[str]) -> bool:
+    """Check whether a field ends with one of a few values that the operator chose, as in a race.
 
-
-def _is_chosen(field: tuple[Key, str], values: list[str]) -> bool:
-    """Check whether the operator chose a field's values, and not its framework or the cluster."""
+    The first run waits longer than the others, so a value that only the first run has proves
+    nothing.
+    """
     key, path = field
+    # The cluster's own controllers write the status of built-in objects.
     builtin_status = path.startswith(".status.") and not is_custom(key)
-    return not (builtin_status or is_bookkeeping(path, *(value.strip("'") for value in values)))
-
-
-def needs_third_run(mask: Mask, first: Record, reference: Record) -> bool:
-    """Check whether two runs differ, which may be by chance or because the first is slower."""
-    return any(_is_chosen(*each) for each in mask.variations([first, reference]).items())
-
-
-def paced_variations(mask: Mask, runs: Sequence[Record]) -> Variations:
-    """Return the fields in which the first run, with its slow steps, differs from the others.
-
-    Either the others agree on the field's value, or the field is a number of objects.
-    """
-    return {
-        field: values
-        for field, values in mask.learn_volatile(runs).variations(runs).items()
-        if values[0] != values[1] and _is_chosen(field, values)
-        if field[1] == COUNT or (len(values) > 2 and len(set(values[1:])) == 1)
-    }
-
-
-def race_of_pace(quick: Record, slow: Record, mask: Mask, paced: Variations) -> Symptom | None:
-    """Return a symptom if quick and slow steps end differently, even after a long wait.
-
-    Unless other objects exist, it is a warning: a field may tell how long something took.
-    """
-    differences = [each for each in mask.compare(quick, slow) if each[:2] in paced]
-    counts = [each for each in differences if each.path == COUNT]
-    symptom = Symptom("race", SymptomType.QUICK_STEPS, differences=tuple(counts or differences))
-    return symptom if counts else symptom.as_warning() if differences else None
-
-
-def without_races(mask: Mask, runs: Sequence[Record], racy: Collection[tuple[Key, str]]) -> Mask:
-    """Return the mask for a test that has turned ``race`` off; ``runs`` begin with the reference.
-
-    It hides the ``racy`` fields, but allows only those numbers of objects that ``runs`` show.
-    """
-    differences = (each for run in runs[1:] for each in mask.compare(run, runs[0]))
-    counts = [each[:3] for each in differences if each.path == COUNT]
-    return mask.hide(racy).with_alternatives(counts)
+    bookkeeping = is_bookkeeping(path, *(value.strip("'") for value in values))
+    few_outcomes = len(set(values)) <= max(2, len(values) // 2)
+    return few_outcomes and len(set(values[1:])) > 1 and not (builtin_status or bookkeeping)
 
 
 def race_between(record: Record, expected: Record, mask: Mask, racy: Variations) -> Symptom | None:
@@ -146,3 +109,14 @@ def missed_work(record: JudgedRecord, first: Record, steps: int) -> Symptom | No
     if record.failed_invariants or not missed:
         return None
     return Symptom("goal", SymptomType.UNCOMPARED_WORK, names=tuple(sorted(missed)))
+
+
+def has_fewer_objects(record: JudgedRecord, first: Record) -> bool:
+    """Check whether a passing run ends with fewer operator-made objects than the ``first`` run."""
+    made = {work.key for work in real_work(first.moments) if not work.is_status}
+    resources = {key.resource for key in made & first.end.keys()}
+    expected, actual = (
+        Counter(key.resource for key in run.end if key.resource in resources)
+        for run in (first, record)
+    )
+    return bool(expected - actual) and not record.failed_invariants

@@ -35,7 +35,6 @@ class SymptomType(Enum):
     UNMET_GOALS = auto()
     UNCOMPARED_WORK = auto()
     RACE = auto()
-    QUICK_STEPS = auto()
     STALE_IMAGE = auto()
     UPDATE_DIFFERS = auto()
     UPDATE_STUCK = auto()
@@ -50,6 +49,7 @@ class Doubt(Enum):
     NEEDS_SERVER = auto()
     NEEDS_REAL_PODS = auto()
     NOT_RETRIED = auto()
+    IGNORES_UPDATES = auto()
     IN_USE = auto()
 
 

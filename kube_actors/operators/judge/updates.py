@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
+from itertools import accumulate
 from typing import Final, NamedTuple
 
 from attrs import evolve, frozen
@@ -45,6 +46,7 @@ from kube_actors.operators.record import (
 
 _EXEMPTION_OF: Final[dict[Doubt, Exemption]] = {
     Doubt.NOT_RETRIED: BOOKKEEPING,
+    Doubt.IGNORES_UPDATES: BY_DESIGN,
 }
 """The exemption for each doubt. A doubt that is not listed gets ``NEEDS_SERVER``."""
 
@@ -81,15 +83,8 @@ def scenario_failures(record: JudgedRecord) -> list[str]:
 
 
 def judge_failure(record: JudgedRecord, example: Record, example_steps: int) -> Symptom:
-    """Return the first violation in a generated scenario that is a finding, or else a warning."""
-    symptoms = (record.symptoms[name] for name in scenario_failures(record))
-    judged = (_judge_symptom(each, record, example, example_steps) for each in symptoms)
-    return min(judged, key=lambda symptom: symptom.is_warning)
-
-
-def _judge_symptom(
-    symptom: Symptom, record: Record, example: Record, example_steps: int
-) -> Symptom:
+    """Decide whether a generated scenario's first violation is a finding or only a warning."""
+    symptom = record.symptoms[scenario_failures(record)[0]]
     # Without its server the operator cannot finish even the example, so a deletion may wait too.
     lacks_server = obstacles(example, example_steps) or example.refusals
     if symptom.invariant == "finalizers" and lacks_server and outside_calls(record):
@@ -144,6 +139,16 @@ def has_reacted(record: Record, steps: Sequence[Step], creation_step: int, mask:
         return True
     changes = (moment.what for moment in reactions(moments, mask.matters))
     return any(isinstance(change, Change) and change.key not in user_objects for change in changes)
+
+
+def ignores_updates(reacted: Iterable[bool], count: int) -> bool:
+    """Check whether the operator ignores updates, given whether it ``reacted`` to each one.
+
+    The ``count`` updates change different fields. The operator ignores updates if it reacts to
+    fewer than two of them, and to fewer than half. Such an operator only creates objects, or waits
+    for another signal, such as a new value of a label.
+    """
+    return not any(total >= min(2, count / 2) for total in accumulate(reacted))
 
 
 def final_specs(record: Record, steps: Sequence[Step]) -> dict[Key, Object | None]:

@@ -38,7 +38,6 @@ from kube_actors.operators.plan.timing import (
     extended,
     initial_timing,
     last_change_s,
-    late_watch_s,
     learn_timing,
     with_recorded_steps,
 )
@@ -70,7 +69,6 @@ __all__ = [
     "has_custom_group",
     "initial_timing",
     "last_change_s",
-    "late_watch_s",
     "learn_timing",
     "name_of",
     "parse_entry",

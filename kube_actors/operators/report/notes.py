@@ -7,7 +7,7 @@ from glob import escape
 
 from kube_actors.campaign import Limit
 from kube_actors.operators.judge import Cause, Mask, updates
-from kube_actors.operators.record import Timing, truncated
+from kube_actors.operators.record import COUNT, Timing, truncated
 
 
 class Advice(str):
@@ -111,7 +111,7 @@ def learned_fields(mask: Mask) -> list[str]:
     patterns = set()
     for field in mask.learned - mask.reported:
         resource = field.partition(" ")[0]
-        path = field[field.find(" .") + 1 :]
+        path = COUNT if field.endswith(COUNT) else field[field.find(" .") + 1 :]
         patterns.add(resource + "*".join(map(escape, re.split(r"\[\d+\]|\*$", path))))
     return sorted(patterns)
 

@@ -36,7 +36,6 @@ _SYMPTOMS: Mapping[SymptomType | IncidentType, str] = {
         "the operator wrote {listed} only in the first fault-free run, so they are not compared"
     ),
     SymptomType.RACE: "{s.differences[0].key}: {field} is {outcomes} of the fault-free runs",
-    SymptomType.QUICK_STEPS: "{s.differences[0]} as when the user pauses between the steps",
     SymptomType.STALE_IMAGE: "the image {s.subject} may be outdated: {s.detail}",
     SymptomType.UPDATE_DIFFERS: "{s.differences[0]} as after direct creation",
     SymptomType.UPDATE_STUCK: "{goals}, unlike after direct creation",
@@ -61,6 +60,7 @@ _DOUBTS: Mapping[Doubt, str] = {
     Doubt.IN_USE: (
         "another of your objects refers to this object, so the operator may keep it on purpose"
     ),
+    Doubt.IGNORES_UPDATES: "the operator ignores most updates, which may be intended",
 }
 _ONLY_THIS_SCHEDULE = "another fault-free schedule passed, so this is a race"
 _GOALS_MAX = 3

@@ -33,7 +33,6 @@ from kube_actors.operators.report import Verdict, notes
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.scenarios.drift import drift_scenarios
 from kube_actors.operators.scenarios.generation import (
-    FOREGROUND,
     MID_RECONCILE,
     OWN,
     Scenario,
@@ -401,9 +400,9 @@ class _Campaign:
         On the first call for a scenario, its injection points are queued too.
         """
         test = variant(self._test, scenario.steps)
-        mask = mask.learn_volatile([record]).learn_leaks(record)
+        mask = evolve(mask, leaks=self._tally.mask.leaks | record.leaks)
         is_new = scenario.name not in self._judge.references
-        self._judge.references[scenario.name] = Attempt(test, record, mask)
+        self._judge.references[scenario.name] = Attempt(test, record, mask.learn_volatile([record]))
         if is_new:
             points, _ = find_points(record, len(test.steps), test.faults)
             # In real time, the second creation may be that of another object in the next run.
@@ -443,7 +442,7 @@ def _belongs_to_scenario(point: InjectionPoint, scenario: Scenario) -> bool:
     overtaken = point.fault == "api-delay" and (point.step, point.span) == (last - 1, 1)
     if scenario.name == MID_RECONCILE:
         return overtaken
-    if scenario.name in ("delete", FOREGROUND) and overtaken:
+    if scenario.name == "delete" and overtaken:
         return False
     if scenario.name.startswith(OWN):
         return True

@@ -3,6 +3,8 @@
 from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import cached_property
+from itertools import chain
 from typing import TypeGuard
 
 from attrs import evolve, frozen
@@ -18,6 +20,7 @@ from kube_actors.operators.judge import (
     Mask,
     Symptom,
     cannot_satisfy,
+    dependent_fields,
     index_of_cause,
     is_repaired,
     judge_repair,
@@ -25,14 +28,15 @@ from kube_actors.operators.judge import (
     review,
     unmet_goals,
     updates,
-    with_direct_values,
 )
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected, extended, variant
-from kube_actors.operators.scenarios.generation import OWN, Scenario
+from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
 from kube_actors.operators.search import Checkpoints, confirmation, run_once
 
 _RECENT_MAX = 16
 """How many recent runs are cached, since several scenarios may need the same run."""
+_CONTROLS_MAX = 6
+"""The number of other fields that are updated to see whether an operator reacts to any."""
 _RESYNC_S, _STRIDE_S = 3900.0, 2.5
 """How long to wait for an hourly resync, and the least jump of skipped time during that wait."""
 
@@ -86,6 +90,7 @@ class Prober:
         self._known: Sequence[Failure] = ()
         self._exempted: set[Exempted] = set()
         self._matched: frozenset[str] = frozenset()
+        self._reactions: dict[str, bool] = {}
         self._recent: deque[tuple[Sequence[Step], JudgedRecord]] = deque(maxlen=_RECENT_MAX)
 
     def probe(self, scenario: Scenario, known: Sequence[Failure] = ()) -> Probe:
@@ -265,7 +270,11 @@ class Prober:
             return Probe(scenario, record, mask=mask, measured=measured, obstacle=ways.obstacle)
         if symptom.is_finding and (doubtful := ways.doubt(symptom)):
             symptom = doubtful
-        mask = with_direct_values(symptom, ways.changed, ways.direct, mask)
+        elif symptom.is_finding and self._ignores_updates(scenario, ways.changed):
+            symptom = updates.doubted(symptom, Doubt.IGNORES_UPDATES)
+        # A fault that hides a step from the operator is not to blame for these differences.
+        fields = dependent_fields(symptom.differences, ways.changed, ways.direct, mask)
+        mask = mask.with_reported(fields) if symptom.invariant == ORACLE else mask
         probe = Probe(scenario, record, mask=mask, measured=ORACLE)
         return self._with_symptom(probe, symptom, ways.changed, ways.direct)
 
@@ -303,6 +312,32 @@ class Prober:
         with suppress(StepRejected):
             return not self._reacted(self._run(reverse), reverse)
         return True
+
+    def _ignores_updates(self, scenario: Scenario, record: JudgedRecord) -> bool:
+        """Check whether the operator ignores updates in general, by updating other fields too."""
+        if self._is_offline or not scenario.mutation:
+            return False
+        others = [field for field in self._steps_by_field if field != scenario.mutation.field]
+        others = others[:_CONTROLS_MAX]
+        reacted = chain([self._reacted(record, scenario.steps)], map(self._reacts_to, others))
+        return updates.ignores_updates(reacted, 1 + len(others))
+
+    @cached_property
+    def _steps_by_field(self) -> dict[str, Sequence[Step]]:
+        """For each field of the user's example object, the steps that change that field."""
+        return {
+            scenario.mutation.field: scenario.steps
+            for scenario in generate(self._test, self._user_run.end)
+            if scenario.mutation and scenario.mutation.action == "change"
+        }
+
+    def _reacts_to(self, field: str) -> bool:
+        if field not in self._reactions:
+            self._reactions[field] = False
+            steps = self._steps_by_field[field]
+            with suppress(StepRejected):
+                self._reactions[field] = self._reacted(self._run(steps), steps)
+        return self._reactions[field]
 
     def _reacted(self, record: JudgedRecord, steps: Sequence[Step]) -> bool:
         creation_step = self._test.steps.index(self._test.example) + 1 if self._test.example else 0

@@ -3,7 +3,7 @@
 The first run waits generously, to measure how long the operator takes. The other runs use that
 timing, and vary the order of requests and watch events (the schedule). A field that ends with a new
 value in almost every run is volatile, and is masked. A field that ends with one of a few values
-shows a race. Once that is a finding, the field is masked too, so that no fault is blamed for it.
+shows a race, which is reported and then masked too, so that no fault is blamed for it.
 """
 
 import re
@@ -111,7 +111,7 @@ class Baseline:
         cached, mask = self.tally.fault_free, self.tally.mask
         fresh = run_once(self.test, 0, mask=mask, timing=self._timing)
         same_writes = any(_writes(fresh) == _writes(run) for run in self._runs)
-        same_leaks = not fresh.leaks
+        same_leaks = fresh.leaks <= mask.leaks
         if fresh.image_doubts.keys() != cached.image_doubts.keys():
             return False
         return (
@@ -198,39 +198,19 @@ class Baseline:
         defers = self._defers and not self.cache.reused
         seeds = [0] if defers else [0, *range(2, test.schedules + 1)]
         runs = self._run_schedules(seeds)
-        if len(runs) == 1 and schedules.needs_third_run(tally.mask, first, runs[0]):
-            seeds, runs = [0, 2], [*runs, *self._run_schedules([2])]
-        passed = [first, *(run for run in runs if not run.failed_invariants)]
-        paced = {} if runs[0].failed_invariants else schedules.paced_variations(tally.mask, passed)
-        if paced or schedules.missed_work(runs[0], first, steps):
-            self._slow_down(first, paced)
+        missed_work = schedules.missed_work(runs[0], first, steps)
+        if missed_work or schedules.has_fewer_objects(runs[0], first):
+            self._timing = with_recorded_steps(test, self._timing, first)
             runs = self._run_schedules(seeds)
             self._warn(schedules.missed_work(runs[0], first, steps), runs[0])
         tally.fault_free = runs[0]
         self.usable = not runs[0].failed_invariants
         if self.usable and defers:
-            # So few runs cannot tell a race from a volatile field, so this mask is provisional.
-            self._mask_before_schedules, self._early_runs = tally.mask, runs
-            passed = [first, *(run for run in runs if not run.failed_invariants)]
-            tally.mask = schedules.learn_variations(tally.mask, passed)[0].learn_leaks(runs[0])
+            # Two runs cannot tell a race from a volatile field, so this mask is provisional.
+            self._mask_before_schedules = tally.mask
+            tally.mask = tally.mask.learn(first, runs[0])
         elif self.usable:
             self._compare(runs)
-
-    def _slow_down(self, first: JudgedRecord, paced: schedules.Variations) -> None:
-        """Give each step of all further runs as long as it took in the ``first`` run.
-
-        If the ``paced`` fields stay different after quick steps, that is reported.
-        """
-        test, tally = self.test, self.tally
-        runs = self._run_long([0]) if paced and "race" not in test.without else []
-        self._timing = with_recorded_steps(test, self._timing, first)
-        if runs:
-            quick, slow = *runs, *self._run_long([first.seed])
-            mask = tally.mask.learn_volatile([first, quick, slow])
-            if symptom := schedules.race_of_pace(quick, slow, mask, paced):
-                known = tally.warnings if symptom.is_warning else tally.findings
-                known.append(Failure.of(symptom, quick, reference=slow))
-        self._long_run, self._long_run_wait_s = None, 0.0
 
     def _warn(self, symptom: Symptom | None, record: JudgedRecord) -> None:
         if symptom and symptom.invariant not in self.test.without:
@@ -245,8 +225,8 @@ class Baseline:
         """Make the fault-free runs that were deferred, and add their findings to the tally."""
         if self._mask_before_schedules:
             self.tally.mask, self._mask_before_schedules = self._mask_before_schedules, None
-            seeds = range(len(self._early_runs) + 1, self.test.schedules + 1)
-            self._compare([*self._early_runs, *self._run_schedules(seeds)])
+            runs = self._run_schedules(range(2, self.test.schedules + 1))
+            self._compare([self.tally.fault_free, *runs])
 
     def _run_schedules(self, seeds: Sequence[int]) -> list[JudgedRecord]:
         """Make a fault-free run for each seed, and report its violations.
@@ -396,6 +376,7 @@ class Baseline:
         )
         self.tally.exempted.update(slow)
         self.tally.fault_free_runs += 1
+        self.tally.mask = evolve(self.tally.mask, leaks=self.tally.mask.leaks | record.leaks)
         self._report(record)
         return record
 
@@ -415,16 +396,15 @@ class Baseline:
         tally = self.tally
         self._runs += [run for run in runs if not run.failed_invariants]
         tally.mask, racy = schedules.learn_variations(tally.mask, self._runs)
-        tally.mask = tally.mask.learn_leaks(tally.fault_free)
-        if racy and "race" in self.test.without:
-            tally.mask = schedules.without_races(tally.mask, self._runs[1:], racy)
-        elif racy and self._report_race(racy):
+        if racy and "race" not in self.test.without and self._report_race(racy):
             tally.mask = tally.mask.with_reported(racy)
+        else:
+            tally.mask = tally.mask.hide(racy)
 
     def _report_race(self, racy: schedules.Variations) -> bool:
         """Rerun with a longer wait the fault-free runs that disagree on the ``racy`` fields.
 
-        Returns whether a race was reported as a finding.
+        Returns whether a race was reported.
         """
         values = racy[min(racy, key=lambda field: (field_rank(field[1]), field[1] != COUNT))]
         # Run 0 is the first, which waits longer. Run 1 is the reference.
@@ -448,7 +428,7 @@ class Baseline:
                 symptom, record, repeats=bool(repeated), divergence=divergence, reference=expected
             )
         )
-        return bool(repeated)
+        return True
 
     def _long_pairs(self, seeds: Sequence[int]) -> Iterator[tuple[JudgedRecord, JudgedRecord]]:
         """Rerun each seed with a long wait, and yield each rerun paired with a reference run.

@@ -18,7 +18,6 @@ from kube_actors.operators.judge import (
     Mask,
     RunResult,
     Tally,
-    index_of_cause,
     review,
     schedules,
 )
@@ -357,7 +356,7 @@ class _Runs:
             error, warning = self._baseline.path_dependence(finding.record)
             if error:
                 findings.append(evolve(error, revealed_by=finding.faults))
-            if warning and index_of_cause(self._tally.warnings, warning) is None:
+            if warning:
                 warning = evolve(warning, revealed_by=finding.faults)
                 self._tally.warnings.append(self._with_run_details(warning, plan))
         return findings + self._remaining(finding)
@@ -372,11 +371,7 @@ class _Runs:
             record, tally.fault_free, tally.mask, has_faults=bool(finding.faults)
         )
         if symptom and not finding.faults:
-            racy = [each[:2] for each in symptom.differences]
-            if "race" in self._test.without:
-                tally.mask = schedules.without_races(tally.mask, [tally.fault_free, record], racy)
-            else:
-                tally.mask = tally.mask.with_reported(racy)
+            tally.mask = tally.mask.hide([each[:2] for each in symptom.differences])
             record = evolve(record, symptoms={})
         if not symptom or symptom.invariant in self._test.without:
             return []

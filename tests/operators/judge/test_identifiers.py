@@ -43,6 +43,9 @@ RELEASED = {
     "current-image-a6ba6156": Symptom(
         "current-image", SymptomType.STALE_IMAGE, "shop", "Docker does not answer"
     ),
+    "path-independence-1fa57825": Symptom(
+        "path-independence", SymptomType.UPDATE_STUCK, goals=(FAILED,), doubt=Doubt.IGNORES_UPDATES
+    ),
     "drift-d50282c4": Symptom("drift", SymptomType.ONLY_RESTART_REPAIRS, key=CONFIG, count=750),
     "drift-35976525": Symptom(
         "drift", SymptomType.ONLY_RESTART_REPAIRS, key=CONFIG, doubt=Doubt.OFFLINE

@@ -17,7 +17,6 @@ from kube_actors.operators.judge import (
 )
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.record import (
-    COUNT,
     Incident,
     IncidentType,
     RestartRequested,
@@ -44,46 +43,18 @@ def test_a_field_that_varies_between_fault_free_runs_is_ignored_unless_the_user_
     assert insisting.compare(*runs[:2])
 
 
-def with_parts(count):
-    metadata = {"metadata": {"generateName": "part-"}}
-    return writing(*((CONFIG._replace(name=f"part-{n}"), metadata) for n in range(count)))
+def with_claim(*, has_claim, has_owner):
+    owner = {"metadata": {"uid": "widget"}}
+    claim = Key("", "persistentvolumeclaims", "n", "data"), {"metadata": {"uid": "claim"}}
+    writes = [(WIDGET, owner), claim, *([] if has_claim else [(claim[0], None)])]
+    return evolve(writing(*writes, *([] if has_owner else [(WIDGET, None)])), supplied={WIDGET})
 
 
-@pytest.mark.parametrize("counts", [(0, 1), (0, 1, 1, 1), (1, 1, 0, 1), (0, 1, 2, 3, 4, 5)])
-def test_no_way_of_learning_masks_the_number_of_objects(counts):
-    runs = [with_parts(count) for count in counts]
-    learned, racy = schedules.learn_variations(Mask(), runs)
-    assert bool(racy) == (len(set(counts[1:])) > 1)
-    for mask in (learned, Mask().learn(*runs), Mask().hide(Mask().variations(runs))):
-        assert [each[1:] for each in mask.compare(with_parts(1), with_parts(0))] == [(COUNT, 1, 0)]
-
-
-@pytest.mark.parametrize(
-    ("pattern", "differs"), [("configmaps(count)", False), ("pods(count)", True), ("*", True)]
-)
-def test_only_a_pattern_that_names_the_count_ignores_which_objects_exist(pattern, differs):
-    assert bool(Mask((pattern,)).compare(with_parts(2), with_parts(1))) == differs
-
-
-def test_a_test_without_the_race_check_allows_only_the_counts_that_fault_free_runs_had():
-    runs = [with_parts(1), with_parts(2)]
-    mask = schedules.without_races(Mask(), runs, Mask().variations(runs))
-    assert [bool(mask.compare(with_parts(n), runs[0])) for n in range(4)] == [1, 0, 0, 1]
-
-
-def test_a_value_that_only_the_first_run_has_is_not_masked():
-    runs = [writing(data(size=size)) for size in "311"]
-    assert list(schedules.paced_variations(Mask(), runs)) == [(CONFIG, ".data.size")]
-    assert schedules.learn_variations(Mask(), runs)[0].compare(runs[1], runs[0])
-
-
-def test_an_object_that_leaks_without_faults_does_not_excuse_another_of_its_resource():
-    other = CONFIG._replace(name="other")
-    record = evolve(writing(data(), (other, {})), remaining=(CONFIG,))
-    mask = Mask(leaks=frozenset(["configmaps"]))
-    assert mask.may_remain(other, record.end)
-    mask = mask.learn_leaks(record)
-    assert [mask.may_remain(key, record.end) for key in (CONFIG, other)] == [True, False]
+@pytest.mark.parametrize("has_owner", [True, False])
+def test_an_object_count_that_varies_without_faults_does_not_hide_orphaned_objects(has_owner):
+    mask = Mask().learn(*(with_claim(has_claim=each, has_owner=True) for each in (True, False)))
+    left, gone = (with_claim(has_claim=each, has_owner=has_owner) for each in (True, False))
+    assert bool(mask.compare(left, gone)) != has_owner
 
 
 def restarted(before, after, *, created_in=1):

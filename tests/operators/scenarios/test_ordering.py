@@ -62,13 +62,8 @@ def ready(status: str) -> dict[str, Any]:
     ("resource", "changed", "direct", "expected"),
     [
         ("services", {}, None, (1, 0)),
-        ("controllerrevisions", {}, None, (0, 1)),
-        ("controllerrevisions", {"revision": 3}, {"revision": 1}, (0, 0)),
-        ("replicasets", annotated(revision="3"), annotated(revision="1"), (0, 0)),
-        ("replicasets", {"spec": {"replicas": 1}}, {"spec": {"replicas": 2}}, (1, 0)),
-        ("replicasets", None, {}, (1, 0)),
-        ("jobs", None, {}, (1, 0)),
-        ("persistentvolumeclaims", {}, None, (0, 1)),
+        ("controllerrevisions", {}, None, (0, 0)),
+        ("persistentvolumeclaims", {}, None, (0, 0)),
         ("persistentvolumeclaims", {"spec": {"size": 2}}, {"spec": {"size": 1}}, (0, 1)),
         ("services", annotated(team="a"), annotated(), (1, 0)),
         ("services", annotated(restartedAt="2030-01-01T00:00:00Z"), annotated(), (0, 0)),
@@ -85,7 +80,7 @@ def ready(status: str) -> dict[str, Any]:
         ("widgets", {"status": {"updates": 1, "last": "x"}}, {"status": {"updates": 0}}, (0, 1)),
     ],
 )
-def test_path_independence_only_warns_of_leftovers_such_as_revisions_and_claims(
+def test_path_independence_ignores_leftovers_such_as_controller_revisions_and_claims(
     resource: str, changed: Any, direct: Any, expected: Any
 ) -> None:
     key = Key("example.com" if resource == "widgets" else "", resource, "default", "a")
@@ -137,13 +132,3 @@ def test_an_injection_point_identifies_a_create_by_object_name_if_the_name_is_st
     queue.add(change_scenario("a"), record, points, {"tls"})
     named = parse_point("crash-after,step=1,verb=create,resource=secrets,name=tls")
     assert [queue.pop().point for _ in points] == [points[0], named]
-
-
-def test_a_scenario_fails_the_last_update_of_an_object_first_but_crashes_after_the_first():
-    moments = [request(1, "patch", "widgets/status", "a")] * 3
-    nths = 1, 2, 3
-    firsts = [
-        first_point(moments, [InjectionPoint(fault, 1, "patch", "widgets/status", n) for n in nths])
-        for fault in ("api-status:500", "crash-after")
-    ]
-    assert [point.nth for point in firsts] == [3, 1]
