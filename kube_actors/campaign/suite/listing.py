@@ -11,7 +11,7 @@ from kube_actors.campaign.suite.cases import Outcome, TestCase
 from kube_actors.campaign.suite.commands import recognize
 
 Execute = Callable[[TestCase], Outcome]
-"""Runs a program of the suite to its end, in the environment that a test would get."""
+"""A function that runs a test binary or pytest with a test's environment, to list the tests."""
 
 
 def build(line: str, directory: Path, variables: Mapping[str, str]) -> list[TestCase]:

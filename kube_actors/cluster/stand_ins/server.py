@@ -105,7 +105,7 @@ class Tool(Protocol):
 
     @property
     def programs(self) -> Mapping[str, Program]:
-        """The stand-ins, by the name of the program that each replaces, perhaps in a folder."""
+        """The stand-in for each program, by its script's path, such as ``envtest/etcd``."""
 
     def environment(self, scripts: Path) -> dict[str, str | None]:
         """Return the variables that lead a command to ``scripts``; None unsets a variable."""

@@ -139,7 +139,7 @@ def blocking_hold(run: Run, call: Call) -> Hold:
 
 
 def has_waited(probe: Run, *, can_hang: bool) -> bool:
-    """Check whether the test stood still during a run's delay, and so has sent the request itself.
+    """Check whether the test blocked on a delayed request, which shows that the test sent it.
 
     A test does not wait for its operator's request: it times out, or ends without that request.
     If it ``can_hang``, its timeout is unknown, and only its polls show that it goes on.
@@ -165,7 +165,7 @@ def fails_with_watch(run: Run) -> bool:
 def surplus(run: Run, baselines: Sequence[Run]) -> list[str]:
     """List the objects that a run created or deleted beyond those of any fault-free run.
 
-    Lateness cannot explain them. It can explain a request that no fault-free run lasted to see.
+    A request that no fault-free run made is not counted: those runs may have ended too early.
     """
     usual_counts = Counter[str]()
     for baseline in baselines:
@@ -190,7 +190,7 @@ def unusual_values(run: Run, baselines: Sequence[Run]) -> list[str]:
 
 
 def is_work(call: Call) -> bool:
-    """Check whether a call is more than an Event, a Lease or the like."""
+    """Check whether an API call is for a resource other than Events, Leases and similar noise."""
     return call.kind.resource not in NOISE
 
 

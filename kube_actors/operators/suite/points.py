@@ -25,7 +25,7 @@ class Promise(IntEnum):
     """How likely a fault at a call is to show a bug. It orders the search, and excludes nothing."""
 
     HIGH = 0
-    """A write that only operators tend to make, or that the operator is known to have sent."""
+    """A write of a status, a finalizer or an owned object, or any write of a known operator."""
     WRITE = 1
     WATCH_EVENT = 2
     READ = 3

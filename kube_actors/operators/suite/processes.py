@@ -19,7 +19,7 @@ _RESTART_S: Final = 0.5
 
 
 def _descendants(pid: int, ancestors: tuple[int, ...] = ()) -> Iterator[tuple[int, ...]]:
-    """Yield the line of descent of a process and of each process below it, youngest last."""
+    """Yield, for a process and each descendant, the PIDs from the top process down to it."""
     lineage = (*ancestors, pid)
     yield lineage
     with suppress(OSError):
@@ -49,7 +49,7 @@ def _inodes_at(port: int) -> set[str]:
 
 
 def lineage_of_client(root: int, port: int) -> tuple[int, ...]:
-    """Return the process below ``root`` whose socket has this local port, after its ancestors."""
+    """Return the PIDs from ``root`` down to the process whose socket has this local port."""
     owners = {inode: lineage for lineage in _descendants(root) for inode in _sockets(lineage[-1])}
     # The kernel's table of sockets is slow to read, and most suites have only one process.
     if len(candidates := set(owners.values())) == 1:

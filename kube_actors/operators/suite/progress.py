@@ -25,7 +25,7 @@ def _digest(value: object) -> str:
 
 
 def _source_stamps() -> Iterator[tuple[str, int, int]]:
-    """Yield the size and the time of each source file below the working directory."""
+    """Yield the path, size and modification time of each source file in the project."""
     for folder, folders, names in os.walk("."):
         is_environment = "pyvenv.cfg" in names and folder != "."
         kept = (name for name in folders if name[0] != "." and name != "node_modules")

@@ -265,7 +265,7 @@ def _output(lines: Sequence[str]) -> Section:
 
 
 def _rows(run: Run) -> Iterator[Sequence[str | Text]]:
-    """Yield the requests around a run's fault. A request that repeats has one row."""
+    """Yield table rows for the API requests around a run's fault; repeats share a row."""
     calls = [
         call
         for call in run.calls

@@ -48,7 +48,7 @@ class LeftOut:
 
 @define
 class Tally:
-    """The results of a search.
+    """The findings, exemptions and counts of one ``test --suite`` command.
 
     Attributes:
         tests: The names of the tests that the command selects.

@@ -80,7 +80,7 @@ class Tap:
         self._repeats = 0
         self._has_stored_error = self._is_cut = False
         self._lineages: dict[int, tuple[int, ...]] = {}
-        """The process behind each client port, after its ancestors."""
+        """For each client's TCP port, the PIDs from the test's root process down to the client."""
         self._objects: dict[str, ResourceCache] = {}
         self.used: list[Cluster] = []
         """The clusters that have got a request."""

@@ -136,7 +136,7 @@ class _Worker:
 
 
 def perform(task: Task, clusters: Clusters, without: Collection[str]) -> Result:
-    """Do a task, with the oracles in ``without`` switched off."""
+    """Run a task's test, first without faults, and judge it by the checks not in ``without``."""
     worker = _Worker(task, clusters, without)
     worker.work()
     return worker.result
