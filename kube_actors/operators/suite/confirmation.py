@@ -12,7 +12,16 @@ from kube_actors.campaign import Exemption
 from kube_actors.operators.suite import judge, patience
 from kube_actors.operators.suite.judge import Symptom
 from kube_actors.operators.suite.kinds import EVENT
-from kube_actors.operators.suite.record import CRASHES, ERROR, PATIENCE_S, Call, Plan, Point, Run
+from kube_actors.operators.suite.record import (
+    CRASHES,
+    ERROR,
+    PATIENCE_S,
+    Call,
+    Hold,
+    Plan,
+    Point,
+    Run,
+)
 
 T = TypeVar("T")
 Steps = Generator[Plan, Run, T]
@@ -128,7 +137,8 @@ def _give_time(
     waited_s = judge.failed_s(failed) - failed.hit.at_s if failed.hit else 0.0
     if symptom.invariant == "suite" and waited_s >= PATIENCE_S:
         return waited_s
-    for hold in patience.find_holds(failed, symptom, may_reorder=may_reorder)[:_HOLDS_MAX]:
+    holds = patience.find_holds(failed, symptom, may_reorder=may_reorder)[:_HOLDS_MAX]
+    for hold in holds:
         patient = yield evolve(failed.plan, hold=hold)
         if not (patient.held and bool(patient.hit) == bool(failed.hit)):
             continue
@@ -137,19 +147,35 @@ def _give_time(
             stuck = (each for each in patient.terminating if each.resource == symptom.subject)
             if given_s:
                 return given_s if any(each.since_s > given_s * 0.9 for each in stuck) else None
-        elif _has_recovered(patient, failed, baselines):
+        elif not patient.outcome.failure:
             return None
+        elif _has_resumed_cleanly(patient, failed, baselines):
+            return (yield from _outlasts_retry(failed, symptom, holds))
         # A delay can itself make a test fail, and that failure says nothing about this symptom.
         elif given_s and (patient.is_cut or symptom in judge.symptoms_of(patient, (), ())):
             return given_s
     return 0.0
 
 
-def _has_recovered(patient: Run, failed: Run, baselines: Sequence[Run]) -> bool:
-    if not patient.outcome.failure:
-        return True
+def _has_resumed_cleanly(patient: Run, failed: Run, baselines: Sequence[Run]) -> bool:
     is_damaged = judge.surplus(patient, baselines) or judge.unusual_values(patient, baselines)
     return patience.resumed_late(patient, failed) and not is_damaged
+
+
+def _outlasts_retry(failed: Run, symptom: Symptom, holds: Sequence[Hold]) -> Steps[float | None]:
+    """Return for how many seconds a symptom stays although the operator retries; None if it goes.
+
+    A test whose poll is delayed runs into its timeout, whatever the operator does. A test that is
+    blocked at an earlier write starts to poll only after the retry, and so judges the result.
+    """
+    if not (hold := next((each for each in holds if each.is_of_response), None)):
+        return None
+    patient = yield evolve(failed.plan, hold=hold)
+    given_s = patience.time_given_s(patient)
+    if not (given_s and symptom in judge.symptoms_of(patient, (), ())):
+        return None
+    control = yield Plan(hold=hold)
+    return given_s if control.held and not control.outcome.failure else None
 
 
 def _fails_at_any_restart(failed: Run) -> Steps[bool]:

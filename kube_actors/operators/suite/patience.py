@@ -74,7 +74,7 @@ def _of_response(call: Call) -> Hold:
 
 def time_given_s(run: Run) -> float:
     """Return for how long the operator was free to recover while the test was blocked; else 0."""
-    if not run.held or bool(run.plan.point) != bool(run.hit):
+    if not run.held or bool(run.plan.point) != bool(run.hit) or run.has_operator_stopped:
         return 0.0
     since_s = max(run.held.at_s, run.hit.at_s if run.hit else 0.0)
     if run.is_cut:

@@ -25,7 +25,10 @@ class Promise(IntEnum):
     """How likely a fault at a call is to show a bug. It orders the search, and excludes nothing."""
 
     HIGH = 0
-    """A write of a status, a finalizer or an owned object, or any write of a known operator."""
+    """A write of a status, a finalizer or an owned object, or any write of a known operator.
+
+    Also the event of a new object with a generated name, which a stale cache makes twice.
+    """
     WRITE = 1
     WATCH_EVENT = 2
     READ = 3
@@ -51,6 +54,8 @@ def find_candidates(run: Run) -> list[Candidate]:
     operators |= {call.client for call in run.calls if call.is_from_pod}
     started_s = watches[0].at_s if watches else 0.0
     last_changes = {(call.kind.resource, call.name): call for call in run.calls if call.is_applied}
+    generated = {(call.kind.resource, call.name) for call in run.calls if call.generates_name}
+    generated &= {(call.kind.resource, call.name) for call in run.calls if _is_typical(call.kind)}
     calls_by_kind: dict[Kind, list[Call]] = {}
     for call in filter(_can_have_fault, run.calls):
         calls_by_kind.setdefault(call.kind, []).append(call)
@@ -61,7 +66,9 @@ def find_candidates(run: Run) -> list[Candidate]:
 
     def promise(call: Call) -> Promise:
         if call.kind.verb == EVENT:
-            return Promise.WATCH_EVENT
+            is_generated = (call.kind.resource, call.name) in generated
+            is_added = call.kind.fields == ("ADDED",)
+            return Promise.HIGH if is_added and is_generated else Promise.WATCH_EVENT
         is_of_other = bool(operators) and call.client not in operators
         if is_of_other or call.kind.verb == "watch" or (not operators and call.at_s < started_s):
             return Promise.LOW

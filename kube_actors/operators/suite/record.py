@@ -113,6 +113,7 @@ class Call:
         client: ``pod/NAMESPACE/NAME``, ``process/PID``, or "" if the sender is unknown.
         is_from_tool: kubectl or Helm has sent the request, from outside a pod.
         has_version: The write names the version that it replaces, and so can meet a conflict.
+        generates_name: The server names the new object, so a repeated request makes a duplicate.
         values: The numbers, booleans and enums that the write sets, by their path.
     """
 
@@ -124,6 +125,7 @@ class Call:
     client: str = ""
     is_from_tool: bool = False
     has_version: bool = False
+    generates_name: bool = False
     values: tuple[tuple[str, str], ...] = ()
 
     @property
@@ -164,6 +166,7 @@ class Run:
         has_stored_error: Some write has quoted the injected error, as in a status or an Event.
         uses_kubeconfig: A request went to the cluster in ``$KUBECONFIG``.
         is_cut: The test was ended during its delay, in which too little time could be skipped.
+        has_operator_stopped: All watches outlasted the fault, and then ended during the delay.
         cost_s: The real seconds that the run took.
         notes: What the stand-ins and the skipped clock have remarked.
     """
@@ -178,6 +181,7 @@ class Run:
     has_stored_error: bool = False
     uses_kubeconfig: bool = False
     is_cut: bool = False
+    has_operator_stopped: bool = False
     cost_s: float = 0.0
     notes: tuple[str, ...] = ()
 

@@ -83,7 +83,7 @@ def _evidence(found: Found) -> Iterator[str]:
     yield from bug.differences[:_LISTED_MAX]
     if bug.given_s:
         if run.hit and run.hit.kind.verb != EVENT and not judge.retry_of(run):
-            yield "the request was not repeated after the fault"
+            yield "the request was not repeated before the test ended"
         yield f"the same happens if the operator gets {bug.given_s:.0f} s to recover"
     elif bug.is_warning and run.hit:
         waited_s = judge.failed_s(run) - run.hit.at_s

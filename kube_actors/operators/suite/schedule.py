@@ -8,7 +8,7 @@ from attrs import Factory, define
 
 from kube_actors.operators.suite.kinds import Kind
 from kube_actors.operators.suite.points import Candidate, Promise
-from kube_actors.operators.suite.record import FAULTS, Point
+from kube_actors.operators.suite.record import ERROR, FAULTS, Point
 
 _WEIGHTS: Final = dict(zip(Promise, (1, 2, 4, 6, 8), strict=True))
 """After its first fault, a kind gets further faults in inverse proportion to this."""
@@ -16,6 +16,8 @@ _TESTS_OWN: Final = 4
 """A kind counts as tried this much more often for each request that a test has sent itself."""
 _SIMILAR_TO_FINDING: Final = 2
 """A kind whose verb and resource have a finding counts as tried this much more often."""
+_UNANSWERED_MAX: Final = 3
+"""A write whose error is neither retried nor noticed fails early in up to this many tests."""
 
 
 @define
@@ -41,12 +43,15 @@ class Schedule:
     Attributes:
         profiles: By the test's name.
         settled: The faults and kinds that need no more runs, because of a finding.
+        unanswered: For each kind, the errors after which the operator did not repeat its write and
+            the test still passed. Another test may look at what that write was for.
     """
 
     def __init__(self, faults: Collection[str]) -> None:
         self._faults = faults
         self.profiles: dict[str, Profile] = {}
         self.settled: set[tuple[str, Kind]] = set()
+        self.unanswered: Counter[Kind] = Counter()
         self._barren: Counter[str] = Counter()
         self._kinds: set[Kind] = set()
 
@@ -87,8 +92,11 @@ class Schedule:
                 by_kind[kind] += _TESTS_OWN
         similar = {kind[:2] for _, kind in self.settled}
 
-        def turn(candidate: Candidate) -> int:
-            kind = candidate.point.kind
+        def turn(name: str, candidate: Candidate) -> float:
+            fault, kind, _ = candidate.point
+            is_open = 0 < by_kind[kind] == self.unanswered[kind] < _UNANSWERED_MAX
+            if is_open and fault == ERROR and not by_test[kind, name]:
+                return by_kind[kind] / _UNANSWERED_MAX  # Between the first round and the second.
             is_low = candidate.promise is Promise.LOW
             tries = by_kind[kind] + _SIMILAR_TO_FINDING * (kind[:2] in similar) + is_low
             return tries * _WEIGHTS[candidate.promise]
@@ -97,13 +105,13 @@ class Schedule:
             name, profile, candidate = entry
             fault, kind, _ = candidate.point
             return (
-                turn(candidate),
+                turn(name, candidate),
                 candidate.promise,
                 by_fault[kind, fault],
                 FAULTS.index(fault),
                 candidate.is_repaired,
                 by_test[kind, name],
-                profile.cost_s,
+                profile.cost_s * (1 if profile.tried else 2),  # A second fault-free run is due.
             )
 
         untried = (
@@ -114,5 +122,5 @@ class Schedule:
         if not (entry := min(untried, key=rank, default=None)):
             return None
         name, _, candidate = entry
-        is_new = not turn(candidate) and candidate.promise < Promise.READ
+        is_new = not turn(name, candidate) and candidate.promise < Promise.READ
         return (name, candidate.point) if is_new or not only_new else None

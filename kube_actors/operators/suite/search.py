@@ -22,7 +22,7 @@ from kube_actors.operators.suite import judge
 from kube_actors.operators.suite.confirmation import Bug, Varies
 from kube_actors.operators.suite.points import find_candidates
 from kube_actors.operators.suite.progress import Progress
-from kube_actors.operators.suite.record import FAULTS, Plan, Point, Run
+from kube_actors.operators.suite.record import ERROR, FAULTS, Plan, Point, Run
 from kube_actors.operators.suite.run import Clusters, run_test
 from kube_actors.operators.suite.schedule import Profile, Schedule
 from kube_actors.operators.suite.tally import Found, LeftOut, Tally
@@ -106,6 +106,8 @@ class Search:
         self._settings, self.tally = settings, tally
         self._chosen, self._tests = tests, _with_containers(tests)
         self._tried_containers: set[str] = set()
+        self._dependent_groups: set[str] = set()
+        """The groups in which some test has needed the tests before it."""
         self._schedule = Schedule(settings.faults)
         self._baselines: dict[str, list[Run]] = {name: [] for name in self._tests}
         self._examined: set[judge.Symptom] = set()
@@ -192,14 +194,23 @@ class Search:
         if chosen := self._suspects.pop(0) if self._suspects else self._next_point():
             task = self._trial(*chosen)
         elif self._unprofiled:
-            groups = [test.group for test in self._unprofiled]
-            is_container = self._unprofiled[0].name in self._tried_containers
-            index = 0 if is_container else self._schedule.most_novel(groups)
-            task = Task(self._unprofiled.pop(index), known=frozenset(self._examined))
+            task = Task(self._next_unprofiled(), known=frozenset(self._examined))
         else:
             return None
         self._running.append(task)
         return task
+
+    def _next_unprofiled(self) -> TestCase:
+        """Take the test, or the container, that gets its first run now."""
+        if self._unprofiled[0].name in self._tried_containers:
+            return self._unprofiled.pop(0)
+        index = self._schedule.most_novel([test.group for test in self._unprofiled])
+        test = self._unprofiled[index]
+        is_dependent = test.group in self._dependent_groups
+        if is_dependent and test.container and test.container.name not in self._tried_containers:
+            self._tried_containers.add(test.container.name)
+            return test.container
+        return self._unprofiled.pop(index)
 
     def _next_point(self) -> tuple[str, Point] | None:
         """Return the point to try now; None if another test's first run is more urgent."""
@@ -264,6 +275,7 @@ class Search:
 
     def _replace_members(self, container: TestCase) -> None:
         """Use a container, which has passed, in place of its tests that cannot run alone."""
+        self._dependent_groups.add(container.group)
         self._unprofiled = [test for test in self._unprofiled if not self._has_profile(test)]
         for name in list(self.tally.left_out):
             if container in self._tests[name].containers:
@@ -296,6 +308,9 @@ class Search:
                 self._schedule.profiles[name].own.add((task.point.kind, task.point.nth))
         elif not task.point:
             self._examined.update(result.symptoms)
+        if result.faulted and not conclusion and _is_unanswered(result.faulted):
+            assert task.point
+            self._schedule.unanswered[task.point.kind] += 1
         if isinstance(conclusion, Exemption):
             tally.exempted.append(judge.exempted(conclusion, name, task.point))
         elif isinstance(conclusion, Bug):
@@ -304,9 +319,7 @@ class Search:
             if found.id not in certain:
                 tally.found = [*(each for each in tally.found if each.id != found.id), found]
             if task.point and not conclusion.is_warning:
-                # An accepted finding must not hide what another fault would show.
-                faults = [task.point.fault] if found.id in tally.accepted else FAULTS
-                self._schedule.settled |= {(fault, task.point.kind) for fault in faults}
+                self._schedule.settled.add((task.point.fault, task.point.kind))
 
     def _count(self) -> None:
         tally, points = self.tally, list(self._schedule.points())
@@ -337,6 +350,13 @@ def _interleaved(tests: Sequence[TestCase]) -> list[TestCase]:
         )
     }
     return sorted(tests, key=lambda test: turns[test.name][::-1])
+
+
+def _is_unanswered(run: Run) -> bool:
+    """Check whether a run never reached the write that was to fail, or never repeated the write."""
+    point = run.plan.point
+    is_failed_write = point is not None and point.fault == ERROR and point.kind.is_change
+    return is_failed_write and not judge.retry_of(run)
 
 
 def _lacks_port(result: Result) -> bool:

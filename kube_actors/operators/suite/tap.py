@@ -63,7 +63,7 @@ _BUILT_IN_FINALIZERS: Final = (
 _REPEATS_MAX: Final = 7
 """Each failed write doubles a controller's back-off, which must stay at about a second."""
 _CALLS_MAX: Final = 100_000
-_REAL_TIME_CHECK_S: Final = 5.0
+_CHECK_PERIOD_S: Final = 4.0
 
 
 class Tap:
@@ -79,6 +79,8 @@ class Tap:
         self._held: int | None = None
         self._repeats = 0
         self._has_stored_error = self._is_cut = False
+        self._is_watched: list[bool] = []
+        """Whether any watch was open, at each check during the delay and after the fault."""
         self._lineages: dict[int, tuple[int, ...]] = {}
         """For each client's TCP port, the PIDs from the test's root process down to the client."""
         self._objects: dict[str, ResourceCache] = {}
@@ -113,6 +115,7 @@ class Tap:
             separate_clients=frozenset(separate),
             has_stored_error=self._has_stored_error,
             is_cut=self._is_cut,
+            has_operator_stopped=any(self._is_watched) and not self._is_watched[-1],
         )
 
     def _add(self, kind: Kind, namespace: str, name: str, **details: Any) -> int:
@@ -151,19 +154,23 @@ class Tap:
             return _RULES[ERROR]
         if hold and self._is_due(call):
             self._held = index
-            self._tasks.start_soon(self._limit_real_time, hold)
+            self._tasks.start_soon(self._supervise_delay, hold)
             if hold.is_of_response:
                 return FaultRule("slow-answer", delay_s=hold.seconds)
             with self._sender_paused(call):
                 await anyio.sleep(hold.seconds)
         return None
 
-    async def _limit_real_time(self, hold: Hold) -> None:
+    async def _supervise_delay(self, hold: Hold) -> None:
+        """Note whether the operator still runs, and end a delay that takes too much real time."""
         deadline_s = _real_s() + hold.real_max_s
         with anyio.move_on_after(hold.seconds):
             await anyio.sleep(hold.min_s)
-            while _real_s() < deadline_s:  # noqa: ASYNC110 - no event tells real time
-                await anyio.sleep(_REAL_TIME_CHECK_S)
+            while _real_s() < deadline_s:
+                await anyio.sleep(_CHECK_PERIOD_S)
+                if self._hit is not None:
+                    caches = self._objects.values()
+                    self._is_watched.append(any(cache.watcher_count for cache in caches))
             self._is_cut = True
             self._process.end()
 
@@ -269,7 +276,7 @@ def _effect(intercepted: Intercepted) -> tuple[tuple[str, ...], dict[str, Any]]:
     if subject.verb == "create" and entry and not subresource:
         return kinds.NO_EFFECT, {}
     if subject.verb == "create" or not entry:
-        return kinds.creation_fields(metadata), {}
+        return kinds.creation_fields(metadata), {"generates_name": not subject.name}
     version = metadata.get("resourceVersion")
     if version and version != str(entry.revision):
         return kinds.NO_EFFECT, {}

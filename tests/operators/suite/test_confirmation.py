@@ -1,5 +1,7 @@
 """The decision about a failed run, against records of a test that polls for a status."""
 
+from functools import partial
+
 import pytest
 from attrs import evolve
 
@@ -72,11 +74,32 @@ def test_a_failure_that_does_not_repeat_is_no_finding(rerun):
     assert decide(rerun=rerun) == judge.NOT_CONFIRMED
 
 
-def test_a_late_retry_is_no_bug_even_if_the_test_has_given_up():
-    def retries(plan):
-        return run(*CALLS, call(100, STATUS), plan=plan, fails_at=340)
+def retries_late(plan, *, leaves_damage=False):
+    """Only a test that was blocked before it began to poll can see the result of the retry."""
+    fails = leaves_damage or not plan.hold.is_of_response
+    return run(*CALLS, call(100, STATUS), plan=plan, fails_at=fails and 340, duration_s=340)
 
-    assert decide(patient=retries) == judge.IMPATIENT
+
+def test_a_late_retry_is_no_bug_even_if_the_test_has_given_up():
+    assert decide(patient=retries_late) == judge.IMPATIENT
+
+
+@pytest.mark.parametrize("survives_delay", [True, False])
+def test_a_failure_that_outlasts_a_late_retry_is_a_finding(survives_delay):
+    def without_fault(plan):
+        passes = plan.hold.is_of_response and survives_delay
+        return run(*CALLS, plan=plan, fails_at=None if passes else 12)
+
+    conclusion = decide(patient=partial(retries_late, leaves_damage=True), probe=without_fault)
+    if survives_delay:
+        assert (conclusion.is_warning, conclusion.given_s) == (False, PATIENCE_S)
+    else:
+        assert conclusion == judge.IMPATIENT
+
+
+def test_an_operator_that_the_test_has_stopped_got_no_time():
+    bug = decide(patient=lambda plan: evolve(never_retries(plan), has_operator_stopped=True))
+    assert (bug.is_warning, bug.given_s) == (True, 0)
 
 
 @pytest.mark.parametrize(("fails_at", "line"), [(12, 1), (340, 2)])

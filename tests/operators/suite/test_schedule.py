@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from kube_actors.operators.suite import kinds
 from kube_actors.operators.suite.kinds import NO_EFFECT, Kind
 from kube_actors.operators.suite.points import find_candidates
-from kube_actors.operators.suite.record import ERROR, FAULTS, Point, parse_point
+from kube_actors.operators.suite.record import ERROR, FAULTS, STALE_WATCH, Point, parse_point
 from kube_actors.operators.suite.schedule import Profile, Schedule
 from tests.operators.suite.runs import CHILD, CREATE, POLL, STATUS, WATCH, call, run
 
@@ -63,13 +63,14 @@ def test_a_wrong_point_is_explained(text, problem):
         parse_point(text)
 
 
-def order(**tests):
+def order(unanswered=(), **tests):
     """Return all points in the order of the search; each test is its cost and its calls."""
     schedule, found = Schedule(FAULTS), []
     for name, (cost_s, *calls) in tests.items():
         schedule.add(name, "", Profile(cost_s, False, find_candidates(run(call(0, WATCH), *calls))))
     while best := schedule.best():
         schedule.profiles[best[0]].tried.add(best[1])
+        schedule.unanswered.update({best[1].kind} & set(unanswered))
         found.append(best)
     return found
 
@@ -79,6 +80,21 @@ def test_each_kind_is_tried_once_in_its_cheapest_test_before_any_twice():
     found = order(slow=(9, *calls, call(4, STATUS)), fast=(1, *calls))
     first = [(name, point.kind) for name, point in found[:4]]
     assert first == [("fast", CHILD), ("slow", STATUS), ("fast", CREATE), ("fast", POLL)]
+
+
+def test_an_error_that_is_not_retried_goes_to_other_tests_before_the_second_round():
+    calls = call(1, CHILD), call(2, STATUS)
+    found = order([STATUS], a=(1, *calls), b=(3, *calls), c=(4, *calls), d=(5, *calls))
+    first = [(name, *point[:2]) for name, point in found[:5]]
+    assert first[1:4] == [(name, ERROR, STATUS) for name in "abc"]
+    assert (first[0][2], first[4][2]) == (CHILD, CHILD)
+
+
+@pytest.mark.parametrize(("generates_name", "position"), [(True, 1), (False, 2)])
+def test_a_cache_is_made_stale_early_if_that_can_duplicate_an_object(generates_name, position):
+    added = Kind(kinds.EVENT, "pods", ("ADDED",))
+    calls = call(1, CREATE), call(2, CHILD, generates_name=generates_name), call(2, added)
+    assert order(test=(1, *calls))[position][1] == Point(STALE_WATCH, added, 1)
 
 
 def test_the_last_write_to_an_object_fails_first():
