@@ -2,13 +2,14 @@
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
+from enum import Enum
 from typing import Final
 
 from attrs import Factory, define
 
 from kube_actors.operators.suite.kinds import Kind
 from kube_actors.operators.suite.points import Candidate, Promise
-from kube_actors.operators.suite.record import ERROR, FAULTS, Point
+from kube_actors.operators.suite.record import FAULTS, Point
 
 _WEIGHTS: Final = dict(zip(Promise, (1, 2, 4, 6, 8), strict=True))
 """After its first fault, a kind gets further faults in inverse proportion to this."""
@@ -16,8 +17,17 @@ _TESTS_OWN: Final = 4
 """A kind counts as tried this much more often for each request that a test has sent itself."""
 _SIMILAR_TO_FINDING: Final = 2
 """A kind whose verb and resource have a finding counts as tried this much more often."""
-_UNANSWERED_MAX: Final = 3
-"""A write whose error is neither retried nor noticed fails early in up to this many tests."""
+_LEADS_MAX: Final = 4
+"""A fault whose damage no test has noticed comes early in up to this many tests."""
+
+
+class Lead(Enum):
+    """What a fault did without failing its test. The value is the fault's turn in other tests."""
+
+    SURPLUS = -1.0
+    """An object too many is rare, so the fault comes again at once."""
+    NO_RETRY = 0.5
+    """The test may merely have ended before the retry, so the fault follows the first round."""
 
 
 @define
@@ -43,15 +53,15 @@ class Schedule:
     Attributes:
         profiles: By the test's name.
         settled: The faults and kinds that need no more runs, because of a finding.
-        unanswered: For each kind, the errors after which the operator did not repeat its write and
-            the test still passed. Another test may look at what that write was for.
+        leads: The faults and kinds after which a test passed, although the operator left a write
+            undone, or created an object too many. Another test may notice that.
     """
 
     def __init__(self, faults: Collection[str]) -> None:
         self._faults = faults
         self.profiles: dict[str, Profile] = {}
         self.settled: set[tuple[str, Kind]] = set()
-        self.unanswered: Counter[Kind] = Counter()
+        self.leads: dict[tuple[str, Kind], Lead] = {}
         self._barren: Counter[str] = Counter()
         self._kinds: set[Kind] = set()
 
@@ -94,9 +104,9 @@ class Schedule:
 
         def turn(name: str, candidate: Candidate) -> float:
             fault, kind, _ = candidate.point
-            is_open = 0 < by_kind[kind] == self.unanswered[kind] < _UNANSWERED_MAX
-            if is_open and fault == ERROR and not by_test[kind, name]:
-                return by_kind[kind] / _UNANSWERED_MAX  # Between the first round and the second.
+            lead = self.leads.get((fault, kind))
+            if lead and by_fault[kind, fault] < _LEADS_MAX and not by_test[kind, name]:
+                return lead.value
             is_low = candidate.promise is Promise.LOW
             tries = by_kind[kind] + _SIMILAR_TO_FINDING * (kind[:2] in similar) + is_low
             return tries * _WEIGHTS[candidate.promise]
@@ -122,5 +132,5 @@ class Schedule:
         if not (entry := min(untried, key=rank, default=None)):
             return None
         name, _, candidate = entry
-        is_new = not turn(name, candidate) and candidate.promise < Promise.READ
+        is_new = turn(name, candidate) <= 0 and candidate.promise < Promise.READ
         return (name, candidate.point) if is_new or not only_new else None

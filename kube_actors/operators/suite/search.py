@@ -24,7 +24,7 @@ from kube_actors.operators.suite.points import find_candidates
 from kube_actors.operators.suite.progress import Progress
 from kube_actors.operators.suite.record import ERROR, FAULTS, Plan, Point, Run
 from kube_actors.operators.suite.run import Clusters, run_test
-from kube_actors.operators.suite.schedule import Profile, Schedule
+from kube_actors.operators.suite.schedule import Lead, Profile, Schedule
 from kube_actors.operators.suite.tally import Found, LeftOut, Tally
 from kube_actors.operators.suite.tasks import FIRST_LIMIT_S, Result, Task, perform
 
@@ -308,9 +308,10 @@ class Search:
                 self._schedule.profiles[name].own.add((task.point.kind, task.point.nth))
         elif not task.point:
             self._examined.update(result.symptoms)
-        if result.faulted and not conclusion and _is_unanswered(result.faulted):
-            assert task.point
-            self._schedule.unanswered[task.point.kind] += 1
+        if task.point and result.faulted:
+            self._schedule.leads.pop(task.point[:2], None)
+            if not conclusion and (lead := _lead_of(result.faulted, self._baselines[name])):
+                self._schedule.leads[task.point[:2]] = lead
         if isinstance(conclusion, Exemption):
             tally.exempted.append(judge.exempted(conclusion, name, task.point))
         elif isinstance(conclusion, Bug):
@@ -352,11 +353,13 @@ def _interleaved(tests: Sequence[TestCase]) -> list[TestCase]:
     return sorted(tests, key=lambda test: turns[test.name][::-1])
 
 
-def _is_unanswered(run: Run) -> bool:
-    """Check whether a run never reached the write that was to fail, or never repeated the write."""
+def _lead_of(run: Run, baselines: Sequence[Run]) -> Lead | None:
+    """Return the reason to try the fault of a run that has passed in another test, if any."""
+    if run.hit and judge.surplus(run, baselines):
+        return Lead.SURPLUS
     point = run.plan.point
     is_failed_write = point is not None and point.fault == ERROR and point.kind.is_change
-    return is_failed_write and not judge.retry_of(run)
+    return Lead.NO_RETRY if is_failed_write and not judge.retry_of(run) else None
 
 
 def _lacks_port(result: Result) -> bool:

@@ -8,7 +8,7 @@ from kube_actors.operators.suite import kinds
 from kube_actors.operators.suite.kinds import NO_EFFECT, Kind
 from kube_actors.operators.suite.points import find_candidates
 from kube_actors.operators.suite.record import ERROR, FAULTS, STALE_WATCH, Point, parse_point
-from kube_actors.operators.suite.schedule import Profile, Schedule
+from kube_actors.operators.suite.schedule import Lead, Profile, Schedule
 from tests.operators.suite.runs import CHILD, CREATE, POLL, STATUS, WATCH, call, run
 
 STORED = {"metadata": {"finalizers": ["a"]}, "spec": {"size": 1}, "status": {"phase": "New"}}
@@ -63,14 +63,14 @@ def test_a_wrong_point_is_explained(text, problem):
         parse_point(text)
 
 
-def order(unanswered=(), **tests):
+def order(leads=(), **tests):
     """Return all points in the order of the search; each test is its cost and its calls."""
     schedule, found = Schedule(FAULTS), []
     for name, (cost_s, *calls) in tests.items():
         schedule.add(name, "", Profile(cost_s, False, find_candidates(run(call(0, WATCH), *calls))))
     while best := schedule.best():
         schedule.profiles[best[0]].tried.add(best[1])
-        schedule.unanswered.update({best[1].kind} & set(unanswered))
+        schedule.leads |= {key: lead for key, lead in leads if key == best[1][:2]}
         found.append(best)
     return found
 
@@ -82,12 +82,15 @@ def test_each_kind_is_tried_once_in_its_cheapest_test_before_any_twice():
     assert first == [("fast", CHILD), ("slow", STATUS), ("fast", CREATE), ("fast", POLL)]
 
 
-def test_an_error_that_is_not_retried_goes_to_other_tests_before_the_second_round():
-    calls = call(1, CHILD), call(2, STATUS)
-    found = order([STATUS], a=(1, *calls), b=(3, *calls), c=(4, *calls), d=(5, *calls))
-    first = [(name, *point[:2]) for name, point in found[:5]]
-    assert first[1:4] == [(name, ERROR, STATUS) for name in "abc"]
-    assert (first[0][2], first[4][2]) == (CHILD, CHILD)
+@pytest.mark.parametrize(
+    ("lead", "expected"), [(Lead.NO_RETRY, "s+sss+"), (Lead.SURPLUS, "ssss++")]
+)
+def test_a_fault_whose_damage_went_unnoticed_goes_to_other_tests_early(lead, expected):
+    tests = {name: (1, call(1, STATUS)) for name in "abcde"} | {"slow": (9, call(1, CHILD))}
+    found = order([((ERROR, STATUS), lead)], **tests)[:6]
+    assert len({name for name, point in found[:5] if point[:2] == (ERROR, STATUS)}) == 4
+    kinds = "".join("s" if point[:2] == (ERROR, STATUS) else "+" for _, point in found)
+    assert kinds == expected
 
 
 @pytest.mark.parametrize(("generates_name", "position"), [(True, 1), (False, 2)])
