@@ -1,6 +1,6 @@
 """The options of ``chaos run`` that describe the test, and the ``Plan`` that they make."""
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -12,8 +12,11 @@ from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP, protocol_of
 from kube_actors.cli.user_ids import map_user_ids
 
 if TYPE_CHECKING:
-    from kube_actors.chaos import Chart, Limits, Plan, Result
+    from kube_actors.api import Object
+    from kube_actors.campaign.suite import TestCase
+    from kube_actors.chaos import Limits, Plan, Result
     from kube_actors.cli.pod_programs import Choice
+    from kube_actors.node.images import ImagePolicy
 
 _RATE_MAX = 1000
 _MANY: dict[str, Any] = {"multiple": True}
@@ -22,6 +25,11 @@ _FILE: dict[str, Any] = {"type": InputPath()}
 _LIMIT = {"type": Duration(zero_okay=True)}
 _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "-f --filename": ("Manifests, a Helm chart or a kustomization.", _PATHS | {"required": True}),
+    "--upgrade-from": (
+        "An earlier version of the chart or the manifests. Test the upgrade from it, under load, "
+        "and the rollback.",
+        _PATHS,
+    ),
     "-n --namespace": (
         "The namespace for objects that do not specify a namespace.",
         {"default": "default"},
@@ -73,6 +81,11 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
         "A Python file with client functions, which test a set, registers, transactions, "
         "locks, a queue or unique IDs.",
         _FILE,
+    ),
+    "--suite": (
+        "Your own tests of the application, such as 'pytest tests/smoke'. Fail if a test passes "
+        "before the faults, and keeps failing after them.",
+        {"metavar": "COMMAND"},
     ),
     "--rate": (
         (
@@ -145,6 +158,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     """
     from kube_actors import chaos, operators
     from kube_actors.chaos.plan import check_model
+    from kube_actors.cli.chaos_versions import read_versions
     from kube_actors.cli.image_catalogue import read_images
 
     if faults and options["schedule"]:
@@ -171,10 +185,12 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
             "--schedule: all Chaos Mesh experiments in the file are skipped, so "
             "no fault would be injected"
         )
-    manifests, charts = _read_manifests(options)
+    version, old_version = read_versions(options)
     plan = chaos.Plan(
-        manifests,
-        charts=charts,
+        version.manifests,
+        charts=version.charts,
+        upgrade_from=old_version,
+        suite=() if options["suite"] is None else _build_suite(options["suite"]),
         always=operators.read_checks(options["always"]),
         expect=operators.read_checks(options["expect"]),
         schedule=schedule if files else None,
@@ -202,6 +218,19 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     return choose_pods(plan, options)
 
 
+def _build_suite(command: str) -> "list[TestCase]":
+    """Build the programs of ``--suite``, which last until the command ends. Raises ValueError."""
+    from kube_actors.campaign.suite import build
+    from kube_actors.cluster import cluster_directory
+
+    if not command.strip():
+        raise ValueError("--suite needs a test command, such as 'pytest tests/smoke'")
+    directory = click.get_current_context().with_resource(cluster_directory(None))
+    if not (programs := build(command, directory, {})):
+        raise ValueError(f"--suite: `{command}` selects no test")
+    return programs
+
+
 def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan":
     """Set the plan's kind of time, and print it and what runs for each image. Raises ValueError.
 
@@ -210,17 +239,22 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     """
     from attrs import evolve
 
+    from kube_actors.chaos.plan import asks_for_upgrade
     from kube_actors.cli import pod_programs
+    from kube_actors.cli.chaos_versions import with_upgrade
     from kube_actors.client import objects_of
 
     in_file = _read_cluster_file(options["config"])
     runtimes = _runtimes(options, in_file)
     images = in_file.get("images", {}) | plan.cluster["images"]
     objects = objects_of(plan.manifests)
+    objects += objects_of(plan.upgrade_from.manifests) if plan.upgrade_from else ()
     usages = pod_programs.survey(objects, images)
     real = sorted(runtimes - {"simulated"})
     runtime = options["runtime"]
-    may_choose = bool(options["images"] or plan.client) and "simulated" not in runtimes
+    may_choose = (
+        bool(options["images"] or plan.client or plan.suite) and "simulated" not in runtimes
+    )
     network = options["pod_network"] or in_file.get("pod_network")
     if in_file.get("isolation") == "none" or runtimes & {"cri", "simulated"}:
         network = network or "loopback"
@@ -229,6 +263,7 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     needs = [need, runtime and f"--runtime {runtime} runs real containers"]
     needs += (f"the cluster file asks for real pods (runtime {name})" for name in real)
     needs += ["the --client file runs as a real process"] if plan.client else []
+    needs += ["the tests of --suite run as real processes"] if plan.suite else []
     choice = pod_programs.choose_time(
         usages,
         pod_programs.THIS_MACHINE,
@@ -238,12 +273,16 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         pod_network=network,
         need=next(filter(None, needs), ""),
     )
-    _check_choice(choice, options, real, has_client=bool(plan.client))
+    _check_choice(choice, options, real)
     options["chosen_flags"] = choice.flags
     if runtimes == {"simulated"} or choice.time == "virtual":
         plan = _without_hooks(plan, choice)
-    elif hooks := [hook for chart in plan.charts for hook in chart.hooks]:
-        usages = pod_programs.survey(objects := [*objects, *hooks], images)
+    elif plan.charts:
+        plan = with_upgrade(plan)
+        objects += (hook for chart in plan.charts for hook in chart.hooks)
+        usages = pod_programs.survey([*objects, *plan.upgrade_objects], images)
+    if asks_for_upgrade(plan) and not (plan.upgrade_from or plan.upgrades_to_itself):
+        raise ValueError("the fault upgrade needs --upgrade-from, or a Helm chart and real pods")
     paths = {"manifests": options["filename"], "catalogue": options["images"]}
     if options["no_jumps"] and choice.time == "skipped":
         choice = evolve(
@@ -261,7 +300,7 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     echo(*(f"warning: the manifests do not use the image {key!r}" for key in unused), err=True)
     cluster = _read_cluster(options, choice.pod_network, is_virtual=choice.time == "virtual")
     if runtime:
-        cluster["local_images"] = pod_programs.fetch_images(objects, images)
+        plan, cluster["local_images"] = _fetch_images(plan, objects, images)
     if protocol := protocol_of(options):
         cluster["protocol"] = protocol
     plan = evolve(plan, cluster=cluster | {"images": images})
@@ -270,13 +309,40 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     return pod_programs.apply_choice(plan, usages, choice, runtimes)
 
 
+def _fetch_images(
+    plan: "Plan", objects: "Sequence[Object]", entries: Mapping[str, object]
+) -> "tuple[Plan, ImagePolicy]":
+    """Fetch the images. An upgrade that is only a default is left out if it lacks an image."""
+    from attrs import evolve
+
+    from kube_actors.chaos.plan import asks_for_upgrade
+    from kube_actors.cli.pod_programs import fetch_images
+
+    if asks_for_upgrade(plan):
+        return plan, fetch_images([*objects, *plan.upgrade_objects], entries)
+    policy = fetch_images(objects, entries)
+    try:
+        more = fetch_images(plan.upgrade_objects, {**entries, **dict(policy.fetched)})
+    except ValueError as error:
+        echo(f"warning: the chart's upgrade to itself is not tested: {error}", err=True)
+        return evolve(plan, upgrades_to_itself=False), policy
+    doubts = (*policy.doubts, *more.doubts)
+    return plan, evolve(policy, fetched=(*policy.fetched, *more.fetched), doubts=doubts)
+
+
 def _warn_of_scripted_hooks(plan: "Plan", scripted_images: set[str]) -> None:
     """Name the hooks that succeed without doing their work, on which the chart may depend."""
+    from kube_actors.chaos import HOOK
     from kube_actors.cli import pod_programs
 
-    for hook in (hook for chart in plan.charts for hook in chart.hooks):
+    hooks = [hook for chart in plan.charts for hook in chart.hooks]
+    hooks += (
+        obj for obj in plan.upgrade_objects if HOOK in (obj["metadata"].get("annotations") or ())
+    )
+    for name, hook in {
+        f"{h['kind'].lower()}/{h['metadata'].get('name')}": h for h in hooks
+    }.items():
         if scripted_images & {each.image for each in pod_programs.survey([hook], {})}:
-            name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
             echo(
                 f"warning: the Helm hook {name} is simulated and runs no program, so whatever it "
                 "would create is missing; --runtime oci runs its image"
@@ -292,8 +358,13 @@ def _without_hooks(plan: "Plan", choice: "Choice") -> "Plan":
     for hook in (hook for chart in plan.charts for hook in chart.hooks if is_hook_workload(hook)):
         name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
         echo(f"warning: the Helm hook {name} does not run: it needs real pods", err=True)
-    # A run on virtual time may yet start again with real pods.
-    return plan if choice.time == "virtual" else evolve(plan, charts=())
+    if plan.charts and plan.upgrade_from:
+        echo("warning: the upgrade only applies the manifests: Helm needs real pods", err=True)
+    if choice.time == "virtual":  # Such a run may yet start again with real pods.
+        return plan
+    return evolve(
+        plan, charts=(), upgrade_from=plan.upgrade_from and evolve(plan.upgrade_from, charts=())
+    )
 
 
 def _runtimes(options: dict[str, Any], in_file: dict[str, Any]) -> set[str]:
@@ -301,14 +372,12 @@ def _runtimes(options: dict[str, Any], in_file: dict[str, Any]) -> set[str]:
     return set(filter(None, (options["runtime"] or in_file.get("runtime"), *groups)))
 
 
-def _check_choice(
-    choice: "Choice", options: dict[str, Any], real: Sequence[str], *, has_client: bool
-) -> None:
+def _check_choice(choice: "Choice", options: dict[str, Any], real: Sequence[str]) -> None:
     """Raise ValueError for an option that needs another time. ``real`` has the real runtimes."""
-    if choice.time == "virtual" and has_client:
-        raise ValueError(
-            "; ".join(("--client needs real pods, run with idle time skipped", *choice.notes))
-        )
+    for name in ("client", "suite"):
+        if choice.time == "virtual" and options[name]:
+            problem = f"--{name} needs real pods, run with idle time skipped"
+            raise ValueError("; ".join((problem, *choice.notes)))
     if choice.time == "virtual" and real:
         path = "--runtime" if options["runtime"] else options["config"]
         raise ValueError(f"{path}: the runtime {real[0]} needs --real-time or --skip-idle")
@@ -328,33 +397,6 @@ def require_simulated(result: "Result", options: dict[str, Any]) -> None:
         need = pod_programs.unsupported_program(result.pod_logs)
         if need and not pod_programs.THIS_MACHINE.process_obstacle():
             raise NeedsRealPods(need)
-
-
-def _read_manifests(options: dict[str, Any]) -> "tuple[list[Any], list[Chart]]":
-    """Return the objects, and the charts among their sources, which last until the command ends."""
-    from kube_actors.campaign.charts import (
-        find_chart,
-        is_rendered,
-        render_each,
-        with_dependencies,
-    )
-    from kube_actors.chaos import Chart
-    from kube_actors.client import read_manifest
-
-    paths, values, settings = options["filename"], options["values"], options["set"]
-    if (values or settings) and not any(map(find_chart, paths)):
-        raise ValueError("--values and --set configure a Helm chart, but no -f argument is a chart")
-    if not any(map(is_rendered, paths)):
-        return read_manifest(paths), []  # These remember their lines, for error messages.
-    objects: list[Any] = []
-    charts = []
-    for part in render_each(paths, options["namespace"], values, settings):
-        if part.chart:
-            path = click.get_current_context().with_resource(with_dependencies(part.chart))
-            span = range(len(objects), len(objects) + len(part.objects))
-            charts.append(Chart(path.absolute(), part.release, part.options, span, part.hooks))
-        objects += part.objects
-    return objects, charts
 
 
 def _read_cluster_file(path: Path | None) -> dict[str, Any]:

@@ -43,7 +43,8 @@ class SetUpError(click.ClickException):
     "run",
     cls=SectionedCommand,
     sections={
-        "Usual options": "--filename --runtime --max-outage --requests --client --fault --report",
+        "Usual options": "--filename --upgrade-from --runtime --suite --max-outage --requests "
+        "--client --fault --report",
         "The application": "--namespace --values --set --images",
         "Load and limits": "--probe --exclude --rate --max-* --always --expect --model",
         "The search": "--sweep* --seed --runs --seeds --time --jobs --schedule --duration "
@@ -90,6 +91,7 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     \b
     Examples:
       kube-actors chaos run -f deploy/ --max-outage 60s
+      kube-actors chaos run -f chart/ --upgrade-from old-chart/ --runtime oci --suite pytest
       kube-actors chaos run -f redis.yaml --runtime oci --client client.py
 
     Exit codes: 0 passed, 1 failed, 2 invalid input or set-up error, 130 interrupted.

@@ -147,6 +147,7 @@ from kube_actors.faults.protocols import (
     Straggler,
     TransferLeader,
 )
+from kube_actors.faults.releases import Rollback, Upgrade
 from kube_actors.faults.schedule import ENTRIES_MAX, Entry, Schedule, check_duration
 from kube_actors.faults.selectors import Selector, Target, UnknownTarget, parse_selectors, select
 
@@ -258,6 +259,7 @@ __all__ = [
     "ResidualCut",
     "ResidualDelay",
     "ResidualLatency",
+    "Rollback",
     "RolloutRestart",
     "ScaleDown",
     "RunSetup",
@@ -282,6 +284,7 @@ __all__ = [
     "UnknownTarget",
     "Unready",
     "UnsupportedFault",
+    "Upgrade",
     "WORKLOAD_KINDS",
     "WRITES",
     "about",

@@ -6,19 +6,26 @@ copy of the chart. The test commands are ``kube-actors chaos run`` and ``kube-ac
 
 from kube_actors.campaign.charts.admission import is_webhook, pod_obstacles
 from kube_actors.campaign.charts.dependencies import with_dependencies
-from kube_actors.campaign.charts.hooks import is_hook_workload
+from kube_actors.campaign.charts.hooks import is_hook_workload, is_post_install_workload
 from kube_actors.campaign.charts.rendering import (
+    chart_field,
     default_values,
     defined_kinds,
     find_chart,
     in_install_order,
     is_rendered,
+    release_name,
     render,
     render_each,
+    render_upgrade,
 )
 from kube_actors.campaign.charts.values import setting_value
 
 __all__ = [
+    "is_post_install_workload",
+    "chart_field",
+    "release_name",
+    "render_upgrade",
     "default_values",
     "defined_kinds",
     "find_chart",

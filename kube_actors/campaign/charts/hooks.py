@@ -19,6 +19,17 @@ def is_hook_workload(obj: Object) -> bool:
     return obj["kind"] in ("Job", "Pod")
 
 
+def is_post_install_workload(obj: Object) -> bool:
+    """Check whether a hook is a Job or a Pod that Helm runs after it has created the objects."""
+    return is_hook_workload(obj) and "post-install" in _annotation(obj, "helm.sh/hook")
+
+
+def is_upgrade_object(obj: Object) -> bool:
+    """Check whether ``helm upgrade`` or ``helm rollback`` creates a rendered object."""
+    events = _annotation(obj, "helm.sh/hook")
+    return not events or any(event.endswith(("-upgrade", "-rollback")) for event in events)
+
+
 def is_installed(obj: Object) -> bool:
     """Check whether a rendered object would exist after ``helm install``.
 

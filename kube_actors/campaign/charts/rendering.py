@@ -12,7 +12,12 @@ from attrs import frozen
 from kube_actors.api import BUILTIN, Object
 from kube_actors.api.manifest import MalformedManifest, parse_manifest
 from kube_actors.campaign.charts.dependencies import with_dependencies
-from kube_actors.campaign.charts.hooks import is_hook_workload, is_install_hook, is_installed
+from kube_actors.campaign.charts.hooks import (
+    is_hook_workload,
+    is_install_hook,
+    is_installed,
+    is_upgrade_object,
+)
 from kube_actors.campaign.charts.renderers import rendered_objects, renderer_output
 from kube_actors.campaign.charts.values_files import values_option
 from kube_actors.client import objects_of
@@ -103,7 +108,7 @@ def render_each(
         options = [f"--namespace={namespace or 'default'}"]
         options += (values_option(Path(file)) for file in values)
         options += (f"--set={setting}" for setting in settings)
-        release = _release_name(chart)
+        release = release_name(chart)
         with with_dependencies(chart) as complete:
             arguments = ["template", release, str(complete.absolute()), "--include-crds", *options]
             template = _Template(chart, arguments, namespace or "default", installed)
@@ -118,6 +123,21 @@ def render_each(
         yield Rendered(in_install_order(objects))
     else:
         yield Rendered(objects_of(source))
+
+
+def render_upgrade(
+    chart: Path, options: Sequence[str], namespace: str, installed: Sequence[Object]
+) -> list[Object]:
+    """Return what an upgrade or a rollback of a chart creates, including the hooks.
+
+    ``chart`` must have its dependencies. The result is empty if Helm cannot render the chart.
+    """
+    arguments = ["template", release_name(chart), str(chart), *options]
+    for more in (["--is-upgrade"], []):  # An upgrade may need the results of `lookup`.
+        with suppress(ValueError):
+            objects = _Template(chart, [*arguments, *more], namespace, installed).render(())
+            return list(filter(is_upgrade_object, objects))
+    return []
 
 
 @frozen
@@ -267,16 +287,20 @@ def default_values(source: object) -> list[Any]:
             found.append(parse_document(output, chart, allow_duplicates=True).value)
     for subchart in sorted(chart.glob("charts/*")):
         with suppress(ValueError, OSError):
-            found += [{_release_name(subchart): values} for values in default_values(subchart)]
+            found += [{release_name(subchart): values} for values in default_values(subchart)]
     return found
 
 
-def _release_name(chart: Path) -> str:
+def release_name(chart: Path) -> str:
     """Return a Helm release name for a chart: the chart's own name, as most install guides use."""
+    return str(chart_field(chart, "name") or "operator").lower().replace("_", "-")
+
+
+def chart_field(chart: Path, name: str) -> object:
+    """Return a field of a chart's ``Chart.yaml``, or None."""
     if chart.is_dir():
         metadata = read_document(chart / _CHART).value
     else:
         output = renderer_output(chart, "helm", ["show", "chart", str(chart.absolute())])
         metadata = parse_document(output, chart).value
-    name = metadata.get("name") if isinstance(metadata, dict) else None
-    return str(name or "operator").lower().replace("_", "-")
+    return metadata.get(name) if isinstance(metadata, dict) else None

@@ -67,17 +67,20 @@ class Failure:
         at_s: The seconds since the run began. The test has given up by then, and often earlier.
         location: ``FILE:LINE``, or "" if ``message`` is only the end of the test's output.
         source: The line of code at ``location``.
+        test: The name of the test that failed, if the framework has reported it.
     """
 
     message: str
     at_s: float
     location: str = ""
     source: str = ""
+    test: str = ""
 
     @classmethod
-    def at_line(cls, message: str, at_s: float, path: str, line: int) -> "Failure":
+    def at_line(cls, message: str, at_s: float, path: str, line: int, test: str = "") -> "Failure":
         """Return a failure with the code that is at a line of a file."""
-        return cls(message, at_s, f"{path}:{line}", linecache.getline(path, line).strip())
+        source = linecache.getline(path, line).strip()
+        return cls(message, at_s, path and f"{path}:{line}", source, test)
 
 
 @frozen

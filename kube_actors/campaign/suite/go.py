@@ -118,6 +118,12 @@ def list_tests(package: TestCase, execute: Callable[[TestCase], Outcome]) -> lis
     return [*specs, *tests]
 
 
+def as_one_run(package: TestCase) -> TestCase:
+    """Return the run of all of a package's tests, up to the first failure."""
+    of_ginkgo = _OF_ONE_SPEC if package.framework == "ginkgo" else ()
+    return _with(package, "-test.failfast", *of_ginkgo)
+
+
 def _with(test: TestCase, *arguments: str) -> TestCase:
     """Return a test with further arguments. Of two values of one flag, Go takes the last."""
     return evolve(test, arguments=(*test.arguments, *arguments))
@@ -143,7 +149,7 @@ def _specs(runner: TestCase, report: bytes) -> list[TestCase]:
     """Return a test for each spec of a dry run."""
     (suite,) = json.loads(report)
     paths = dict.fromkeys(
-        tuple(filter(None, (*(spec["ContainerHierarchyTexts"] or ()), spec["LeafNodeText"])))
+        _path(spec)
         for spec in suite["SpecReports"] or ()
         if spec["LeafNodeType"] == "It" and spec["State"] == "passed"
     )
@@ -175,6 +181,10 @@ def _specs(runner: TestCase, report: bytes) -> list[TestCase]:
     return [as_test(" ".join(path), path, [path]) for path in paths]
 
 
+def _path(spec: Mapping[str, Any]) -> tuple[str, ...]:
+    return tuple(filter(None, (*(spec["ContainerHierarchyTexts"] or ()), spec["LeafNodeText"])))
+
+
 def _without_focus(arguments: Iterable[str]) -> Iterator[str]:
     remaining = iter(arguments)
     for word in remaining:
@@ -200,7 +210,7 @@ def spec_failure(report: bytes, began_at: float) -> Failure | None:
                 at_s = datetime.fromisoformat(moment).timestamp() - began_at
                 message = " ".join((failure["Message"], failure.get("ForwardedPanic", ""))).strip()
                 path, line = failure["Location"]["FileName"], failure["Location"]["LineNumber"]
-                failures.append(Failure.at_line(message, at_s, path, line))
+                failures.append(Failure.at_line(message, at_s, path, line, " ".join(_path(spec))))
     return min(failures, key=lambda failure: failure.at_s, default=None)
 
 
@@ -210,10 +220,11 @@ def function_failure(output: Sequence[Line], directory: str) -> Failure | None:
     Logs look like failures there. So this is the first message from a line that can only fail, or
     else the last message from a helper function.
     """
-    of_helper = None
+    failed = (re.match(r" *--- FAIL: (\S+)", text) for _, text in output)
+    test, of_helper = next((match[1] for match in failed if match), ""), None
     for index, (at_s, text) in enumerate(output):
         if text.startswith("panic: "):
-            return Failure(text, at_s)
+            return Failure(text, at_s, test=test)
         if not (match := _MESSAGE.fullmatch(text)):
             continue
         lines, indent = [match[4]], f"{match[1]}    "
@@ -222,7 +233,7 @@ def function_failure(output: Sequence[Line], directory: str) -> Failure | None:
                 break
             lines.append(continued.removeprefix(indent))
         path = os.path.join(directory, match[2])
-        failure = Failure.at_line("\n".join(lines).strip(), at_s, path, int(match[3]))
+        failure = Failure.at_line("\n".join(lines).strip(), at_s, path, int(match[3]), test)
         if _LOG_CALL.search(failure.source):
             continue
         if _FAILING_CALL.search(failure.source):

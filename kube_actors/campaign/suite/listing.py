@@ -28,6 +28,13 @@ def build(line: str, directory: Path, variables: Mapping[str, str]) -> list[Test
     return [TestCase(line, "command", ("/bin/sh", "-c", line), os.getcwd(), variables)]
 
 
+def as_one_run(program: TestCase) -> TestCase:
+    """Return the run of all tests of a program that ``build`` made. Its failure names its test."""
+    if program.framework == "pytest":
+        return pytest.as_one_run(program)
+    return program if program.framework == "command" else go.as_one_run(program)
+
+
 def list_tests(programs: Sequence[TestCase], execute: Execute) -> list[TestCase]:
     """Return the tests of the programs that ``build`` made, each with a name of its own.
 

@@ -41,6 +41,11 @@ def whole_suite(line: str, variables: Mapping[str, str]) -> TestCase:
     return TestCase(line, "pytest", ("/bin/sh", "-c", line), os.getcwd(), {**variables, **added})
 
 
+def as_one_run(suite: TestCase) -> TestCase:
+    """Return the run of all the tests that the command selects, up to the first failure."""
+    return evolve(suite, variables={**suite.variables, "KUBE_ACTORS_SUITE_TEST": "*"})
+
+
 def list_tests(suite: TestCase, execute: Callable[[TestCase], Outcome]) -> list[TestCase]:
     """Return the tests that the command selects. Raises SuiteError."""
     listing = execute(suite)
@@ -63,6 +68,6 @@ def list_tests(suite: TestCase, execute: Callable[[TestCase], Outcome]) -> list[
 def failure(report: bytes, began_at: float) -> Failure | None:
     """Return the failure in the plugin's report. ``began_at`` is the run's Unix time."""
     with suppress(ValueError):
-        message, failed_at, path, line = json.loads(report)
-        return Failure.at_line(message, failed_at - began_at, path, line)
+        message, failed_at, path, line, test = json.loads(report)
+        return Failure.at_line(message, failed_at - began_at, path, line, test)
     return None

@@ -13,6 +13,7 @@ from kube_actors.chaos.judge.dependencies import (
 )
 from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART, SMALL_CLUSTER
 from kube_actors.chaos.judge.findings import (
+    BrokenOldPods,
     CutShort,
     FewRequests,
     HistoryAudit,
@@ -44,10 +45,13 @@ from kube_actors.chaos.judge.identity import (
     workloads_of,
 )
 from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES
+from kube_actors.chaos.judge.upgrades import is_upgrade_untested
 from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
 __all__ = [
+    "is_upgrade_untested",
+    "BrokenOldPods",
     "Dependency",
     "find_dependencies",
     "twins",

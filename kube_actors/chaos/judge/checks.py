@@ -11,7 +11,12 @@ CHECKS: Final[Mapping[str, str]] = {
     "recovery": (
         "The same as for `start` holds after the faults, and so do your `--expect` checks. "
         "Rollouts finish; they get more time while they make progress. A restarted program stays "
-        "up for 50 s; a later crash is not seen."
+        "up for 50 s; a later crash is not seen. Each test of `--suite` that passed before the "
+        "faults passes again."
+    ),
+    "upgrade": (
+        "Helm or `apply` succeeds. With `--upgrade-from`, and unless you set a limit on requests, "
+        "the old pods give no run of server errors before any pod is replaced."
     ),
     "lost-writes": "With `--client` or `--requests`, every pod has every acknowledged write.",
     "duplicate-writes": "No pod has an acknowledged write more than once.",

@@ -105,6 +105,11 @@ UNREACHABLE_POD: Final = Exemption(
     "A network or clock fault cannot reach real pods in this set-up, but other faults were "
     "injected.",
 )
+UNTESTED_UPGRADE: Final = Exemption(
+    "untested-upgrade",
+    "You did not ask for an upgrade, and the chart's templates refused its upgrade to itself, or "
+    "this machine cannot run one of its hooks.",
+)
 
 EXEMPTIONS: Final = (
     NO_LIMIT,
@@ -130,4 +135,5 @@ EXEMPTIONS: Final = (
     UNANSWERED_DEQUEUE,
     MISSED_FAULT,
     UNREACHABLE_POD,
+    UNTESTED_UPGRADE,
 )

@@ -51,6 +51,14 @@ class StuckRollout:
 
 
 @frozen
+class BrokenOldPods:
+    """During an upgrade, ``failed`` requests to the old version's pods failed with ``reason``."""
+
+    reason: str
+    failed: int
+
+
+@frozen
 class WrongWrites:
     """Acknowledged writes were lost or applied twice; ``wrong`` names the affected replicas.
 
@@ -137,6 +145,7 @@ Detail = (
     | FewRequests
     | Holdup
     | StuckRollout
+    | BrokenOldPods
 )
 """The evidence of a finding. A ``Silence`` stands for a Service that was not measured."""
 
@@ -221,6 +230,7 @@ class RunVerdict:
         spared: The volumes that kept their unsynced writes, so that power cuts were only restarts.
         is_unread: True if the data could not be checked, because a damaged member stayed down.
         outdated_images: Each image of which Docker or Podman may have a newer build, and why.
+        rollback: The verdict on the rollback after the run's upgrade, which cannot fail the run.
     """
 
     findings: tuple[RunFinding, ...] = ()
@@ -237,6 +247,7 @@ class RunVerdict:
     spared: tuple[SparedVolume, ...] = ()
     is_unread: bool = False
     outdated_images: tuple[tuple[str, str], ...] = ()
+    rollback: "RunVerdict | None" = None
 
     @property
     def passed(self) -> bool:

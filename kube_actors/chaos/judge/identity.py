@@ -10,6 +10,7 @@ from kube_actors.chaos.plan import READY, state_of
 from kube_actors.chaos.record import (
     CheckFails,
     Exit,
+    FailingTest,
     HookFails,
     NoFirstResponse,
     NotReady,
@@ -59,6 +60,8 @@ def _kind_of(finding: RunFinding, record: Record) -> Hashable:
             return RequestsFail, reason
         case NoFirstResponse(request, rejection):
             return NoFirstResponse, request, rejection.reason
+        case FailingTest(location=location):
+            return FailingTest, location
         case Property(kind=kind, message=message):
             return Property, kind, message
         case CheckFails(text) | HookFails(text) | Violation(text=text):
@@ -93,8 +96,8 @@ def crashes_behind(finding: RunFinding, record: Record, verdict: RunVerdict) -> 
     workloads = workloads_of(finding.object, record) if is_readiness else set()
     pods: set[str] = set()
     match detail:
-        case Stop(HookFails(pods=hook_pods)):
-            pods = {state_of(pod).name for pod in hook_pods[-1:]}
+        case Stop(HookFails(pods=[*_, last_pod])):
+            pods = {state_of(last_pod).name}
         case StuckRollout() | Stop(waited_s=float() | int()):
             pods = {crash.pod for crash in crashes_of_unready_pods(record, verdict)}
     last = {

@@ -26,7 +26,7 @@ from kube_actors.chaos.judge.findings import (
     WrongHistory,
     WrongWrites,
 )
-from kube_actors.chaos.plan import REQUEST_S, Plan, name_of
+from kube_actors.chaos.plan import REQUEST_S, UPGRADE, Plan, name_of
 from kube_actors.chaos.record import HookFails, NoFirstResponse, Record, Stop
 from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.runtimes import Property
@@ -75,8 +75,8 @@ def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> 
     of_data = (Property, HistoryAudit, WrongHistory, WrongWrites, StaleReads)
     if any(isinstance(found.detail, of_data) for found in findings):
         return None
-    if record.stop and findings[0].invariant in ("start", "recovery"):
-        return _unstartable(record) or _starved_until(record.stop, record) or _lacking(record)
+    if record.stop and findings[0].invariant in ("start", "recovery", UPGRADE):
+        return unstartable(record) or _starved_until(record.stop, record) or _lacking(record)
     causes = [_stall_at(found, record) or _starved_past(found, record) for found in findings]
     return causes[0] if all(causes) else None
 
@@ -125,16 +125,17 @@ def _stall_at(finding: RunFinding, record: Record) -> Stall | None:
     return None
 
 
-def _unstartable(record: Record) -> Unstartable | None:
+def unstartable(record: Record) -> Unstartable | None:
     """Find a container that this machine or the simulation cannot run.
 
     Once the application has started, a fault may be what stops a container. From then on, only
     exhausted resources are blamed on the machine. A file that a real image lacks is the
     application's failure, since it is missing on any machine.
     """
-    at_start = record.stop is not None and record.stop.phase == "start"
     exits = {ended.name: ended for ended in record.exits}
     problem = record.stop and record.stop.problem
+    # An upgrade starts its hooks and its new pods for the first time.
+    at_start = isinstance(problem, HookFails) or bool(record.stop and record.stop.phase == "start")
     of_hook = problem.pods if isinstance(problem, HookFails) else ()
     for pod in (*of_hook, *record.objects.get("pods", ())):
         for name, reason, message, is_real in _failures(pod, record):

@@ -10,6 +10,7 @@ from kube_actors.chaos.judge.exemptions import (
     BARE_POD,
     FAILED_JOB,
     RECOVERED_CRASH,
+    UNTESTED_UPGRADE,
 )
 from kube_actors.chaos.judge.faults import failed_jobs, find_crashes, judge_misses
 from kube_actors.chaos.judge.findings import (
@@ -24,9 +25,10 @@ from kube_actors.chaos.judge.findings import (
 from kube_actors.chaos.judge.histories import INVALID_HISTORY, judge_operations, judge_pods_history
 from kube_actors.chaos.judge.machine_trouble import find_starvation, find_trouble
 from kube_actors.chaos.judge.rollouts import judge_rollouts
+from kube_actors.chaos.judge.upgrades import is_upgrade_untested, judge_old_pods
 from kube_actors.chaos.judge.writes import judge_reads, judge_writes
-from kube_actors.chaos.plan import Limits, Plan
-from kube_actors.chaos.record import Holdup, NoFirstResponse, Record, Silence
+from kube_actors.chaos.plan import UPGRADE, Limits, Plan
+from kube_actors.chaos.record import Holdup, HookFails, NoFirstResponse, Record, Silence
 from kube_actors.invariants import Violation
 
 
@@ -50,7 +52,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     reads, of_reads = judge_reads(plan, record)
     of_rollouts = judge_rollouts(record)
     seen = [
-        *_stop(record),
+        *_stop(plan, record),
         *judge_refused_starts(record),
         *_violated_properties(record),
         *of_history,
@@ -58,6 +60,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         *of_writes,
         *of_reads,
         *of_rollouts,
+        *judge_old_pods(plan, record),
         *judge_availability(plan.limits, record),
         *missed,
     ]
@@ -94,6 +97,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         spared=tuple(spared_by_power_cuts(plan, record)),
         is_unread=bool(plan.write_check) and record.lacks_majority and not is_read,
         outdated_images=tuple(getattr(plan.cluster.get("local_images"), "doubts", ())),
+        rollback=judge_run(plan, record.rollback) if record.rollback else None,
     )
 
 
@@ -111,18 +115,23 @@ def is_damaged(record: Record, verdict: RunVerdict) -> bool:
         for each in details
     )
     has_lasting |= any(traffic.stays_changed for traffic in record.traffic.values())
-    has_lasting |= bool(damaged_pods(record))
+    has_lasting |= bool(damaged_pods(record) or record.changed_secrets)
     return bool(has_lasting or verdict.trouble or record.lost_pods or record.unfinished)
 
 
-def _stop(record: Record) -> Iterator[RunFinding]:
+def _stop(plan: Plan, record: Record) -> Iterator[RunFinding | Exempted]:
     if (stop := record.stop) is None:
+        return
+    if is_upgrade_untested(plan, record):
+        yield Exempted(UNTESTED_UPGRADE, stop.object)
         return
     invariant: str = stop.phase
     if isinstance(stop.problem, Violation):
         invariant = stop.problem.invariant
     elif isinstance(stop.problem, NoFirstResponse):
         invariant = "unchecked-writes"
+    elif isinstance(stop.problem, HookFails) and stop.phase != "start":
+        invariant = UPGRADE
     elif stop.waited_s is None:
         invariant = "always"
     yield RunFinding(invariant, stop.object, stop.time_s, stop)
@@ -145,6 +154,7 @@ def _checks(plan: Plan, record: Record) -> dict[str, object]:
         "always": plan.always and not record.is_preparation,
         "expect": plan.expect and has_started and not record.lacks_majority,
         "probes": plan.probes,
+        "the suite's tests": record.has_tests and record.injections,
         "the pods' properties": record.properties,
         "the store's protocol": record.has_monitor,
         "max-outage": limits.outage_s is not None,

@@ -61,6 +61,7 @@ from kube_actors.chaos.plan.plan import (
     Probe,
     Request,
     Requests,
+    Version,
     WriteCheck,
 )
 from kube_actors.chaos.plan.redundancy import (
@@ -78,6 +79,21 @@ from kube_actors.chaos.plan.redundancy import (
 )
 from kube_actors.chaos.plan.requests_file import read_requests
 from kube_actors.chaos.plan.series import is_spent, needs_first_placement, placement_of
+from kube_actors.chaos.plan.upgrades import (
+    ROLLBACK,
+    ROLLOUTS,
+    UPGRADE,
+    asks_for_upgrade,
+    before_upgrade,
+    changed_secrets,
+    crashed_upgrade,
+    defined_names,
+    dropped_names,
+    has_upgrade,
+    shares_objects,
+    stale_workloads,
+    with_lasting_pages,
+)
 from kube_actors.chaos.plan.visits import (
     Page,
     Visit,
@@ -99,6 +115,20 @@ from kube_actors.chaos.plan.workloads import (
 )
 
 __all__ = [
+    "Version",
+    "ROLLBACK",
+    "ROLLOUTS",
+    "UPGRADE",
+    "asks_for_upgrade",
+    "before_upgrade",
+    "changed_secrets",
+    "crashed_upgrade",
+    "defined_names",
+    "dropped_names",
+    "has_upgrade",
+    "shares_objects",
+    "stale_workloads",
+    "with_lasting_pages",
     "CORRUPTION",
     "DAMAGING",
     "claims_of",

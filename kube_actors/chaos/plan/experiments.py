@@ -21,6 +21,7 @@ from kube_actors.chaos.plan.group_faults import group_entries, group_experiments
 from kube_actors.chaos.plan.groups import Group
 from kube_actors.chaos.plan.plan import Plan
 from kube_actors.chaos.plan.series import urgency
+from kube_actors.chaos.plan.upgrades import UPGRADE, upgrade_experiments
 from kube_actors.consensus import Node, Protocol, load_protocol
 from kube_actors.faults import CATALOGUE, Entry, Fault, Schedule, Topology, UnsupportedFault
 
@@ -142,9 +143,9 @@ def sweep(
 ) -> list[Experiment]:
     """Return the single-fault experiments: one per node, zone, drain, rollout, workload, restart.
 
-    The faults that are aimed at replica groups (``groups``) come first. With real pods, the
-    experiments are instead sorted by ``urgency``. Faults of a real pod's disk come last, since the
-    application must be reinstalled after each of them.
+    An upgrade comes first, and then the faults that are aimed at replica groups (``groups``). With
+    real pods, the experiments are instead sorted by ``urgency``. Faults of a real pod's disk come
+    last, since the application must be reinstalled after each of them.
     """
     random = Random(f"{seed}/sweep")
     drain_s = max(_DRAIN_S, (plan.limits.drain_s or 0) + _PAST_LIMIT_S)
@@ -191,7 +192,8 @@ def sweep(
         for experiment in found
         if all(is_wanted(entry.fault.name, plan.faults) for entry in experiment.schedule.entries)
     ]
-    return [*wanted, *disk_experiments(plan, app, groups, real_pod_faults, random)]
+    of_disks = disk_experiments(plan, app, groups, real_pod_faults, random)
+    return [*upgrade_experiments(plan), *wanted, *of_disks]
 
 
 def _restarts(plan: Plan, app: Application, begin_s: float) -> Iterator[Experiment]:
@@ -326,7 +328,9 @@ def combination(
     of_disks = list(disk_experiments(plan, app, groups, real_pod_faults, random))
     damage = disk_entries(of_disks, seed, duration_s)
     damaging = {each.schedule.entries[0].fault.name for each in of_disks}
-    _require_known(wanted, sorted({*aimed, *general, *damaging}))
+    _require_known(
+        [word for word in wanted if word != UPGRADE], sorted({*aimed, *general, *damaging})
+    )
     names = [name for name in aimed if is_wanted(name, wanted)]
     others = [name for name in general if is_wanted(name, wanted)]
     if protocol := _protocol_of(plan):

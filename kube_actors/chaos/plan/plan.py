@@ -10,6 +10,7 @@ from attrs import Factory, frozen
 
 from kube_actors.api import Object
 from kube_actors.campaign import Check
+from kube_actors.campaign.suite import TestCase
 from kube_actors.chaos.plan.workloads import choose_workload
 from kube_actors.cluster import PodNetworkName
 from kube_actors.faults import Schedule
@@ -128,6 +129,7 @@ class Chart:
         span: Where its rendered objects are in the plan's manifests. These objects replace the
             chart wherever Helm does not run.
         hooks: Its install hooks that are Jobs or Pods, or that Helm deletes again, as rendered.
+        upgrades_earlier: It is another version of an earlier chart, whose release it upgrades.
     """
 
     path: Path
@@ -135,6 +137,15 @@ class Chart:
     options: Sequence[str]
     span: range
     hooks: Sequence[Object] = ()
+    upgrades_earlier: bool = False
+
+
+@frozen
+class Version:
+    """One version of the application. The fields mean the same as in ``Plan``."""
+
+    manifests: Sequence[Any]
+    charts: Sequence[Chart] = ()
 
 
 @frozen
@@ -195,6 +206,11 @@ class Plan:
             Helm creates.
         patches: The remedies already applied to ``manifests``. They are also applied to the objects
             that Helm creates.
+        upgrade_from: The version that is installed for a run with the fault ``upgrade``.
+        upgrades_to_itself: Without ``upgrade_from``, that fault upgrades the charts to themselves.
+        upgrade_objects: What Helm creates only in an upgrade or a rollback, such as hooks.
+        installs_with_wait: Install the charts with ``helm install --wait``.
+        suite: The programs of the user's tests, which must pass again after the faults.
     """
 
     manifests: Sequence[Any]
@@ -224,6 +240,11 @@ class Plan:
     charts: Sequence[Chart] = ()
     adapt: Callable[[Object], Object] | None = None
     patches: Sequence[Object] = ()
+    upgrade_from: Version | None = None
+    upgrades_to_itself: bool = False
+    upgrade_objects: Sequence[Object] = ()
+    installs_with_wait: bool = False
+    suite: Sequence[TestCase] = ()
 
     @property
     def installed_charts(self) -> Sequence[Chart]:

@@ -8,12 +8,15 @@ from kube_actors.chaos.record.events import (
     CheckFails,
     CpuWait,
     Exit,
+    FailingTest,
     Hit,
     Holdup,
     HookFails,
     Injection,
+    LeftOutTest,
     LogGap,
     Misplaced,
+    NewPod,
     NoDisks,
     NoFirstResponse,
     Note,
@@ -54,6 +57,9 @@ from kube_actors.chaos.record.traffic import (
 )
 
 __all__ = [
+    "FailingTest",
+    "LeftOutTest",
+    "NewPod",
     "RefusedStart",
     "Operation",
     "OperationHistory",

@@ -135,6 +135,20 @@ class CpuWait(NamedTuple):
     waited_s: float
 
 
+# -- upgrades
+
+
+class NewPod(NamedTuple):
+    """A pod that an upgrade started, and for how long it ran until it ended or became ready.
+
+    ``prefix`` is the beginning of its name, which is the same in each run.
+    """
+
+    prefix: str
+    is_hook: bool
+    busy_s: float
+
+
 # -- acknowledged writes
 
 
@@ -251,16 +265,29 @@ class NoFirstResponse:
 
 @frozen
 class HookFails:
-    """A chart's hook failed or timed out. ``message`` is Helm's error.
+    """A chart's hook failed or timed out, or an upgrade or a rollback failed for any reason.
 
-    ``pods`` has the last state of the hook's pods, which Helm or their Job may have deleted.
+    ``message`` is the error of ``command``. ``pods`` has the last state of the failed hook's pods,
+    which Helm or their Job may have deleted.
     """
 
     message: str
     pods: tuple[Object, ...]
+    command: str = "helm install"
 
 
-Problem = NotReady | RequestsFail | CheckFails | NoFirstResponse | HookFails | Violation
+@frozen
+class FailingTest:
+    """A test of ``--suite`` fails with ``message``, at ``location`` if that is known."""
+
+    name: str
+    message: str
+    location: str = ""
+
+
+Problem = (
+    NotReady | RequestsFail | CheckFails | NoFirstResponse | HookFails | FailingTest | Violation
+)
 """What ended a run early. A ``Violation`` comes from the monitor of the store's protocol."""
 Phase = Literal["start", "faults", "recovery"]
 
@@ -369,6 +396,21 @@ class UnreadWorkload:
     rejection: Rejection
 
 
+@frozen
+class LeftOutTest:
+    """A test of ``--suite`` that failed before any fault, on its second run if ``has_passed``."""
+
+    test: FailingTest
+    has_passed: bool
+
+
 Note = (
-    Notice | UnreadWorkload | Unloaded | ScriptedProbe | SimulatedClass | Misplaced | SparedVolume
+    Notice
+    | UnreadWorkload
+    | Unloaded
+    | ScriptedProbe
+    | SimulatedClass
+    | Misplaced
+    | SparedVolume
+    | LeftOutTest
 )

@@ -34,10 +34,7 @@ _CODEC: Final = RecordCodec(
 
 def write_record(path: Path, record: Record) -> Path:
     """Save a run's record, omitting the values of Secrets. Returns the path. Raises OutputError."""
-    secrets = list(map(_without_values, record.objects.get("secrets", ())))
-    if secrets:
-        record = evolve(record, objects={**record.objects, "secrets": secrets})
-    data = {"format": _FORMAT, "record": _CODEC.write(record)}
+    data = {"format": _FORMAT, "record": _CODEC.write(_without_secrets(record))}
     buffer = io.BytesIO()
     with gzip.GzipFile(_NAME, "wb", compresslevel=3, fileobj=buffer, mtime=0) as file:
         file.write(json.dumps(data, separators=(",", ":")).encode())
@@ -57,6 +54,12 @@ def read_record(path: Path) -> Record:
         return _CODEC.read(fields)
     except Malformed as error:
         raise ValueError(f"{path} is damaged: {error}") from None
+
+
+def _without_secrets(record: Record) -> Record:
+    if secrets := list(map(_without_values, record.objects.get("secrets", ()))):
+        record = evolve(record, objects={**record.objects, "secrets": secrets})
+    return evolve(record, rollback=record.rollback and _without_secrets(record.rollback))
 
 
 def _without_values(secret: Object) -> Object:

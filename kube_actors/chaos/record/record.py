@@ -13,6 +13,7 @@ from kube_actors.chaos.record.events import (
     Holdup,
     Injection,
     LogGap,
+    NewPod,
     Note,
     RefusedStart,
     Silence,
@@ -56,6 +57,10 @@ class Record:
         refused_starts: The pods with a damaged disk for which the recovery did not wait.
         unfinished: The workloads whose rollout did not finish.
         holdups: The longest that each workload held up a drain.
+        new_pods: The pods that an upgrade started.
+        changed_secrets: For each Secret, the keys to which an upgrade gave other values.
+        rollback: The record of the rollback that followed the run's upgrade.
+        has_tests: True if tests of ``--suite`` passed before the faults.
         traffic: The figures of each Service and probe, and of each workload without a Service.
         requests: The API's and each probe's requests, as (time, latency, succeeded).
         silences: The Services of which an endpoint did not answer before the faults.
@@ -106,6 +111,11 @@ class Record:
     refused_starts: tuple[RefusedStart, ...] = ()
     unfinished: tuple[str, ...] = ()
     holdups: Mapping[str, Holdup] = Factory(dict)
+
+    new_pods: tuple[NewPod, ...] = ()
+    changed_secrets: Mapping[str, Sequence[str]] = Factory(dict)
+    rollback: "Record | None" = None
+    has_tests: bool = False
 
     traffic: Mapping[str, Traffic] = Factory(dict)
     requests: Mapping[str, Sequence[tuple[float, float, bool]]] = Factory(dict)

@@ -129,6 +129,8 @@ class Result:
     """Why the run could not check for data loss, although it was meant to."""
     starvation = _View(lambda run: wording.longest_starvation(run.verdict))
     """The longest wait of the pods for a processor, and the warning about that wait."""
+    rollback_problem = _View(lambda run: wording.describe_rollback(run.record, run.verdict))
+    """What went wrong in the rollback after the run's upgrade. It does not fail the run."""
     evidence = _View(_evidence)
     hazards = _View(lambda run: find_hazards(run.record))
     """The risks that the manifests show, but the run did not."""

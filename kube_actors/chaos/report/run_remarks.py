@@ -4,9 +4,17 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple, assert_never
 
 from kube_actors.api.storage import SIMULATED_VOLUMES
-from kube_actors.chaos.judge import CLUSTER_NOTICES, FAILED_JOB, SMALL_CLUSTER, RunVerdict
-from kube_actors.chaos.plan import DEFAULT_CLASS, Plan, defined_workloads
+from kube_actors.chaos.judge import (
+    CLUSTER_NOTICES,
+    FAILED_JOB,
+    SMALL_CLUSTER,
+    RunVerdict,
+    is_upgrade_untested,
+)
+from kube_actors.chaos.plan import DEFAULT_CLASS, UPGRADE, Plan, defined_workloads
 from kube_actors.chaos.record import (
+    HookFails,
+    LeftOutTest,
     Misplaced,
     NoDisks,
     Note,
@@ -24,6 +32,7 @@ from kube_actors.chaos.report.wording import (
     describe_rejection,
     describe_silence,
     describe_stall,
+    describe_test,
     longest_starvation,
 )
 from kube_actors.client import objects_of
@@ -60,6 +69,7 @@ def remarks_on(plan: Plan, record: Record, verdict: RunVerdict) -> tuple[Remark,
         *map(Remark, _on_the_plan(plan, record)),
         *_on_notes(plan, record),
         *map(Remark, _on_the_run(plan, record, verdict)),
+        *map(Remark, _on_the_upgrade(plan, record, verdict)),
         *(Remark(text, is_detail=True) for text in _on_the_machine(record, verdict)),
     )
 
@@ -131,6 +141,19 @@ def _on_the_run(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[str
         )
 
 
+def _on_the_upgrade(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[str]:
+    stop = record.stop
+    if stop and stop.phase == "start" and plan.upgrade_from and record.group == UPGRADE:
+        yield "the version of --upgrade-from did not start, so the upgrade was not tested"
+    if stop and isinstance(stop.problem, HookFails) and is_upgrade_untested(plan, record):
+        yield f"the chart's upgrade to itself was not tested: {stop.problem.message}"
+    for secret, keys in record.changed_secrets.items() if not plan.upgrade_from else ():
+        yield (
+            f"each `helm upgrade` generates {', '.join(keys)} of {secret} again; if a pod stores "
+            "the old value, set the value yourself, or keep it with `lookup`"
+        )
+
+
 def describe_no_disks(obstacle: NoDisks) -> str:
     """Say why PVCs cannot get volumes that lose unsynced writes in a simulated power cut."""
     return _NO_DISKS[obstacle.cause] + obstacle.lacking
@@ -166,6 +189,9 @@ def _note(note: Note, plan: Plan) -> str:
                 f"the pods of {name} do not follow the seed's choice of nodes, so a node "
                 "fault may miss its pods"
             )
+        case LeftOutTest(test, has_passed):
+            when = "at its second run" if has_passed else "before any fault"
+            return f"the test `{test.name}` is left out: {when} it {describe_test(test)}"
         case SparedVolume(name, volume):
             return _spared(f"the volume {volume} of {name}", note)
         case _:

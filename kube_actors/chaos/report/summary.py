@@ -86,6 +86,11 @@ def run_notes(result: Result, *, known_crashes: Collection[CrashKey] = ()) -> li
         *(f"crashed: {describe_crash(crash)}" for crash in reversed(first.values())),
         *(f"{pod} refused to start on its damaged disk" for pod in result.refused_starts),
         *filter(None, [result.not_measured]),
+        *(
+            [f"rollback: {result.rollback_problem or 'recovered'}"]
+            if result.record.rollback
+            else []
+        ),
     ]
 
 

@@ -1,9 +1,12 @@
 """Words the typed findings of a run, and the trouble with the machine that spoilt a run. Pure."""
 
+import os
 from collections.abc import Iterator, Sequence
 from typing import Final, assert_never
 
 from kube_actors.chaos.judge import (
+    DATA_CHECKS,
+    BrokenOldPods,
     CutShort,
     FewRequests,
     HistoryAudit,
@@ -30,6 +33,7 @@ from kube_actors.chaos.plan import (
 )
 from kube_actors.chaos.record import (
     CheckFails,
+    FailingTest,
     Holdup,
     HookFails,
     NoFirstResponse,
@@ -58,6 +62,7 @@ UNDECIDED: Final = (
 )
 _LESS_BUSY: Final = "run the test on a machine that is less busy"
 _HOOK_LINES: Final = 10
+_TEST_CHARACTERS_MAX: Final = 300
 
 
 def violations(record: Record, verdict: RunVerdict) -> list[Violation]:
@@ -142,6 +147,11 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             text += f": {pod.name} is {describe_state(pod)}" if pod else ""
             why = why_not_ready(finding.object, record)
             return _joined(text, why, *_cannot_start(record, verdict))
+        case BrokenOldPods(reason, failed_count):
+            return (
+                f"the upgrade broke the old version before any pod was replaced: {failed_count:,} "
+                f"requests {reason}; the data must suit both versions during the rollout"
+            )
         case Holdup(drain, duration_s, refusal):
             return f"it held up {drain} for {seconds(duration_s)}. {refusal}".strip()
         case _:
@@ -156,8 +166,12 @@ def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
             why = describe_rejection(rejection)
             text = f"{what} in {stop.waited_s:g} s before any fault; {calls} {why}"
             return _joined(text, _last_logged(stop.object, record))
-        case HookFails():
-            return _failed_hook(problem, record)
+        case HookFails(pods=pods):
+            return _joined(
+                _failed_hook(problem, record), *() if pods else _cannot_start(record, verdict)
+            )
+        case FailingTest():
+            return f"it passed before, and after {stop.waited_s:g} s still {describe_test(problem)}"
         case NotReady(ready, desired, pod):
             text = f"{ready} of {desired} replicas are ready"
             text = f"{pod.name} is {describe_state(pod)}: {text}" if pod else text
@@ -174,8 +188,9 @@ def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
 
 
 def _failed_hook(problem: HookFails, record: Record) -> str:
-    """Describe a failed Helm hook: Helm's error, and the state and log of the hook's last pod."""
-    text = f"helm install {problem.message}"
+    """Describe Helm's or the API's error, and the state and log of a failed hook's last pod."""
+    verb = "" if problem.message.startswith("failed ") else "failed: "
+    text = f"{problem.command} {verb}{problem.message}"
     if not problem.pods:
         return text
     pod, names = problem.pods[-1], {each["metadata"]["name"] for each in problem.pods}
@@ -239,6 +254,28 @@ def _last_logged(service: str, record: Record, replica: str | None = None) -> st
         if text.strip() and name.partition("/")[0] in names:
             return f"{name} last logged: {printable(text.strip())}"
     return ""
+
+
+def describe_test(test: FailingTest) -> str:
+    """Complete the sentence "the test …" with where and how it fails."""
+    place = f" at {os.path.relpath(test.location)}" if test.location else ""
+    return f"fails{place}: {printable(' '.join(test.message.split()))[:_TEST_CHARACTERS_MAX]}"
+
+
+def describe_rollback(record: Record, verdict: RunVerdict) -> str:
+    """Say how the rollback after a run's upgrade went wrong, or return "" if it did not."""
+    if not (record.rollback and verdict.rollback):
+        return ""
+    known = {finding.invariant for finding in verdict.findings if finding.invariant in DATA_CHECKS}
+    found = (v for v in violations(record.rollback, verdict.rollback) if v.invariant not in known)
+    if violation := next(found, None):
+        return f"{violation.object or violation.invariant}: {violation.text}"
+    hurt = ((name, each) for name, each in record.rollback.traffic.items() if each.failed)
+    return "; ".join(
+        f"{name}: {traffic.failed:,} of {traffic.sent:,} requests {reason}"
+        for name, traffic in hurt
+        for reason, _ in traffic.reasons.most_common(1)
+    )
 
 
 def describe_rejection(rejection: Rejection) -> str:

@@ -8,7 +8,7 @@ import anyio
 from attrs import evolve
 
 from kube_actors.campaign.runner import CoalescingLoop
-from kube_actors.chaos.plan import Plan
+from kube_actors.chaos.plan import Plan, before_upgrade
 from kube_actors.chaos.record import Note, Notice
 from kube_actors.chaos.run.manifests import all_objects, chart_admission
 from kube_actors.chaos.run.placement import Placement, Rehearsal
@@ -26,18 +26,22 @@ class ClusterSetup:
     Create it outside an event loop: for real pods, it rehearses their placement on virtual time.
 
     Attributes:
+        plan: What is installed. For a run that ``upgrades``, that is the earlier version.
+        upgraded: What an upgrade installs.
         storage: The substitutes for the plan's StorageClasses.
         placement: Steers the first real pods to the nodes that the seed chose.
         notes: What the user should know about the set-up. Every run's record repeats these notes.
     """
 
-    def __init__(self, plan: Plan, seed: int) -> None:
-        self.plan = plan
+    def __init__(self, plan: Plan, seed: int, *, upgrades: bool = False) -> None:
+        self.upgraded = plan
+        self.plan = plan = before_upgrade(plan) if upgrades else plan
         self.notes: list[Note] = []
         self.placement: Placement | None = None
         cluster = Cluster(**self._arguments()) if plan.real_time else None
         is_real = cluster and real_nodes(cluster)
-        self.storage = Storage(all_objects(plan), "real" if is_real else "simulated")
+        later = [] if plan is self.upgraded else all_objects(self.upgraded)
+        self.storage = Storage([*all_objects(plan), *later], "real" if is_real else "simulated")
         # A rehearsal would override the choices of a scheduler that the user has configured.
         if cluster and not plan.cluster.keys() & {"scheduler", "scheduler_plugins"}:
             self.placement = Placement(Rehearsal(seed, cluster.config.nodes, plan).execute())

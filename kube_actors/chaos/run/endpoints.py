@@ -29,6 +29,7 @@ class Route:
     """The pods behind a Service's port or, without ``service``, the ready pods of a workload.
 
     Attributes:
+        number: The port's number, by which it is found again if an upgrade renames the port.
         first_count: The number of the Service's pods when the route was made.
         updates: The pending backends, each with the time at which it takes effect.
     """
@@ -41,6 +42,8 @@ class Route:
     first_count: int = 0
     updates: deque[tuple[float, tuple[Backend, ...]]] = Factory(deque)
     balancer: NodeBalancer | None = None
+    number: int = 0
+    other_port_name: str | None = None
 
     def catch_up(self, now_s: float) -> None:
         """Update ``backends`` with the endpoint changes whose propagation delay has passed."""
@@ -73,6 +76,7 @@ class Endpoints:
         port = main_port(name, {"ports": ports}, objects)
         port_name = port.get("name", "") if port else None
         route = Route(app.services.get(name, ()), name, port_name, spec.get("clusterIP", ""))
+        route.number = port["port"] if port else 0
         route.backends = self._usable(route, slices_by_service(objects))
         route.first_count = len({backend.pod for backend in route.backends})
         if is_node_local(spec):
@@ -90,7 +94,12 @@ class Endpoints:
     def slices_changed(self, routes: Iterable[Route], objects: Objects) -> None:
         """Queue each Service's new endpoints, to take effect after kube-proxy's delay."""
         slices = slices_by_service(objects)
+        specs = {name_of(service): service["spec"] for service in objects.get("services", ())}
         for route in routes:
+            ports = specs.get(route.service, {}).get("ports", ())
+            for port in (each for each in ports if each["port"] == route.number or len(ports) == 1):
+                if port.get("name", "") != route.port_name and port["protocol"] == "TCP":
+                    route.other_port_name = port.get("name", "")
             if route.balancer:
                 route.balancer.update(self._due_s(), *self._by_condition(route, slices))
                 continue
@@ -113,7 +122,8 @@ class Endpoints:
         found: dict[str, set[Backend]] = {"ready": set(), "serving": set()}
         for part in slices.get(route.service, ()):
             ports = {port.get("name", ""): port.get("port") for port in part.get("ports") or ()}
-            port = 0 if route.port_name is None else ports.get(route.port_name)
+            name = route.port_name if route.port_name in ports else route.other_port_name
+            port = 0 if route.port_name is None else ports.get(name)
             for endpoint in part.get("endpoints") or ():
                 pod = self.pods.get(endpoint.get("targetRef", {}).get("uid"))
                 for condition, backends in found.items():

@@ -9,6 +9,7 @@ from attrs import evolve
 from kube_actors.campaign import check_failure
 from kube_actors.chaos.plan import (
     DAMAGING,
+    ROLLBACK,
     Application,
     Experiment,
     Objects,
@@ -26,9 +27,18 @@ from kube_actors.chaos.run.real_pods import real_nodes
 from kube_actors.chaos.run.recovery import Recovery
 from kube_actors.chaos.run.run_state import RunState
 from kube_actors.chaos.run.timelines import Timelines
+from kube_actors.chaos.run.upgrade import Upgrader
 from kube_actors.chaos.run.workloads import ApiWrites, DataCheck, Load, Workload
 from kube_actors.cluster.faults import FaultHandle
-from kube_actors.faults import Drain, Entry, Schedule, UnknownTarget, UnsupportedFault
+from kube_actors.faults import (
+    Drain,
+    Entry,
+    Rollback,
+    Schedule,
+    UnknownTarget,
+    UnsupportedFault,
+    Upgrade,
+)
 
 _TAIL_S: Final = 1.0
 
@@ -43,6 +53,7 @@ class FaultRun:
         experiment: The run's faults and their name. Without it, ``begin`` takes the plan's faults.
         schedule: The faults that ``begin`` chose.
         load: The workload that sends the steady requests.
+        upgrader: Carries out the run's upgrade or, in the run after an upgrade, the rollback.
     """
 
     def __init__(
@@ -56,6 +67,7 @@ class FaultRun:
         self.schedule = Schedule()
         self.state = state = RunState(installation)
         self.load = Load(state)
+        self.upgrader = Upgrader(state, is_upgraded=experiment is ROLLBACK)
         self._workloads: list[Workload] = [self.load, ApiWrites(state)]
         if self._plan.write_check:
             self._workloads.append(DataCheck(state, self.load, reads_left_s))
@@ -133,6 +145,8 @@ class FaultRun:
         """Inject one fault. Records and raises UnknownTarget or UnsupportedFault."""
         installation, fault = self._installation, entry.fault
         try:
+            if isinstance(fault, Upgrade | Rollback):
+                return self.upgrader.start(fault)
             if has_members(fault):
                 app = Application.of(installation.objects())
                 fault = with_members(fault, app, installation.survey.lately)
@@ -149,6 +163,7 @@ class FaultRun:
     async def recover(self) -> None:
         """After the faults, wait for the application to recover. Raises RunStopped."""
         assert self._recovery is not None
+        await self.upgrader.wait()
         self.state.phase = "recovery"
         await self._recovery.wait(self.schedule)
 
@@ -193,7 +208,7 @@ class FaultRun:
             record = evolve(record, unfinished=unfinished, lost_pods=recovery.lost_pods(objects))
         for workload in reversed(self._workloads):
             record = workload.add_to(record)
-        return record
+        return self.upgrader.add_to(record)
 
     def _injections(self, end_s: float) -> tuple[Injection, ...]:
         found = []

@@ -1,31 +1,37 @@
-"""Installs a chart into a run's cluster with Helm, and records the outcome of its hooks."""
+"""Installs, upgrades and rolls back charts with Helm, and records the outcome of their hooks."""
 
 import json
 import re
 import subprocess
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 import anyio
 
-from kube_actors.api import Object
+from kube_actors.actor import ActorError
+from kube_actors.api import Object, StatusError
 from kube_actors.campaign import helm_environment
 from kube_actors.chaos.plan import HOOK, Chart, Objects, name_of
 from kube_actors.chaos.record import HookFails
 from kube_actors.cluster import Cluster
 from kube_actors.serialization import write_private
 
-_FAILED_HOOK: Final = re.compile(r"failed (?:pre|post)-install: (?!warning: Hook|unable to build)")
+_ERROR_PREFIX: Final = re.compile(r"(?m)^Error: (?:[A-Z]+ FAILED: )?")
+_FAILED_HOOK: Final = re.compile(
+    r"(?:failed \w+-install|\w+-upgrade hooks failed): (?!warning: Hook|unable to build)"
+)
 """Matches a failed hook in Helm 3 and 4, except a hook that the API rejects as invalid."""
-_DEFINED_EARLIER: Final = b"exists and cannot be imported into the current release"
+_DEFINED_EARLIER: Final = "exists and cannot be imported into the current release"
 _TAKE_OVER: Final = ("--take-ownership", "--force-conflicts")
 """Options that let a chart take over an object of an earlier source. Older Helms lack them."""
 _LAG_S: Final = 1.0
 """The time to wait for the final state and the log of a hook's pod."""
 
 
-class FailedInstall(Exception):
-    """``helm install`` failed with ``problem``. ``subject`` names the hook, or else the release."""
+class HelmFailed(Exception):
+    """Helm has failed with ``problem``. ``subject`` names the hook, or else the release."""
 
     def __init__(self, problem: HookFails, subject: str) -> None:
         super().__init__(problem.message)
@@ -33,7 +39,7 @@ class FailedInstall(Exception):
 
 
 class Helm:
-    """Runs ``helm install`` against a run's cluster.
+    """Runs Helm against a run's cluster.
 
     Helm uses the cluster's clock. If that clock jumps over idle time, the jumps count towards
     ``timeout_s``.
@@ -43,6 +49,7 @@ class Helm:
         self._cluster, self._timeout_s, self._namespace = cluster, timeout_s, namespace
         self._releases: set[str] = set()
         self._hooks: dict[str, Object] = {}
+        self._earlier_hooks: set[str] = set()
         self._pods: dict[str, dict[str, Object]] = {}
 
     def observe(self, objects: Objects) -> None:
@@ -50,7 +57,8 @@ class Helm:
         for obj in (*objects.get("jobs", ()), *objects.get("pods", ())):
             metadata = obj["metadata"]
             owner = (metadata.get("ownerReferences") or [metadata])[0]["uid"]
-            if owner == metadata["uid"] and HOOK in (metadata.get("annotations") or ()):
+            is_hook = owner == metadata["uid"] and HOOK in (metadata.get("annotations") or ())
+            if is_hook and owner not in self._earlier_hooks:
                 self._hooks[owner] = obj
             if obj["kind"] == "Pod":
                 seen = self._pods.setdefault(owner, {})
@@ -58,15 +66,14 @@ class Helm:
                 if "deletionTimestamp" not in metadata or metadata["uid"] not in seen:
                     seen[metadata["uid"]] = obj
 
-    async def install(self, chart: Chart) -> None:
-        """Run ``helm install``.
+    async def install(self, chart: Chart, *, waits: bool = False) -> None:
+        """Run ``helm install``, with ``--wait`` if it ``waits``.
 
         Raises:
-            FailedInstall: A hook has failed, or has not ended in time.
+            HelmFailed: A hook has failed, or the hooks or the wait have not ended in time.
             ValueError: Helm or the API has rejected the chart.
             OSError: Helm cannot be started.
         """
-        self._hooks, self._pods = {}, {}
         if chart.release in self._releases:
             # Object names contain the release name, so reuse it, and make Helm forget the earlier
             # release.
@@ -75,24 +82,71 @@ class Helm:
                 "secrets", self._namespace, label_selector=record
             )
         self._releases.add(chart.release)
-        command = ["helm", "install", chart.release, str(chart.path), *chart.options]
-        command.append(f"--timeout={self._timeout_s:f}s")
-        done = await self._run(command)
-        if done.returncode and _DEFINED_EARLIER in done.stderr:
-            usage = (await self._run(["helm", "install", "--help"])).stdout.decode(errors="replace")
-            done = await self._run([*command, *(flag for flag in _TAKE_OVER if flag in usage)])
-        if not done.returncode:
-            return
-        error = done.stderr.decode(errors="replace").rpartition("INSTALLATION FAILED: ")[2]
-        message = " ".join(error.split()) or f"helm exited with code {done.returncode}"
-        if not _FAILED_HOOK.match(message):
+        words = ["install", chart.release, str(chart.path), *chart.options]
+        message = await self._error_of(words, waits=waits)
+        if _DEFINED_EARLIER in message:
+            message = await self._error_of([*words, *await self._take_over()], waits=waits)
+        if message and not (waits or _FAILED_HOOK.match(message)):
             raise ValueError(f"`helm install {chart.release}` failed: {message}")
+        await self._raise_for(message, words)
+
+    async def upgrade(self, chart: Chart, *, waits: bool, takes_over: bool = False) -> None:
+        """Run ``helm upgrade --install``. Raises HelmFailed or OSError.
+
+        If it ``takes_over``, the chart gets the objects and fields that another source has defined.
+        """
+        words = ["upgrade", chart.release, str(chart.path), "--install", *chart.options]
+        words += await self._take_over() if takes_over else ()
+        await self._raise_for(await self._error_of(words, waits=waits), words)
+
+    async def roll_back(self, chart: Chart) -> None:
+        """Run ``helm rollback --wait`` to the first revision. Raises HelmFailed or OSError."""
+        words = ["rollback", chart.release, "1", f"--namespace={self._namespace}"]
+        await self._raise_for(await self._error_of(words, waits=True), words)
+
+    async def _take_over(self) -> list[str]:
+        usage = (await self._run(["helm", "install", "--help"])).stdout.decode(errors="replace")
+        return [flag for flag in _TAKE_OVER if flag in usage]
+
+    async def _error_of(self, words: Sequence[str], *, waits: bool) -> str:
+        """Run Helm, and return its error message, or "" if it has succeeded."""
+        self._earlier_hooks |= self._hooks.keys()
+        self._hooks, self._pods = {}, {}
+        command = ["helm", *words, f"--timeout={self._timeout_s:f}s", *(["--wait"] * waits)]
+        async with anyio.create_task_group() as tasks:
+            if waits:
+                tasks.start_soon(self._address_load_balancers)
+            done = await self._run(command)
+            tasks.cancel_scope.cancel()
+        error = _ERROR_PREFIX.split(done.stderr.decode(errors="replace"))[-1]
+        message = " ".join(error.split()) or f"helm exited with code {done.returncode}"
+        return message if done.returncode else ""
+
+    async def _address_load_balancers(self) -> None:
+        """Give LoadBalancer Services the address for which Helm waits, as a cloud would."""
+        client = self._cluster.client
+        status = {"status": {"loadBalancer": {"ingress": [{"hostname": "load-balancer.invalid"}]}}}
+        while True:
+            await anyio.sleep(_LAG_S)
+            with suppress(ActorError, StatusError):  # Another fault may keep the API down.
+                for service in await client.items("services"):
+                    has_address = service["status"].get("loadBalancer", {}).get("ingress")
+                    if service["spec"]["type"] == "LoadBalancer" and not has_address:
+                        name, namespace = (service["metadata"][k] for k in ("name", "namespace"))
+                        await client.patch(
+                            "services", name, status, namespace, subresource="status"
+                        )
+
+    async def _raise_for(self, message: str, words: Sequence[str]) -> None:
+        """Raise HelmFailed if there is an error ``message`` of Helm with these ``words``."""
+        if not message:
+            return
         await anyio.sleep(_LAG_S)
-        if not self._hooks:
-            raise FailedInstall(HookFails(message, ()), f"release/{chart.release}")
-        uid, hook = self._hooks.popitem()  # Hooks run one at a time, until one fails.
-        pods = tuple(self._pods.get(uid, {}).values())
-        raise FailedInstall(HookFails(message, pods), name_of(hook))
+        subject, pods = f"release/{words[1]}", tuple[Object, ...]()
+        if self._hooks and _FAILED_HOOK.match(message):
+            uid, hook = self._hooks.popitem()  # Hooks run one at a time, until one fails.
+            subject, pods = name_of(hook), tuple(self._pods.get(uid, {}).values())
+        raise HelmFailed(HookFails(message, pods, f"helm {words[0]}"), subject)
 
     async def _run(self, command: list[str]) -> "subprocess.CompletedProcess[bytes]":
         with helm_environment() as env:

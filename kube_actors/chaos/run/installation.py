@@ -13,8 +13,10 @@ from kube_actors.chaos.run.clients import DataClient
 from kube_actors.chaos.run.cluster_setup import ClusterSetup
 from kube_actors.chaos.run.containers import Containers
 from kube_actors.chaos.run.dialer import Dialer
+from kube_actors.chaos.run.helm import Helm
 from kube_actors.chaos.run.logs import Logs
 from kube_actors.chaos.run.real_pods import lacks_of, real_nodes
+from kube_actors.chaos.run.suite import Suite
 from kube_actors.chaos.run.survey import Survey
 from kube_actors.chaos.run.targets import Targets
 from kube_actors.host import is_skipping, skipping_status
@@ -41,6 +43,8 @@ class Installation:
         self.targets = Targets(self.dialer, lag_s, Random(f"{host.seed}/load"))
         self.containers = Containers(cluster.faults.machines, host.tasks, self.logs)
         self.survey = Survey(cluster, self.objects)
+        self.helm = Helm(cluster, self.plan.recover_s, self.plan.namespace)
+        self.suite = Suite(cluster, self.plan.suite)
         self.client: DataClient | None = None
 
     def objects(self) -> Objects:

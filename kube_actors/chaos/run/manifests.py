@@ -8,6 +8,7 @@ from kube_actors.apiserver import AdmissionContext, Mutating
 from kube_actors.chaos.plan import Chart, Plan, patched
 from kube_actors.chaos.run.targets import require_port
 from kube_actors.client import Client, apply_all, objects_of, read_manifest
+from kube_actors.cluster import ADMIN_USER
 
 _ADAPTED: Final = (
     *("cronjobs", "daemonsets", "deployments", "jobs", "persistentvolumes", "pods"),
@@ -22,7 +23,7 @@ def all_objects(plan: Plan) -> list[Object]:
 
 
 def chart_admission(plan: Plan) -> list[Mutating]:
-    """Return admission functions that modify the objects that Helm creates.
+    """Return admission functions that modify the objects that Helm creates or upgrades.
 
     They make the same changes that were made to the plan's manifests, such as suggested fixes.
 
@@ -30,13 +31,18 @@ def chart_admission(plan: Plan) -> list[Mutating]:
     """
 
     def adapt(obj: Object, request: AdmissionContext) -> None:
+        if request.operation == "UPDATE" and request.user != ADMIN_USER:
+            return  # A controller has made this change, and not Helm.
         changed = plan.adapt(obj) if plan.adapt else obj
         obj.update(patched([changed], plan.patches, request.namespace)[0])
 
     resources = [*_ADAPTED] if plan.adapt else []
     resources += (BUILTIN.of(patch).group_resource for patch in plan.patches)
-    is_needed = resources and plan.installed_charts
-    return [Mutating(resources, adapt, operations="CREATE")] if is_needed else []
+    if not (resources and plan.installed_charts):
+        return []
+    if plan.upgrade_objects:
+        return [Mutating(resources, adapt, operations=("CREATE", "UPDATE"))]
+    return [Mutating(resources, adapt, operations="CREATE")]
 
 
 async def install(

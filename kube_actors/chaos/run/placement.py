@@ -26,10 +26,10 @@ _STEP_S: Final = 20
 _STEPS_MAX: Final = 30
 
 
-def _identity(pod: Object) -> str:
-    """Return a key for a pod that is the same in every run, unlike its generated name.
+def name_prefix(pod: Object) -> str:
+    """Return the beginning of a pod's name that is the same in every run.
 
-    All pods of a ReplicaSet get the same key, since they are interchangeable.
+    All pods of a ReplicaSet get the same prefix, since they are interchangeable.
     """
     metadata = pod["metadata"]
     is_named = "statefulset.kubernetes.io/pod-name" in (metadata.get("labels") or {})
@@ -37,7 +37,11 @@ def _identity(pod: Object) -> str:
     # A chart may put a random value into the template, and so into its hash.
     if digest := (metadata.get("labels") or {}).get("pod-template-hash"):
         name = name.removesuffix(f"{digest}-")
-    return f"{metadata['namespace']}/{name}"
+    return str(name)
+
+
+def _identity(pod: Object) -> str:
+    return f"{pod['metadata']['namespace']}/{name_prefix(pod)}"
 
 
 def _slots(pods: Iterable[Object]) -> Slots:

@@ -9,7 +9,14 @@ import anyio
 from kube_actors.api import Object
 from kube_actors.campaign import Check
 from kube_actors.campaign.runner import settle
-from kube_actors.chaos.plan import Objects, crashing_owned_pod, replica_counts, rollout_steps_left
+from kube_actors.chaos.plan import (
+    ROLLOUTS,
+    UPGRADE,
+    Objects,
+    crashing_owned_pod,
+    replica_counts,
+    rollout_steps_left,
+)
 from kube_actors.chaos.record import NotReady, RefusedStart
 from kube_actors.chaos.run.damage import Damage
 from kube_actors.chaos.run.health import (
@@ -23,7 +30,7 @@ from kube_actors.chaos.run.probation import Probation
 from kube_actors.chaos.run.run_state import RunState
 from kube_actors.chaos.run.timelines import Timelines
 from kube_actors.chaos.run.workloads import Workload
-from kube_actors.faults import RolloutRestart, Schedule
+from kube_actors.faults import Schedule
 
 _PROBATION_POLL_S: Final = 5.0
 """The interval for polling recovered pods.
@@ -50,6 +57,8 @@ class Recovery:
         self._run, self._plan, self._objects = run, run.plan, run.installation.objects
         self._timelines, self._workloads, self._is_sweep = timelines, workloads[::-1], is_sweep
         self._probation = Probation(self._objects(), anyio.current_time(), self._may_crash)
+        self._may_lose_workloads = False
+        """True after a change of the application's version, which may drop a workload."""
         self.damage = Damage()
         self.unfinished: tuple[str, ...] = ()
 
@@ -66,13 +75,18 @@ class Recovery:
         Raises RunStopped if the application does not recover.
         """
         await self._await_damaged()
-        if any(isinstance(entry.fault, RolloutRestart) for entry in schedule.entries):
+        names = {entry.fault.name for entry in schedule.entries}
+        self._may_lose_workloads = not names.isdisjoint((UPGRADE, "rollback"))
+        if not names.isdisjoint(ROLLOUTS):
             await self._await_rollouts()
         await self._await_health()
         if self._probation.has_seen_crash:
             await self._await_probation()
         for workload in self._workloads:
             await workload.finish()
+        # Without a majority, or without a pod that nothing replaces, the tests cannot pass.
+        if names and not (self._run.lacks_majority or self.lost_pods(self._objects())):
+            await self._run.installation.suite.await_passes(self._plan.recover_s)
         await self._await_probation()
 
     async def _await_damaged(self) -> None:
@@ -144,7 +158,8 @@ class Recovery:
         if self._run.lacks_majority:
             return None  # A store without a majority may keep any other workload down.
         objects = self._objects()
-        earlier, lost = self._timelines.ready, self.lost_pods(objects)
+        earlier = () if self._may_lose_workloads else self._timelines.ready
+        lost = self.lost_pods(objects)
         refused = self._run.refused_starts
         if found := missing_replicas(objects, earlier=earlier, lost=lost, excused_pods=refused):
             return found
@@ -159,7 +174,7 @@ class Recovery:
         Nothing recreates these pods, so the run does not wait for them to recover. The sweep tries
         each single fault in turn; for any other run the result is empty.
         """
-        if not self._is_sweep:
+        if not self._is_sweep or self._may_lose_workloads:
             return ()
         counts = replica_counts(objects)
         return tuple(n for n in self._timelines.ready if n not in counts and n.startswith("pod/"))

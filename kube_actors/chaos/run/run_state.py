@@ -8,6 +8,7 @@ from attrs import evolve
 from kube_actors.chaos.record import Phase, Problem, RefusedStart, Stop
 from kube_actors.chaos.run.installation import Installation
 from kube_actors.cluster.faults import FaultHandle
+from kube_actors.faults import Rollback, Upgrade
 
 
 class RunState:
@@ -64,6 +65,10 @@ class RunState:
         """End the run and its cluster because ``obj`` has ``problem``. The first problem counts."""
         installation = self.installation
         if self.stop is None:
-            context = installation.mirror.revision, installation.cluster.faults.suspects()
+            handles = (each.handle for each in self.log.injections.values())
+            own = (
+                str(each.fault) for each in handles if isinstance(each.fault, Upgrade | Rollback)
+            )
+            context = installation.mirror.revision, (*own, *installation.cluster.faults.suspects())
             self.stop = Stop(problem, obj, self.phase, self.now_s, waited_s, *context)
         installation.host.stop()

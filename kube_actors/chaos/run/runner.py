@@ -6,9 +6,10 @@ from functools import partial
 from typing import Final
 
 import anyio
+from attrs import evolve
 
 from kube_actors.campaign.runner import ClusterLog, ClusterRun
-from kube_actors.chaos.plan import Application, Experiment, Plan
+from kube_actors.chaos.plan import ROLLBACK, Application, Experiment, Plan, has_upgrade
 from kube_actors.chaos.record import Notice, Record
 from kube_actors.chaos.run.clients import ReadsLeft
 from kube_actors.chaos.run.cluster_setup import ClusterSetup
@@ -32,7 +33,8 @@ class ChaosRun(ClusterRun[Record]):
     The faults are those of ``experiment``, or else those of the plan. Several runs may be forked
     from one started application. Each then gets its experiment when it is forked. With ``series``,
     further runs follow on the same installation, and ``execute`` returns the last run's record.
-    ``reads_left_s`` says for how much longer to read the data back after the faults.
+    A run that upgrades the application is followed by a rollback, whose record is a part of that
+    run's record. ``reads_left_s`` says for how much longer to read the data back after the faults.
 
     Attributes:
         installation: What lasts as long as the cluster.
@@ -52,7 +54,9 @@ class ChaosRun(ClusterRun[Record]):
     ) -> None:
         super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
         self._reads_left_s, self._first_experiment, self._series = reads_left_s, experiment, series
-        self._setup = ClusterSetup(plan, seed)
+        schedule = experiment.schedule if experiment else plan.schedule
+        self._setup = ClusterSetup(plan, seed, upgrades=has_upgrade(schedule))
+        self._before_rollback: Record | None = None
 
     def execute(self) -> Record:
         """Execute the run, and then remove the host directories that backed its shared volumes."""
@@ -116,21 +120,21 @@ class ChaosRun(ClusterRun[Record]):
     def outcome(self) -> Record:
         """Return the record of the current run."""
         record = self.run.record()
+        if self._before_rollback:
+            return evolve(self._before_rollback, rollback=record)
         return self._series.add_to(record, self.cluster_log) if self._series else record
 
     async def go_on(self) -> bool:
-        """In a series, hand the finished run's record over, and prepare the next run, if any."""
-        series, installation = self._series, self.installation
-        if series is None:
-            return False
-        series.remember(record := self.outcome(), self.cluster_log)
-        self.run.end()
-        self.cluster_log = ClusterLog()
-        installation.client = installation.client and installation.client.for_next_run()
-        self.run = FaultRun(installation, self._reads_left_s)
-        await anyio.sleep(_GAP_S)
-        self.run.experiment = await series.hand_over(record)
-        if self.run.experiment is None:
+        """Prepare a rollback or, in a series, hand the record over and prepare the next run."""
+        series, installation, finished = self._series, self.installation, self.run
+        if finished.upgrader.needs_rollback:
+            self._before_rollback = self.outcome()
+            await self._replace_run(ROLLBACK)
+        elif series:
+            series.remember(record := self.outcome(), self.cluster_log)
+            await self._replace_run(None)
+            self.run.experiment = await series.hand_over(record)
+        if self.run is finished or self.run.experiment is None:
             return False
         self._stop_when_cancelled()
         # Reset the restart back-off, so that earlier crashes do not lengthen the next outage.
@@ -140,6 +144,14 @@ class ChaosRun(ClusterRun[Record]):
         await installation.find_primaries()
         self._restart_client_clock()
         return True
+
+    async def _replace_run(self, experiment: Experiment | None) -> None:
+        installation = self.installation
+        self.run.end()
+        self.cluster_log = ClusterLog()
+        installation.client = installation.client and installation.client.for_next_run()
+        self.run = FaultRun(installation, self._reads_left_s, experiment)
+        await anyio.sleep(_GAP_S)
 
     async def resume_writes(self, audit: WriteAudit | None) -> bool:
         """After a run lost or duplicated writes, check that new writes work again.

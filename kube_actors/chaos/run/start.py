@@ -8,7 +8,15 @@ import anyio
 from anyio.abc import TaskStatus
 
 from kube_actors.campaign import find_unknown_name
-from kube_actors.chaos.plan import Application, ClientFile, Requests
+from kube_actors.campaign.runner import settle
+from kube_actors.chaos.plan import (
+    Application,
+    Chart,
+    ClientFile,
+    Requests,
+    dropped_names,
+    with_lasting_pages,
+)
 from kube_actors.chaos.record import NoDisks, Notice, RequestsFail, UnreadWorkload
 from kube_actors.chaos.run.clients import (
     ClientPool,
@@ -27,7 +35,7 @@ from kube_actors.chaos.run.health import (
     failed_check,
     missing_replicas,
 )
-from kube_actors.chaos.run.helm import FailedInstall, Helm
+from kube_actors.chaos.run.helm import HelmFailed
 from kube_actors.chaos.run.installation import Installation
 from kube_actors.chaos.run.manifests import all_objects, install
 from kube_actors.chaos.run.real_pods import (
@@ -72,6 +80,11 @@ async def start_application(installation: Installation) -> None:
     await installation.find_primaries()
     if installation.client:
         await _load_with_writes(installation, installation.client)
+    await _begin_tests(installation)
+    if plan is not setup.upgraded:  # The load must not ask for what the new version drops.
+        left_out |= dropped_names(plan, setup.upgraded)
+        known = installation.record.visits.items()
+        installation.learn(visits={n: with_lasting_pages(v, setup.upgraded) for n, v in known})
     objects, visits = installation.objects(), installation.record.visits
     installation.targets.aim(
         app, plan.probes, objects, left_out=left_out, partial=uneven, visits=visits
@@ -101,7 +114,17 @@ async def _install(installation: Installation, *, is_real: bool) -> None:
     await storage.prepare(client, [objects[n] for chart in charts for n in chart.span])
     if is_real:
         storage.provision(client, tasks)
-    helm = Helm(installation.cluster, plan.recover_s, plan.namespace)
+    helm = installation.helm
+
+    async def unready() -> Unhealthy | None:
+        return missing_replicas(mirror.objects())
+
+    async def install_chart(chart: Chart) -> None:
+        if chart.upgrades_earlier:
+            await settle(unready, timeout_s=plan.recover_s, stable_s=0)
+            await helm.upgrade(chart, waits=False)
+        else:
+            await helm.install(chart, waits=plan.installs_with_wait)
 
     async def follow_objects(task_status: TaskStatus[None]) -> None:
         async with mirror.following():
@@ -117,8 +140,8 @@ async def _install(installation: Installation, *, is_real: bool) -> None:
         mirror.on_change = follow_hooks
         await tasks.start(follow_objects)
     try:
-        await install(plan, client, helm.install)
-    except FailedInstall as failure:
+        await install(plan, client, install_chart)
+    except HelmFailed as failure:
         raise RunStopped(failure.problem, failure.subject, installation.host.now_s) from None
     if not is_real:
         await storage.simulate(client, has_programs=bool(plan.cluster.get("images")))
@@ -167,6 +190,22 @@ async def _await_services(installation: Installation) -> tuple[set[str], set[str
     plain = [name for name, probe in subjects.services if not probe and name not in left_out]
     installation.learn(visits=await explore_services(plan, plain, targets, objects()))
     return left_out, uneven
+
+
+async def _begin_tests(installation: Installation) -> None:
+    """Find the tests of ``--suite`` that pass. Raises ValueError if no test does."""
+    plan, setup, suite = installation.plan, installation.setup, installation.suite
+    left_out = await suite.choose_tests()
+    setup.notes += left_out
+    installation.learn(has_tests=suite.has_tests)
+    # The tests belong to the new version, so the version before an upgrade may fail all of them.
+    if left_out and not suite.has_tests and plan is setup.upgraded:
+        first = left_out[0]
+        how = "fails at its second run" if first.has_passed else "fails"
+        raise ValueError(
+            f"--suite: no test keeps passing before any fault; `{first.test.name}` {how}: "
+            f"{first.test.message}. Try the command under `kube-actors run`"
+        )
 
 
 async def _begin_writes(installation: Installation) -> None:

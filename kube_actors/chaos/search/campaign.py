@@ -1,6 +1,6 @@
 """The policy of ``chaos run``: which runs a whole chaos test makes, and in which order."""
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Collection, Generator, Sequence
 from contextlib import closing
 from typing import Protocol
 
@@ -8,7 +8,7 @@ from attrs import evolve, frozen
 
 from kube_actors.campaign import Budget, Ending
 from kube_actors.chaos.judge import Gap, unchecked_limit
-from kube_actors.chaos.plan import Limits, Plan
+from kube_actors.chaos.plan import UPGRADE, Limits, Plan, asks_for_upgrade
 from kube_actors.chaos.report import (
     Outcome,
     Result,
@@ -22,6 +22,7 @@ from kube_actors.chaos.search.chart_values import with_chart_values
 from kube_actors.chaos.search.remedies import try_remedies
 from kube_actors.chaos.search.seeds import Interrupted, confirm
 from kube_actors.chaos.search.sweep import run_seeds, run_sweep
+from kube_actors.chaos.search.upgrades import deadlock_warnings
 
 
 @frozen(kw_only=True)
@@ -104,13 +105,17 @@ class Search:
         plan, options, outcome = self._plan, self._options, self._outcome
         if self._wants_sweep():
             self._sweep()
+        elif plan.schedule is None and asks_for_upgrade(plan):
+            self._sweep(groups=[UPGRADE])
         is_baseline_broken = not all(result.verdict.passed for result in self._results[:1])
         if options.sweep_only and len(self._results) == 1 and not is_baseline_broken:
             raise ValueError(describe_empty_sweep(plan, self._results[0]))
         if self._budget.reached:
             outcome.cut_stage = Stage.SWEEP
-        elif not (options.sweep_only or is_baseline_broken):
+        elif not (options.sweep_only or is_baseline_broken or set(plan.faults) == {UPGRADE}):
             self._try_seeds()
+        if any(result.group == UPGRADE for result in self._results) and not options.expired():
+            outcome.warnings += deadlock_warnings(plan, options.seeds[0])
         if plan.skip_idle:
             self._confirm()
         if all(result.verdict.passed for result in self._results):
@@ -139,13 +144,14 @@ class Search:
             return False
         return True
 
-    def _sweep(self) -> None:
+    def _sweep(self, groups: Collection[str] = ()) -> None:
         options = self._options
         self._announce(Stage.SWEEP, 0)
         runs = run_sweep(
             self._first_pass,
             options.seeds[0],
             jobs=options.jobs,
+            groups=groups,
             budget=self._budget,
             planned=lambda count: self._announce(Stage.SWEEP, count),
         )

@@ -33,6 +33,9 @@ def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]
     patches = patches_of(rows)
     manifests = patched(objects_of(plan.manifests), patches, plan.namespace)
     plan = evolve(plan, manifests=manifests, patches=patches, always=(), expect=(), repeats=0)
+    if old := plan.upgrade_from:
+        old = evolve(old, manifests=patched(objects_of(old.manifests), patches, plan.namespace))
+        plan = evolve(plan, upgrade_from=old)
     runs = {
         row.result.group or row.result.name: row.result for row in rows if row.weakness.remedy.patch
     }

@@ -13,6 +13,7 @@ from kube_actors.chaos.plan import (
     Application,
     Experiment,
     Plan,
+    has_upgrade,
     needs_first_placement,
     placement_of,
 )
@@ -74,6 +75,10 @@ class _Series:
         if (
             experiment is None
             or is_damaged(record, verdict)
+            or (
+                self._plan.upgrade_from
+                and any(map(has_upgrade, (record.schedule, experiment.schedule)))
+            )
             or (has_moved and needs_first_placement(experiment.schedule))
             or not await self._run.resume_writes(verdict.writes)
         ):

@@ -7,11 +7,12 @@ from typing import Final
 
 from kube_actors.campaign import Budget, Round, StatefulPool, run_rounds
 from kube_actors.campaign.runner import Forks
-from kube_actors.chaos.plan import Experiment, Plan, sweep
+from kube_actors.chaos.plan import Experiment, Plan, has_upgrade, sweep
 from kube_actors.chaos.report import Result
 from kube_actors.chaos.search.moves import MOVED, kills_after_moves, more_rollouts, moves_pods
 from kube_actors.chaos.search.seeds import conclude, new_run, repeated, run_seed
 from kube_actors.chaos.search.series import serve_series
+from kube_actors.chaos.search.upgrades import crashed_upgrades
 from kube_actors.faults import Schedule
 
 Runs = Generator[Result, None, None]
@@ -57,7 +58,7 @@ def run_sweep(
         return conclude(plan, new_run(plan, seed, experiment).execute())
 
     def run(experiment: Experiment) -> Result:
-        record = forks.fork(experiment)
+        record = None if has_upgrade(experiment.schedule) else forks.fork(experiment)
         result = conclude(plan, record) if record else boot(experiment)
         return repeated(plan, result, partial(boot, experiment))
 
@@ -75,6 +76,8 @@ def run_sweep(
             if not groups or found.group in groups or (follows_moves and moves_pods(found.group))
         ]
         yield announced(first)
+        if crashed := crashed_upgrades(done):
+            yield announced(crashed)
         if follows_moves:
             yield announced(more_rollouts(plan, done))
             yield announced(kills_after_moves(plan, done, groups))

@@ -4,6 +4,7 @@ from collections.abc import Collection, Sequence
 from copy import copy
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from attrs import evolve
 
@@ -33,15 +34,23 @@ def apply_choice(
     if not (plan.real_time and choice.adapts_manifests):
         return plan
     unknown = [] if _others(runtimes) else [u.image for u in usages if u.kind == "unknown"]
-    objects = own_host_paths(script_unknown(objects_of(plan.manifests), unknown))
-    # Copies, so that an error still names an object's file and line.
-    manifests = [copy(each) for each in read_manifest(plan.manifests)]
-    for each, value in zip(manifests, objects, strict=True):
-        each.value = value
+    manifests = _adapted_manifests(plan.manifests, unknown)
+    objects = objects_of(manifests)
+    if old := plan.upgrade_from:
+        old = evolve(old, manifests=_adapted_manifests(old.manifests, unknown))
     images = plan.cluster["images"] | dict.fromkeys(unknown, SCRIPTED_IMAGE)
     adapt = partial(_adapted, unknown, [obj for obj in objects if obj.get("kind") == "Service"])
     cluster = {**plan.cluster, "images": images}
-    return evolve(plan, manifests=manifests, cluster=cluster, adapt=adapt)
+    return evolve(plan, manifests=manifests, cluster=cluster, adapt=adapt, upgrade_from=old)
+
+
+def _adapted_manifests(given: Sequence[Any], unknown: Collection[str]) -> list[Any]:
+    objects = own_host_paths(script_unknown(objects_of(given), unknown))
+    # Copies, so that an error still names an object's file and line.
+    manifests = [copy(each) for each in read_manifest(given)]
+    for each, value in zip(manifests, objects, strict=True):
+        each.value = value
+    return manifests
 
 
 def _adapted(unknown: Collection[str], services: Sequence[Object], obj: Object) -> Object:

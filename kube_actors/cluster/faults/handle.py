@@ -28,8 +28,7 @@ _UNITS: Final = {
     "slow-start": "starts",
     "pull-failure": "pulls",
     "drain": "pods",
-    "rollout-restart": "workloads",
-    "scale-down": "workloads",
+    "operation": "workloads",
 }
 """What a handle counts, by the fault's name or else its group."""
 

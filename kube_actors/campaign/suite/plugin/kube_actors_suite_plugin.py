@@ -14,7 +14,9 @@ from typing import Any
 # A pytest that a test starts must not see these.
 _REPORT = os.environ.pop("KUBE_ACTORS_SUITE_REPORT", "")
 _TEST, _FILE = (os.environ.pop(f"KUBE_ACTORS_SUITE_{name}", "") for name in ("TEST", "FILE"))
+_ALL = "*"
 _failures: list[object] = []
+_passes: list[object] = []
 
 
 def _write(value: object) -> None:
@@ -41,7 +43,7 @@ def pytest_configure(config: Any) -> None:
 
 def pytest_collection_modifyitems(items: list[Any]) -> None:
     """Keep only the chosen test, or the tests of the chosen file."""
-    if _TEST:
+    if _TEST not in ("", _ALL):
         items[:] = [item for item in items if _TEST in (item.nodeid, item.nodeid.split("::")[0])]
 
 
@@ -59,17 +61,20 @@ def pytest_exception_interact(node: Any, call: Any) -> None:
     root = str(node.config.rootdir)
     frames = [(str(entry.path), entry.lineno + 1) for entry in call.excinfo.traceback]
     own = [each for each in frames if each[0].startswith(root) and "site-packages" not in each[0]]
-    _write([call.excinfo.exconly(), getattr(call, "stop", time.time()), *(own or frames)[-1]])
+    failed_at = getattr(call, "stop", time.time())
+    _write([call.excinfo.exconly(), failed_at, *(own or frames)[-1], node.nodeid])
 
 
 def pytest_sessionfinish(session: Any) -> None:
-    """Fail a test that a plugin has run again, since only its first attempt had the fault."""
+    """Fail a test that was skipped, or that a plugin has run again after a failure."""
+    if _TEST and not (_failures or _passes):
+        _failures.append(session)
+        _write(["the test is skipped, or is expected to fail", time.time(), "", 0, ""])
     if _failures:
         session.exitstatus = 1
 
 
 def pytest_runtest_logreport(report: Any) -> None:
-    """Fail a test that is expected to fail and does, since no fault can change its result."""
-    if _TEST and not _failures and report.skipped and hasattr(report, "wasxfail"):
-        _failures.append(report)
-        _write(["the test is expected to fail", time.time(), _FILE, (report.location[1] or 0) + 1])
+    """Note each test that has passed."""
+    if report.when == "call" and report.passed:
+        _passes.append(report)

@@ -5,10 +5,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from kube_actors.chaos.plan import READY, REQUEST_S, TERMINATING, PodState, count_ready
+from kube_actors.chaos.plan import READY, REQUEST_S, ROLLOUTS, TERMINATING, PodState, count_ready
 from kube_actors.chaos.record import Hit, PodTimeline, Record
 
-GRACEFUL: Final = ("rollout-restart", "drain", "scale-down")
+GRACEFUL: Final = (*ROLLOUTS, "drain", "scale-down")
 """The faults that delete pods with their grace period."""
 LAG_S: Final = 1.0
 _NOTICE_S: Final = 10.0
@@ -97,7 +97,7 @@ def _fault_behind(
         if hit.fault.name in GRACEFUL:
             # A rollout is injected at an instant, but deletes its old pods one after the other.
             is_old = pod.name in (each.name for each in victims(record.pods, (workload,), hit))
-            is_due = is_old if hit.fault.name == "rollout-restart" else time_s <= hit.end_s + LAG_S
+            is_due = is_old if hit.fault.name in ROLLOUTS else time_s <= hit.end_s + LAG_S
             if is_deleted and is_due:
                 return hit
         elif time_s <= hit.end_s + _NOTICE_S and (pod.node in hit.targets or not hit.has_two_sides):

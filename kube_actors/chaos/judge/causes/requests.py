@@ -25,6 +25,7 @@ from kube_actors.chaos.plan import (
     HEALTH_CHECK_S,
     READY,
     REQUEST_S,
+    ROLLOUTS,
     STARTING,
     TERMINATING,
     Workload,
@@ -145,7 +146,7 @@ class _Chain:
             return kinds.SingleEndpoint(self._replicas)
         if nodes == record.application.zones.keys():
             return kinds.EveryNode()
-        if set(names) == {"rollout-restart"} and stops_all(workload):
+        if set(names) <= set(ROLLOUTS) and stops_all(workload):
             return kinds.RolloutPace()
         if self._replicas == 1:
             return None if _hits_every_replica(first) else kinds.SingleReplica()
@@ -341,7 +342,8 @@ def _hits_every_replica(hit: Hit) -> bool:
     """Check whether a fault selects all of a workload's replicas, so adding one would not help."""
     texts = (*getattr(hit.fault, "targets", ()), *getattr(hit.fault, "peers", ()))
     selectors = [selector for text in texts for selector in parse_selectors(text)]
-    return all(s.pattern.startswith("pod/") and not (s.count or s.is_name) for s in selectors)
+    are_whole = [s.pattern.startswith("pod/") and not (s.count or s.is_name) for s in selectors]
+    return bool(are_whole) and all(are_whole)
 
 
 def colocated(record: Record, workload: Workload, hit: Hit, count: int) -> kinds.Colocated | None:

@@ -3,10 +3,10 @@
 from collections.abc import Collection
 from typing import Final
 
-from kube_actors.chaos.plan import READY, Objects, state_of
+from kube_actors.chaos.plan import READY, ROLLOUTS, Objects, state_of
 from kube_actors.cluster.faults import FaultHandle
 
-_GRACEFUL: Final = ("rollout-restart", "pod-kill", "drain", "shutdown", "scale-down")
+_GRACEFUL: Final = (*ROLLOUTS, "pod-kill", "drain", "shutdown", "scale-down")
 """The faults that only stop pods. Their whole effect is visible in the pods' states."""
 
 
