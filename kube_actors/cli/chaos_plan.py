@@ -158,7 +158,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     """
     from kube_actors import chaos, operators
     from kube_actors.chaos.plan import check_model
-    from kube_actors.cli.chaos_versions import read_versions
+    from kube_actors.cli.application_versions import read_versions
     from kube_actors.cli.image_catalogue import read_images
 
     if faults and options["schedule"]:
@@ -241,7 +241,7 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
 
     from kube_actors.chaos.plan import asks_for_upgrade
     from kube_actors.cli import pod_programs
-    from kube_actors.cli.chaos_versions import with_upgrade
+    from kube_actors.cli.application_versions import with_upgrade
     from kube_actors.client import objects_of
 
     in_file = _read_cluster_file(options["config"])

@@ -66,7 +66,7 @@ def test_a_change_of_an_immutable_field_fails_the_upgrade_whatever_faults_are_ch
     done = upgrade(web(1), new, "--fault pod-kill --no-sweep --duration 5s --no-remedies")
     assert done.exit_code == 1, done.output
     assert "FAILED upgrade" in done.output
-    assert "new.yaml:1" in done.output
+    assert "new.yaml, line 1" in done.output
     assert "field is immutable" in done.output
 
 

@@ -144,7 +144,10 @@ def has_waited(probe: Run, *, can_hang: bool) -> bool:
     A test does not wait for its operator's request: it times out, or ends without that request.
     If it ``can_hang``, its timeout is unknown, and only its polls show that it goes on.
     """
-    has_ended = probe.outcome.failure or probe.outcome.duration_s < probe.release_s
+    failure = probe.outcome.failure
+    # The delay can itself make the test's request fail, as with a conflict.
+    fails_afterwards = failure and failure.location and failure.at_s >= probe.release_s
+    has_ended = (failure and not fails_afterwards) or probe.outcome.duration_s < probe.release_s
     if not probe.held or (has_ended and not probe.is_cut):
         return False
     began_s = probe.held.at_s + _AT_ONCE_S

@@ -10,7 +10,7 @@ from kube_actors import faults
 from kube_actors.chaos.judge import exemptions, reads_left_s
 from kube_actors.chaos.plan import READY, UNSCHEDULABLE, PodState
 from kube_actors.chaos.plan.plan import Limits
-from kube_actors.chaos.record.events import NotReady, Silence, Stop, Unloaded, Withheld
+from kube_actors.chaos.record.events import HookFails, NotReady, Silence, Stop, Unloaded, Withheld
 from kube_actors.chaos.report.summary import exemptions_of
 from kube_actors.chaos.search.seeds import conclude
 from tests.chaos.judge.records import (
@@ -31,6 +31,8 @@ from tests.chaos.judge.records import (
 LIMITED = evolve(PLAN, limits=Limits(outage_s=5))
 GENERATED, REAL = evolve(PLAN, schedule=None), evolve(PLAN, real_time=True)
 STUCK = Stop(NotReady(0, 1, None), POD, "recovery", 99, 60)
+_REFUSAL = HookFails("execution error at (shop/a.yaml:1): give the password", (), "helm upgrade")
+REFUSED_UPGRADE = Stop(_REFUSAL, "release/shop", "faults", 4, 1)
 FAILED = {
     "apiVersion": "batch/v1",
     "kind": "Job",
@@ -292,6 +294,12 @@ CASES = [
         (REAL, record(withheld=UNREACHED)),
         (REAL, record(withheld=UNREACHED, injections=())),
         "error",
+    ),
+    (
+        "untested-upgrade",
+        (PLAN, record(stop=REFUSED_UPGRADE)),
+        (evolve(PLAN, faults=["upgrade"]), record(stop=REFUSED_UPGRADE)),
+        "upgrade",
     ),
 ]
 

@@ -20,6 +20,7 @@ PROBLEMS = [
     records.CheckFails("false"),
     records.NoFirstResponse("write", REJECTION),
     records.HookFails("failed", ({"kind": "Pod", "spec": [1, None]},)),
+    records.FailingTest("test_login", "no page"),
     Violation("safety", "two leaders", faults=("kill",)),
 ]
 NOTES = (
@@ -29,6 +30,7 @@ NOTES = (
     records.ScriptedProbe(Probe.parse("web:80")),
     records.SimulatedClass("fast", "", "disk"),
     records.Misplaced(WEB),
+    records.LeftOutTest(records.FailingTest("test_login", "no page"), has_passed=True),
     records.SparedVolume(WEB, "data", "no claim"),
     records.SparedVolume(WEB, "data", records.NoDisks("machine", "root")),
 )

@@ -44,8 +44,9 @@ def test_a_write_that_is_never_repeated_is_a_finding():
     assert (bug.is_warning, bug.given_s, bug.recurrence) == (False, PATIENCE_S, (3, 3))
 
 
-def test_a_request_that_the_test_waits_for_is_its_own():
-    assert decide(probe=lambda plan: run(*CALLS, plan=plan, duration_s=999)) == judge.OWN_REQUEST
+@pytest.mark.parametrize("end", [{"duration_s": 999}, {"fails_at": 999}])
+def test_a_request_that_the_test_waits_for_is_its_own(end):
+    assert decide(probe=lambda plan: run(*CALLS, plan=plan, **end)) == judge.OWN_REQUEST
 
 
 def test_a_test_that_outwaits_a_delay_has_not_sent_the_request_if_it_polls():
