@@ -15,6 +15,7 @@ from kube_actors.cli.chaos_plan import (
     read_plan,
     require_simulated,
 )
+from kube_actors.cli.clock_warnings import clock_warnings
 from kube_actors.cli.next_commands import Commands
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import is_given
@@ -105,8 +106,8 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     try:
         commands.copy_piped_input()
         plan = evolve(read_plan(options, campaign.faults), repeats=options["repeats"])
-        with campaign.until_interrupt():
-            test.run(plan)
+        with campaign.until_interrupt(), clock_warnings() as warn:
+            test.run(evolve(plan, on_clock_held=warn))
     except BrokenPipeError:
         raise  # The reader left, as `head` does; click exits quietly.
     except (ChildProcessError, HelperDied, BrokenClient, SetUpError) as error:
@@ -123,7 +124,7 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
         page = test.write_report(verdict)
         if page and test.error:
             echo(f"report: {page}")
-    print_verdict(campaign, commands, test.outcome, verdict, page)
+    print_verdict(campaign, commands, test.outcome, verdict, page, test.log.warnings)
     sys.exit(verdict.exit_code)
 
 
@@ -136,7 +137,7 @@ class _Test:
         from kube_actors.chaos.report import Outcome, RunLog
 
         self._campaign, self._options, self._commands = campaign, options, commands
-        self._log, self.outcome = RunLog(), Outcome()
+        self.log, self.outcome = RunLog(), Outcome()
         self._bar = ProgressBar(0, "")
         self._stage: Stage | None = None
         self._done = 0
@@ -149,7 +150,7 @@ class _Test:
             self._search(plan)
         except NeedsRealPods as need:
             echo("restarting the test with real pods instead of simulated pods", err=True)
-            self._log, self.outcome, self._stage = RunLog(), Outcome(), None
+            self.log, self.outcome, self._stage = RunLog(), Outcome(), None
             self._commands.replays.clear()
             self._search(choose_pods(plan, self._options, str(need)))
 
@@ -203,7 +204,7 @@ class _Test:
         replay, number = "", len(self.outcome.results) - 1
         if result.violation:
             replay = self._commands.replay(result, number, result.schedule)
-        echo(*self._log.lines(result, replay, self._commands.check_history(result, number)))
+        echo(*self.log.lines(result, replay, self._commands.check_history(result, number)))
         if not result.violation and number >= _WHOLE_LOGS_MAX:
             result.drop_details(_LOG_LINES)
         elif self._campaign.report is None:

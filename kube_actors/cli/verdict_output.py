@@ -19,6 +19,7 @@ def print_verdict(
     outcome: "Outcome",
     verdict: "CampaignVerdict",
     page: Path | None,
+    printed_warnings: set[str],
 ) -> None:
     """Print the notes and the verdict, and give the campaign its result for ``--json``."""
     from attrs import asdict
@@ -37,8 +38,9 @@ def print_verdict(
         if outcome.cut_stage is Stage.SWEEP:
             missed = "each fault had been tried on its own"
         warnings.append(f"the --time limit was reached before {missed}")
-    echo("", *commands.notes(), *chaos.closing_notes(results, rows, warnings))
-    echo(chaos.total_evidence(results).lines()[0])
+    echo("", *commands.notes(), *chaos.closing_notes(results, rows, warnings, printed_warnings))
+    injected, _, checked = chaos.total_evidence(results).lines()
+    echo(injected, checked)
     failed = [run for run in results if run.violation]
     campaign.finish(
         verdict,

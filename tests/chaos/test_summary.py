@@ -15,7 +15,7 @@ from tests.chaos.test_verdict import app, plan_of
 
 
 def test_the_summary_headline_reports_an_outage_even_if_it_breaks_no_limit(tmp_path):
-    manifests = [obj for name in ("a", "b", "c") for obj in app(name)]
+    manifests = [obj for name in ("a", "b", "c") for obj in app(name, 2)]
     twin = manifests[1] | {"metadata": {"name": "a-headless"}}
     twin["spec"] = twin["spec"] | {"clusterIP": "None"}
     plan = plan_of([*manifests, twin], faults.Kill("node/node-1"), 8, rate=1)
@@ -33,8 +33,8 @@ def test_the_summary_headline_reports_an_outage_even_if_it_breaks_no_limit(tmp_p
     result = evolve(result, record=record)
     assert result.event_lines == [(10, "pod/a", "Killing: now")]
     page = chaos.write_report([result], {}, tmp_path, name="shop").read_text("utf-8")
-    assert all(each in page for each in ("Chaos run of shop", "pill bad", "<h3>Events"))
-    assert page.count('class="cell down"') == 3
+    assert all(each in page for each in ("Chaos run of shop", "pill mild", "<h3>Events"))
+    assert page.count('class="cell hurt"') == 3
 
 
 def test_the_headline_is_green_only_if_everything_was_measured_and_nothing_is_to_fix():

@@ -98,6 +98,9 @@ def test_outages_of_single_replica_workloads_are_summarized_in_one_line_after_ot
     results = [killed, stuck()]
     rows = [single_replica(name, killed) for name in "ab"]
     assert screen(results, rows)[1:-3] == [
+        "single replicas:",
+        "  remedy for a, b: replicas: 2 (untried)",
+        "",
         "verdict: 2 of 2 runs failed (recovery, max-outage); 1 container crashed; "
         "2 single replicas had an outage of up to 400 s",
         "",
@@ -105,7 +108,6 @@ def test_outages_of_single_replica_workloads_are_summarized_in_one_line_after_ot
         "  0 of 1 replicas are ready after 90 s",
         "  | fatal: the lock is held",
         "FAILED max-outage of single replicas: a, b; down for up to 400 s, under kill node/a",
-        "  remedy for a, b: replicas: 2 (untried)",
     ]
     assert chaos.worst_failed_run(results, rows) is results[1]
 

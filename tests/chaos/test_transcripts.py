@@ -68,9 +68,10 @@ def test_the_output_for_a_recorded_run_matches_its_transcript(name):
     result = conclude(*RUNS[name]())
     outcome = Outcome([result], ending=Ending.COMPLETE)
     verdict, rows = verdict_of(outcome, {result.name: "REPLAY"}), outcome.table()
+    log = chaos.RunLog()
     lines = [
-        *chaos.RunLog().lines(result, "REPLAY"),
-        *chaos.closing_notes([result], rows),
+        *log.lines(result, "REPLAY"),
+        *chaos.closing_notes([result], rows, (), log.warnings),
         *chaos.verdict_screen([result], rows, verdict, closing.last_lines(verdict)),
         f"exit code {verdict.exit_code}\n",
     ]

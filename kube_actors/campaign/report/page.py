@@ -225,13 +225,17 @@ def _has_log(blocks: Sequence[Block]) -> bool:
 
 @frozen
 class Report:
-    """An HTML report: the ``verdict``, then ``blocks``, then what was excused and covered."""
+    """An HTML report: the ``verdict``, then ``blocks``, then what was excused and covered.
+
+    With ``is_mild``, a verdict that is not clean is amber instead of red.
+    """
 
     title: str
     verdict: CampaignVerdict
     blocks: Sequence[Block] = ()
     command: str = ""
     facts: Mapping[str, str] = Factory(dict)
+    is_mild: bool = False
 
     def render(self) -> str:
         """Return the page as HTML."""

@@ -195,6 +195,8 @@ class Plan:
             Helm creates.
         patches: The remedies already applied to ``manifests``. They are also applied to the objects
             that Helm creates.
+        on_clock_held: Is called with each reason that keeps the clock from skipping idle time, as
+            soon as it is known, in the process that makes the run.
     """
 
     manifests: Sequence[Any]
@@ -224,6 +226,7 @@ class Plan:
     charts: Sequence[Chart] = ()
     adapt: Callable[[Object], Object] | None = None
     patches: Sequence[Object] = ()
+    on_clock_held: Callable[[str], object] | None = None
 
     @property
     def installed_charts(self) -> Sequence[Chart]:

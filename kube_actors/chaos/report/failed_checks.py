@@ -7,6 +7,7 @@ from kube_actors.chaos.judge import DATA_CHECKS, LIMIT_CHECKS, crashes_behind, w
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, extent
+from kube_actors.chaos.report.weaknesses import Priority
 from kube_actors.invariants import Violation
 
 
@@ -33,9 +34,8 @@ class FailedCheck(NamedTuple):
 def failed_checks(results: Sequence[Result], rows: Sequence[Row]) -> list[FailedCheck]:
     """Group the violations of all runs by check and object, the most serious first.
 
-    The order is: wrong data, other failures, exceeded limits, and limits that were exceeded only
-    because a workload has a single replica. Each check is shown by its worst run, or by the worst
-    of the runs that a row explains.
+    The order is: wrong data, other failures, and exceeded limits in the order of their rows.
+    Each check is shown by its worst run, or by the worst of the runs that its first rows explain.
     """
     grouped: dict[tuple[str, str], list[tuple[Violation, Result]]] = {}
     for result in results:
@@ -46,7 +46,7 @@ def failed_checks(results: Sequence[Result], rows: Sequence[Row]) -> list[Failed
     for cases in grouped.values():
         cases.sort(key=lambda case: -extent(*case))
         explained = [(row, case) for row in rows for case in cases if _explains(row, *case)]
-        explained.sort(key=lambda pair: (pair[0].weakness.is_single_replica, -extent(*pair[1])))
+        explained.sort(key=lambda pair: (pair[0].weakness.priority, -extent(*pair[1])))
         violation, best = explained[0][1] if explained else cases[0]
         others = {id(run): run for _, run in cases if run is not best}
         explanations = {id(row): row for row, _ in explained}
@@ -54,12 +54,13 @@ def failed_checks(results: Sequence[Result], rows: Sequence[Row]) -> list[Failed
     return sorted(checks, key=_rank)
 
 
-def _rank(check: FailedCheck) -> tuple[int, bool, bool, float, int]:
+def _rank(check: FailedCheck) -> tuple[float, ...]:
     name = check.violation.invariant
     of_data = DATA_CHECKS.index(name) if name in DATA_CHECKS else len(DATA_CHECKS)
+    priority = min((row.weakness.priority for row in check.rows), default=Priority.NO_OUTAGE)
     outage_s = max((row.weakness.outage_s for row in check.rows), default=0)
     size = extent(check.violation, check.runs[0])
-    return of_data, name in LIMIT_CHECKS, check.is_single_replica, -outage_s, -size
+    return of_data, name in LIMIT_CHECKS, priority, -outage_s, -size
 
 
 def _explains(row: Row, violation: Violation, result: Result) -> bool:

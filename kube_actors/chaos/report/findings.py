@@ -1,7 +1,7 @@
 """Ranks and words the findings of a chaos test, for both the terminal and the HTML report. Pure.
 
-Failed checks come first, then the weaknesses that are not obvious from the manifests. Workloads
-with a single replica come last, and share one finding.
+Failed checks come first, then the outages in ordinary operations, and then the other weaknesses.
+What a single replica cannot survive comes last, as one finding.
 """
 
 import textwrap
@@ -89,16 +89,20 @@ def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
         *map(_of_check, own),
         *(_of_rows(group) for group in groups if group[0].weakness.kind != "warning"),
     ]
+    of_singles = [check for check in checks if check.is_single_replica]
+    last = _of_single_replicas(singles, of_singles) if singles else None
+    dependencies = find_dependencies([run.record for run in results])
+    needy = _needy(singles) - _needy(row for finding in observed for row in finding.rows)
+    if last:
+        (last,) = _with_dependencies([last], [d for d in dependencies if d.subject in needy])
     ranked = [
-        *_with_dependencies(observed, find_dependencies([run.record for run in results])),
+        *_with_dependencies(observed, [d for d in dependencies if d.subject not in needy]),
         *(_of_crashes(each, rows) for each in crashes),
         *(_of_rows(group) for group in groups if group[0].weakness.kind == "warning"),
     ]
     in_doubt = {check.violation.object for check in checks} | {*services_with_only_errors(results)}
     unhurt = [row for row in quiet if row.weakness.subject.partition(":")[0] not in in_doubt]
-    of_singles = [check for check in checks if check.is_single_replica]
-    single_replicas = _of_single_replicas(singles, of_singles) if singles else None
-    return Findings(ranked, single_replicas, list(_unhurt_lines(unhurt)))
+    return Findings(ranked, last, list(_unhurt_lines(unhurt)))
 
 
 def without_log_lines(text: str, result: Result) -> str:
@@ -136,6 +140,9 @@ def _of_check(check: FailedCheck) -> FindingText:
     for row in rows:
         label = "cause" if row.result is run else f"cause under {_under(row)}"
         lines += [f"{label}: {_cause(row)}", *_remedy_lines(row)]
+    is_stated = violation.invariant == "max-outage" and rows and rows[0].result is run
+    if outages := _outages_by_fault(rows, but=rows[0] if is_stated else None):
+        lines.append(f"{'also down' if is_stated else 'down'} under {outages}")
     if violation.invariant not in LIMIT_CHECKS:
         lines += loss_lines(run.losses, 1)
     if others:
@@ -151,7 +158,7 @@ def _of_check(check: FailedCheck) -> FindingText:
 
 def _of_rows(group: Sequence[Row]) -> FindingText:
     row, weakness = group[0], group[0].weakness
-    names = ", ".join(_subject(each) for each in group)
+    names = ", ".join(dict.fromkeys(map(_subject, group)))
     if weakness.outage_s:
         verb = "was down for" if len(group) == 1 else "were down for up to"
         title = f"{names} {verb} {row_outage(row)} under {_under(row)}"
@@ -161,7 +168,29 @@ def _of_rows(group: Sequence[Row]) -> FindingText:
     else:
         title, lines = f"{names}: {_cause(row)}", []
     lines += _remedy_lines(row)
+    if outages := _outages_by_fault(group, but=row):
+        title += f"; also under {outages}"
     return FindingText(title, row.result, lines, weakness.log_lines, rows=group)
+
+
+def _outages_by_fault(rows: Sequence[Row], but: Row | None) -> str:
+    """List the rows' longest outage under each kind of fault, except the kind that ``but`` has."""
+
+    def fault(row: Row) -> str:
+        names = row.weakness.faults
+        return "combined faults" if len(names) > 1 else min(names, default="no fault")
+
+    cases = (case for row in rows for case in (row, *row.milder) if case.weakness.outage_s)
+    longest: dict[str, str] = {}
+    for case in sorted(cases, key=lambda case: -case.weakness.outage_s):
+        if but is None or fault(case) != fault(but):
+            longest.setdefault(fault(case), row_outage(case))
+    return ", ".join(f"{name} ({length})" for name, length in longest.items())
+
+
+def _needy(rows: Iterable[Row]) -> set[str]:
+    """Return the subjects that the rows show to have failed with a Service that they need."""
+    return {row.weakness.subject for row in rows if row.weakness.kind == "dependency"}
 
 
 def _with_dependencies(
@@ -173,7 +202,7 @@ def _with_dependencies(
     """
     left = list(dependencies)
     for finding in findings:
-        needy = {row.weakness.subject for row in finding.rows if row.weakness.kind == "dependency"}
+        needy = _needy(finding.rows)
         own = [describe_dependency(each) for each in left if each.subject in needy]
         left = [each for each in left if each.subject not in needy]
         yield finding._replace(lines=[*finding.lines, *own])
@@ -189,12 +218,16 @@ def _of_crashes(crashes: Crashes, rows: Sequence[Row]) -> FindingText:
 
 def _of_single_replicas(rows: Sequence[Row], checks: Sequence[FailedCheck]) -> FindingText:
     worst: dict[str, Row] = {}
-    for row in rows:
+    for row in (row for row in rows if row.weakness.kind != "dependency"):
         worst.setdefault(_subject(row), row)
     first = rows[0]
     title = f"{'single replica' if len(worst) == 1 else 'single replicas'}: {', '.join(worst)}"
+    if needy := sorted({*map(_subject, rows)} - worst.keys()):
+        title += f" (needed by {', '.join(needy)})"
     if first.weakness.outage_s:
         title += f"; down for up to {row_outage(first)}, under {_under(first)}"
+    if outages := _outages_by_fault(rows, but=first):
+        title += f"; also under {outages}"
     if checks:
         names = dict.fromkeys(check.violation.invariant for check in checks)
         title = f"FAILED {', '.join(names)} of {title}"
@@ -204,7 +237,8 @@ def _of_single_replicas(rows: Sequence[Row], checks: Sequence[FailedCheck]) -> F
             subjects.setdefault(_remedy(row), []).append(name)
     lines = [f"remedy for {', '.join(names)}: {remedy}" for remedy, names in subjects.items()]
     check = checks[0] if checks else None
-    return FindingText(title, check.runs[0] if check else first.result, lines, check=check)
+    run = check.runs[0] if check else first.result
+    return FindingText(title, run, lines, check=check, rows=rows)
 
 
 def _unhurt_lines(rows: Sequence[Row]) -> Iterator[str]:

@@ -15,7 +15,7 @@ from kube_actors.campaign.report import (
     Table,
     Text,
 )
-from kube_actors.chaos.judge import DATA_CHECKS, READINESS_CHECKS, workloads_of
+from kube_actors.chaos.judge import DATA_CHECKS, LIMIT_CHECKS, READINESS_CHECKS, workloads_of
 from kube_actors.chaos.plan import READY, short_name
 from kube_actors.chaos.record import write_record
 from kube_actors.chaos.report.disks import describe_loss
@@ -45,6 +45,10 @@ from kube_actors.serialization import output_kinds, write_attachment, write_reme
 _COLUMNS_MAX: Final = 12
 _WRITES_MAX: Final = 20
 _QUOTED_MAX: Final = 8
+_LEGEND: Final = (
+    "Red: a check failed, or an outage needs a fix. Amber: a lesser harm, or an outage that the "
+    "findings give no fix for, or that a single replica cannot avoid."
+)
 _DETAILED_MAX: Final = 200
 """Beyond this many runs, a passing one is shown only if the verdict refers to it."""
 
@@ -88,7 +92,8 @@ def write_page(outcome: Outcome, verdict: CampaignVerdict, directory: Path, name
         for group, line in zip(folded(rows), table(rows), strict=True)
     ]
     blocks: list[Block] = [*_finding_sections(results, rows, commands, anchors)]
-    blocks.append(_overview(results, rows, anchors))
+    if (overview := _overview(results, rows, anchors)).rows:
+        blocks += [overview, Text(_LEGEND, "faint")]
     if cells:
         blocks.append(Section("The worst case of each weakness", [Table(HEAD, cells)], folded=True))
     patches = "---\n".join(map(dump_yaml, patches_of([row for row in rows if row.helps])))
@@ -114,7 +119,9 @@ def write_page(outcome: Outcome, verdict: CampaignVerdict, directory: Path, name
     passed = sum(result.violation is None for result in results)
     facts = {"runs that passed their checks": f"{passed} of {len(results)}"}
     title = f"Chaos run of {name}" if name else "Chaos run"
-    page = Report(title, verdict, blocks, facts=facts).write(directory, "chaos run")
+    is_mild = verdict.passed and not any(row.weakness.needs_action for row in rows)
+    report = Report(title, verdict, blocks, facts=facts, is_mild=is_mild)
+    page = report.write(directory, "chaos run")
     if patches:
         write_remedies(directory / "remedies.yaml", patches)
     return page
@@ -159,7 +166,8 @@ def _finding_sections(
             if finding.check:
                 blocks.append(Code(replays.get(run.name, ""), "Replay", copy=True))
             blocks.append(Text("Timeline and logs of this run", href=f"#{anchors[run.name]}"))
-        yield Section(finding.title, blocks, tone="finding failed" if finding.check else "finding")
+        is_red = finding.check or any(row.weakness.needs_action for row in finding.rows)
+        yield Section(finding.title, blocks, tone="finding failed" if is_red else "finding")
     yield from findings.unhurt
 
 
@@ -211,6 +219,11 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
         columns.setdefault(label(result, with_nodes=with_nodes), []).append(result)
 
     broken = services_with_only_errors(results)
+    cases = (case for row in rows for case in (row, *row.milder))
+    red = {
+        (case.result.name, case.weakness.subject) for case in cases if case.weakness.needs_action
+    }
+    red |= {(r.name, v.object) for r in runs for v in r.violations if v.invariant in LIMIT_CHECKS}
 
     def cell(subject: str, column: Sequence[Result]) -> Text:
         for result in column:
@@ -219,15 +232,17 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
         if not (measured := [result for result in column if subject in result.traffic]):
             is_exempt = all(result.is_preparation for result in column)
             return Text("not judged" if is_exempt else "not measured", "cell faint")
+        urgent = [result for result in measured if (result.name, subject) in red]
+        tone = "cell down" if urgent else "cell hurt"
         worst = max(
-            measured, key=lambda r: (r.traffic[subject].outage_s, r.traffic[subject].failed)
+            urgent or measured,
+            key=lambda r: (r.traffic[subject].outage_s, r.traffic[subject].failed),
         )
         href, failed = f"#{anchors[worst.name]}", worst.traffic[subject].failed
         if text := outage_text(worst, subject):
-            tone = "down" if worst.traffic[subject].outage_s >= 1 else "hurt"
-            return Text(f"down {text}", f"cell {tone}", href)
+            return Text(f"down {text}", tone, href)
         if failed:
-            return Text(f"{failed:,} failed", "cell hurt", href)
+            return Text(f"{failed:,} failed", tone, href)
         if changed := next((run for run in measured if run.traffic[subject].changes), None):
             return Text("changed", "cell hurt", f"#{anchors[changed.name]}")
         return Text("only errors", "cell faint") if subject in broken else Text("ok", "cell well")

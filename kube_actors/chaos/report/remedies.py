@@ -178,7 +178,7 @@ def probe_readiness(workload: Workload) -> Remedy:
             "readinessProbe": {"tcpSocket": {"port": ports[0]["containerPort"]}},
         }
         for found in workload.template["spec"]["containers"]
-        if (ports := found.get("ports"))
+        if (ports := found.get("ports")) and "readinessProbe" not in found
     ]
     patch = _patch_pods(workload, {"containers": probes}) if probes else None
     return Remedy("add a readiness probe", patch)

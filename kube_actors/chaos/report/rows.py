@@ -4,12 +4,11 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, get_args
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge import RESTART, twins
-from kube_actors.chaos.record import WAITED
 from kube_actors.chaos.report.remedies import Remedy
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.weaknesses import Kind, Weakness, weaknesses_of
@@ -24,12 +23,14 @@ class Row:
     """A row of the final table: one way in which faults hurt a Service or workload.
 
     It has the weakness, the run that shows it at its worst, and whether the suggested fix helped.
+    ``milder`` has the weakness's outages in the other runs.
     """
 
     weakness: Weakness
     result: Result
     helps: bool | None = None
     after: str = ""
+    milder: tuple["Row", ...] = ()
 
     @property
     def advice(self) -> str:
@@ -53,12 +54,12 @@ class Row:
         }
         more |= {"values": list(remedy.values), "tried": self.helps is not None}
         data = self.weakness._asdict()
-        del data["signals"], data["gist"], data["is_single_replica"]
+        del data["signals"], data["gist"], data["is_single_replica"], data["faults"]
         return data | more | {"helps": self.helps, "after": self.after}
 
 
 def worst_rows(results: Sequence[Result]) -> list[Row]:
-    """Return the worst case of each weakness per Service or workload, the most harmful first."""
+    """Return the worst case of each weakness per Service or workload, in the verdict's order."""
     found: dict[str, list[Row]] = {}
     for result in results:
         hidden = twins(result.record)
@@ -68,13 +69,6 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
             weakness = weakness._replace(subject=hidden.get(weakness.subject, weakness.subject))
             found.setdefault(weakness.subject, []).append(Row(weakness, result))
     for result in results:
-        for name, traffic in result.traffic.items():
-            if traffic.outage_s and not traffic.failed:
-                under = " + ".join(dict.fromkeys(hit.fault.name for hit in result.hits))
-                weakness = Weakness(
-                    name, "errors", under, f"requests {WAITED}", outage_s=traffic.outage_s
-                )
-                found.setdefault(name, []).append(Row(weakness, result))
         for name, reason in result.unmeasured.items():
             weakness = Weakness(name, "unmeasured", "", f"not measured: {reason}")
             found.setdefault(name, []).append(Row(weakness, result))
@@ -118,9 +112,9 @@ def extent(violation: Violation, result: Result) -> int:
     return 0
 
 
-def _harm(row: Row) -> tuple[int, int, int]:
+def _harm(row: Row) -> tuple[int, ...]:
     found = row.weakness
-    return -int(found.outage_s), _KINDS.index(found.kind), -found.failed
+    return found.priority, -int(found.outage_s), _KINDS.index(found.kind), -found.failed
 
 
 def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
@@ -137,7 +131,9 @@ def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
         yield Row(weakness, result)
 
 
-def _distinct(rows: list[Row]) -> Iterator[Row]:
+def _distinct(rows: list[Row]) -> list[Row]:
+    """Reduce a subject's rows to the worst case of each weakness, without losing an outage."""
+
     def severity(row: Row) -> tuple[object, ...]:
         """Return a key to sort the rows of the table of weaknesses by the length of their outage.
 
@@ -147,17 +143,30 @@ def _distinct(rows: list[Row]) -> Iterator[Row]:
         weakness, is_single = row.weakness, len(row.result.hits) <= 1
         is_routine = weakness.kind != "errors" and weakness.under == "rollout-restart"
         is_lasting = weakness.kind == "changed" and bool(weakness.signals)
-        return int(weakness.outage_s), is_lasting, is_single, is_routine, weakness.failed
+        length = int(weakness.outage_s), bool(weakness.outage_s)
+        return length, is_lasting, is_single, is_routine, weakness.failed
 
-    seen: set[tuple[str, str]] = set()
+    kept: list[Row] = []
     for row in sorted(rows, key=severity, reverse=True):
-        kind, remedy = row.weakness.kind, row.weakness.remedy
-        key = (kind, repr(remedy.patch["spec"]) if remedy.patch else "")
-        quoted = {("signal", signal) for signal in row.weakness.signals}
-        if quoted - seen or (key not in seen and kind != "blocked"):
-            yield row
-            seen |= quoted
-        seen |= {key, (kind, ""), ("errors", "") if kind in OUTAGES else key}
+        found = row.weakness
+        at = next((n for n, each in enumerate(kept) if _stands_for(each.weakness, found)), None)
+        is_news = set(found.signals).difference(*(each.weakness.signals for each in kept))
+        if is_news or (at is None and found.kind != "blocked"):
+            kept.append(row)
+        elif at is not None and found.outage_s:
+            kept[at] = evolve(kept[at], milder=(*kept[at].milder, row))
+    return kept
+
+
+def _stands_for(worse: Weakness, milder: Weakness) -> bool:
+    """Check whether the row of a worse case also describes a milder case of the same subject."""
+    if milder.outage_s:
+        is_alike = (worse.kind, worse.priority) == (milder.kind, milder.priority)
+    elif milder.failed and milder.is_ordinary and not worse.is_ordinary:
+        is_alike = False
+    else:
+        is_alike = worse.kind == milder.kind or (milder.kind == "errors" and worse.kind in OUTAGES)
+    return is_alike and milder.remedy.patch in (None, worse.remedy.patch)
 
 
 def patches_of(rows: Sequence[Row]) -> list[Object]:

@@ -105,8 +105,7 @@ def headline(
 ) -> tuple[str, bool]:
     """Return the headline of a chaos test's summary, and True if there is nothing to fix.
 
-    The headline prefers wrong data and failed checks. Outages of workloads with a single replica
-    have the lowest priority.
+    Its order is that of the verdict: wrong data, failed checks, outages, and single replicas.
     """
     singles = [row for row in rows if row.weakness.is_single_replica and row.weakness.outage_s]
     others = [row for row in rows if not row.weakness.is_single_replica]
@@ -116,7 +115,7 @@ def headline(
         parts.append(f"{gone:,} value{' was' if gone == 1 else 's were'} read and then gone")
     if failed:
         parts.append(f"{len(failed)} of {len(results)} runs failed ({_checks(results, rows)})")
-    parts += _worst_outage([row for row in others if row.weakness.outage_s])
+    parts += _worst_outages([row for row in others if row.weakness.outage_s])
     crashes = (crash for result in results for crash in result.crashes if crash.seen_s >= 0)
     if crashed := len({(crash.workload, crash.container) for crash in crashes}):
         parts.append(f"{counted(crashed, 'container')} crashed")
@@ -124,7 +123,8 @@ def headline(
         parts += _lesser_weaknesses(others)
     parts += _doubts(results)
     if singles:
-        count = len({row.weakness.subject.partition(":")[0] for row in singles})
+        own = (row.weakness for row in singles if row.weakness.kind != "dependency")
+        count = len({each.subject.partition(":")[0] for each in own})
         longest = row_outage(max(singles, key=lambda row: row.weakness.outage_s))
         parts.append(f"{counted(count, 'single replica')} had an outage of up to {longest}")
     if not is_complete:
@@ -147,14 +147,16 @@ def _checks(results: Sequence[Result], rows: Sequence[Row]) -> str:
     return ", ".join(dict.fromkeys(check.violation.invariant for check in checks))
 
 
-def _worst_outage(down: Sequence[Row]) -> Iterator[str]:
-    if not down:
-        return
-    worst = max(down, key=lambda row: int(row.weakness.outage_s))
-    name = short_object(worst.weakness.subject, worst.result)
-    under = with_names(worst.weakness.under, worst.result)
-    yield f"{name} was down for {row_outage(worst)} under {under}"
-    if others := len({row.weakness.subject for row in down}) - 1:
+def _worst_outages(down: Sequence[Row]) -> Iterator[str]:
+    """Name the longest outage in an ordinary operation, and then any outage that is longer."""
+    ranked = sorted(down, key=lambda row: (row.weakness.priority, -int(row.weakness.outage_s)))
+    longest = sorted(ranked, key=lambda row: -int(row.weakness.outage_s))
+    named = {id(row): row for row in (*ranked[:1], *longest[:1])}.values()
+    for row in named:
+        name = short_object(row.weakness.subject, row.result)
+        under = with_names(row.weakness.under, row.result)
+        yield f"{name} was down for {row_outage(row)} under {under}"
+    if others := len({r.weakness.subject for r in down} - {r.weakness.subject for r in named}):
         yield f"{others} more had an outage"
 
 
@@ -220,6 +222,7 @@ def folded(rows: Sequence[Row]) -> list[list[Row]]:
         found = row.weakness
         return (
             found.kind,
+            found.priority,
             found.gist or found.cause,
             row.advice,
             row.helps,
@@ -283,11 +286,12 @@ def notes(
     more_warnings: Sequence[str] = (),
     *,
     with_details: bool = True,
+    printed: Collection[str] = (),
 ) -> list[str]:
     """Return the notes and warnings on how the test ran, such as what load it sent.
 
     They are not findings about the application. The details are the notes that help nobody to
-    choose the next step, such as those about the machine.
+    choose the next step, such as those about the machine. The ``printed`` warnings are left out.
     """
     starvations = sorted(result.starvation for result in results if result.starvation)
     hidden = {text for _, text in starvations} - {text for _, text in starvations[-1:]}
@@ -315,7 +319,7 @@ def notes(
         lines.append(summarize_operations(histories))
     if text := describe_reads([result.reads for result in results if result.reads]):
         lines.append(f"reads: {text}")
-    lines += (f"warning: {text}" for text in dict.fromkeys(warnings))
+    lines += (f"warning: {text}" for text in dict.fromkeys(warnings) if text not in printed)
     checked = {name for run in results for name in run.evidence.checked}
     limited = checked.intersection(LIMIT_CHECKS)
     if not limited and any(row.weakness.under and row.weakness.kind != "rollout" for row in rows):

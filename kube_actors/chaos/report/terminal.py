@@ -5,7 +5,7 @@ The lines contain the application's own text, and are not yet escaped.
 
 import math
 import textwrap
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterator, Sequence
 from typing import Final
 
 from kube_actors.campaign import CampaignVerdict
@@ -43,11 +43,13 @@ class RunLog:
     """Formats each run's result for the terminal.
 
     If an earlier run had the same failure, the text refers to that run instead of repeating it.
+    A warning is printed only with the first run that has it, and is then added to ``warnings``.
     """
 
     def __init__(self) -> None:
         self._first_runs: dict[Hashable, str] = {}
         self._crashed: set[CrashKey] = set()
+        self.warnings: set[str] = set()
 
     def lines(self, result: Result, replay: str, check: str = "") -> list[str]:
         """Return the lines that the terminal shows for one finished run.
@@ -70,6 +72,13 @@ class RunLog:
         self._crashed |= {crash_key(crash) for crash in result.crashes if crash.seen_s >= 0}
         if down := outages(result):
             lines.append(f"  down: {', '.join(down)}")
+        for remark in result.remarks:
+            if (
+                not remark.is_detail
+                and (text := with_names(remark.text, result)) not in self.warnings
+            ):
+                self.warnings.add(text)
+                lines.append(f"warning: {text}")
         return lines
 
     def _failure(self, result: Result, replay: str) -> Iterator[str]:
@@ -113,10 +122,13 @@ def _quoted(log_lines: Sequence[tuple[str, str]]) -> Iterator[str]:
 
 
 def closing_notes(
-    results: Sequence[Result], rows: Sequence[Row], more_warnings: Sequence[str] = ()
+    results: Sequence[Result],
+    rows: Sequence[Row],
+    more_warnings: Sequence[str] = (),
+    printed: Collection[str] = (),
 ) -> list[str]:
-    """Return the notes that precede the verdict: on the load, and on how many runs passed."""
-    lines = notes(results, rows, more_warnings, with_details=False)
+    """Return the notes that precede the verdict, without the warnings that were ``printed``."""
+    lines = notes(results, rows, more_warnings, with_details=False, printed=printed)
     for noun, is_sweep in (("runs of the sweep", True), ("seeds", False)):
         if runs := [result for result in results if bool(result.group) == is_sweep]:
             passed = [run for run in runs if not run.violation]
@@ -143,8 +155,9 @@ def verdict_screen(
 ) -> list[str]:
     """Return the final screen: the verdict's line, the findings and the ``ending``.
 
-    Findings that do not fit on the screen are printed before the headline. Lines are wrapped only
-    if ``columns`` is given, so that a log stays searchable. The ``ending`` is never wrapped.
+    Findings that do not fit on the screen are printed before the headline, but the title of an
+    outage stays in the verdict. Lines are wrapped only if ``columns`` is given, so that a log stays
+    searchable. The ``ending`` is never wrapped.
     """
 
     def wrapped(lines: Sequence[str]) -> list[str]:
@@ -154,31 +167,30 @@ def verdict_screen(
         return sum(math.ceil(len(line) / (columns or _SCREEN_COLUMNS)) or 1 for line in lines)
 
     findings = findings_of(results, rows)
-    blocks = [wrapped(_finding_lines(finding)) for finding in findings.ranked]
+    ranked, single = list(findings.ranked), findings.single_replicas
     verdict = CampaignVerdict(headline) if isinstance(headline, str) else headline
-    top = wrapped([closing.verdict_line(verdict)])
-    if blocks and findings.ranked[0].title == verdict.headline:
-        top += blocks.pop(0)[len(wrapped([verdict.headline])) :]
-    single = findings.single_replicas
-    bottom = wrapped([single.title] if single else [])
-    remedies = wrapped([f"  {line}" for line in single.lines] if single else [])
-    unhurt = wrapped(findings.unhurt)
-    room = _SCREEN_LINES - height([*top, "", *bottom, *unhurt, "", *ending])
-    shown = len(blocks)
-    if sum(map(height, blocks)) > room:
-        room -= 1  # Leave room for the line that counts the remaining findings.
-        while shown > 1 and sum(map(height, blocks[:shown])) > room:
-            shown -= 1
-    body = [line for block in blocks[:shown] for line in block]
-    above = []
-    if height([*body, *remedies]) <= room:
-        bottom += remedies
-    elif remedies:
-        above += ["single replicas:", *remedies]
-    if rest := blocks[shown:]:
-        body.append(f"and {counted(len(rest), 'more finding')}, printed above this verdict")
-        above[:0] = ["more findings:", *(line for block in rest for line in block)]
-    parts = (above, top, [*body, *bottom, *unhurt], ending)
+    top = [closing.verdict_line(verdict)]
+    if ranked and ranked[0].title == verdict.headline:
+        top += _finding_lines(ranked.pop(0))[1:]
+    bottom, details = list(findings.unhurt), list[str]()
+    if single:
+        title, *details = _finding_lines(single)
+        bottom += [title] if findings.ranked else [title, *details]
+
+    def screen(shown: int) -> list[str]:
+        body = [line for finding in ranked[:shown] for line in _finding_lines(finding)]
+        if rest := ranked[shown:]:
+            body += (each.title for each in rest if any(r.weakness.outage_s for r in each.rows))
+            body.append(f"{counted(len(rest), 'more finding')}: printed in full above this verdict")
+        return wrapped([*body, *bottom])
+
+    shown, room = len(ranked), _SCREEN_LINES - height([*wrapped(top), "", "", *ending])
+    while shown > 1 and height(screen(shown)) > room:
+        shown -= 1
+    above = [line for finding in ranked[shown:] for line in _finding_lines(finding)]
+    above = ["more findings:", *above] if above else []
+    above += ["single replicas:", *details] if details and findings.ranked else []
+    parts = (wrapped(above), wrapped(top), screen(shown), ending)
     return [line for part in parts if part for line in ("", *part)]
 
 

@@ -2,12 +2,14 @@
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from enum import IntEnum
 from typing import Final, Literal, NamedTuple, assert_never
 
-from kube_actors.chaos.judge.causes import Diagnosis, kinds, victims
+from kube_actors.chaos.judge.causes import ORDINARY_OPERATIONS, Diagnosis, kinds, victims
 from kube_actors.chaos.plan import majority
-from kube_actors.chaos.record import NODE_DOWN, Hit, Holdup
+from kube_actors.chaos.record import NODE_DOWN, WAITED, Hit, Holdup
 from kube_actors.chaos.report.causes import (
+    LINGER_MIN_S,
     budget_terms,
     describe_state,
     quote,
@@ -56,6 +58,15 @@ _ERROR_WORDS: Final = re.compile(r"(?i)error|fatal|panic|exception|fail|refused|
 _LOG_LINES_MAX: Final = 3
 
 
+class Priority(IntEnum):
+    """The order of the weaknesses in the verdict, by what the user can do about them."""
+
+    ORDINARY_OUTAGE = 0
+    OTHER_OUTAGE = 1
+    NO_OUTAGE = 2
+    SINGLE_REPLICA = 3
+
+
 class Weakness(NamedTuple):
     """One way in which a run hurt ``subject``: a Service, a probe or a workload.
 
@@ -64,7 +75,10 @@ class Weakness(NamedTuple):
         signals: Identifies the reports and dependencies that ``cause`` names, if one fault led to
             them.
         gist: If ``cause`` counts requests, the same text without those counts.
+        is_single_replica: True if the only cause is that the subject, or a Service that it needs,
+            has a single replica.
         log_lines: The decisive lines of the pods' logs, as (container, line).
+        faults: The names of the faults under which requests failed or waited.
     """
 
     subject: str
@@ -78,6 +92,27 @@ class Weakness(NamedTuple):
     gist: str = ""
     is_single_replica: bool = False
     log_lines: tuple[tuple[str, str], ...] = ()
+    faults: frozenset[str] = frozenset()
+
+    @property
+    def is_ordinary(self) -> bool:
+        """True if it took no failure, but at most an ordinary operation such as a rollout."""
+        return self.faults.issubset(ORDINARY_OPERATIONS) and not self.is_single_replica
+
+    @property
+    def priority(self) -> Priority:
+        """The part of the verdict to which the weakness belongs."""
+        if self.is_single_replica:
+            return Priority.SINGLE_REPLICA
+        if not self.outage_s:
+            return Priority.NO_OUTAGE
+        return Priority.ORDINARY_OUTAGE if self.is_ordinary else Priority.OTHER_OUTAGE
+
+    @property
+    def needs_action(self) -> bool:
+        """True for an outage of more than a second, in an ordinary operation or with a remedy."""
+        can_be_fixed = self.is_ordinary or bool(self.remedy.text)
+        return self.outage_s > 1 and can_be_fixed and not self.is_single_replica
 
 
 def weaknesses_of(result: Result) -> Iterator[Weakness]:
@@ -85,12 +120,19 @@ def weaknesses_of(result: Result) -> Iterator[Weakness]:
 
     A fix is left out if the manifests already contain it.
     """
-    diagnosed = {each.subject for each in result.diagnoses}
+    diagnosed = {d.subject for d in result.diagnoses if isinstance(d.harm, kinds.FailedRequests)}
     for name, traffic in result.traffic.items():
-        if traffic.failed and name not in diagnosed:
+        if (traffic.failed or traffic.outage_s) and name not in diagnosed:
             text = f"{traffic.failed:,} of {traffic.sent:,} requests failed"
-            under = label(result, (), result.hits)
-            yield Weakness(name, "errors", under, text, Remedy(), traffic.outage_s, traffic.failed)
+            yield Weakness(
+                name,
+                "errors",
+                label(result, traffic.workloads, result.hits),
+                text if traffic.failed else f"requests {WAITED}",
+                outage_s=traffic.outage_s,
+                failed=traffic.failed,
+                faults=frozenset(hit.fault.name for hit in result.hits),
+            )
         for change, count in traffic.changes.most_common(1):
             text = f"{count:,} requests {change}, unlike before the faults"
             text += "; this lasted until the end" if traffic.stays_changed else ""
@@ -135,8 +177,21 @@ def _of_requests(result: Result, diagnosis: Diagnosis, harm: kinds.FailedRequest
         traffic.failed,
         tuple(keys) if is_sole else (),
         "; ".join(filter(None, (gist, *details))),
-        isinstance(cause, kinds.SingleReplica) and all(o.is_intended for o in diagnosis.obstacles),
+        _is_due_to_single_replica(result, diagnosis),
+        faults=frozenset(hit.fault.name for hit in diagnosis.faults),
     )
+
+
+def _is_due_to_single_replica(result: Result, diagnosis: Diagnosis) -> bool:
+    if not all(each.is_intended for each in diagnosis.obstacles):
+        return False
+    match diagnosis.cause:
+        case kinds.Dependency(needs, lingered_s) if lingered_s < LINGER_MIN_S:
+            needed = (each for each in result.diagnoses if each.subject.partition(":")[0] in needs)
+            return all(_is_due_to_single_replica(result, each) for each in needed)
+        case kinds.EveryNode():
+            return sum(result.application.workloads[n].replicas for n in diagnosis.workloads) == 1
+    return isinstance(diagnosis.cause, kinds.SingleReplica)
 
 
 def _count_requests(result: Result, subject: str, harm: kinds.FailedRequests) -> str:

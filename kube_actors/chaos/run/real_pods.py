@@ -24,13 +24,21 @@ from kube_actors.chaos.plan import (
 from kube_actors.chaos.record import NoDisks, SparedVolume
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster import Cluster, NodeSpec, PodNetworkName, PreferPrivate
-from kube_actors.host import has_other_ids, is_real_root, mapping_command, shifting_obstacle
+from kube_actors.host import (
+    has_other_ids,
+    is_real_root,
+    mapping_command,
+    shifting_obstacle,
+    skipping_status,
+)
 from kube_actors.host.features import FUSE, NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.images import IMAGE_RUNTIMES
 from kube_actors.node.runtimes import ProvidesDisks
 
 _WRITE_BACK_S: Final = 30.0
 """The default of Linux's ``vm.dirty_expire_centisecs``."""
+_HELD_S: Final = 3.0
+"""A reason that has prevented clock jumps for less than this does not slow a test noticeably."""
 
 
 def real_nodes(cluster: Cluster) -> list[NodeSpec]:
@@ -142,6 +150,17 @@ async def write_back(cluster: Cluster, task_status: TaskStatus[None]) -> None:
     while True:
         await anyio.sleep(_WRITE_BACK_S)
         await flush()
+
+
+async def watch_clock(plan: Plan) -> None:
+    """Pass each reason that prevents clock jumps to ``plan.on_clock_held``, until cancelled."""
+    known: set[str] = set()
+    while plan.on_clock_held and plan.skip_idle and plan.jumps:
+        await anyio.sleep(_HELD_S)
+        for reason, held_s in skipping_status().held_s.items():
+            if held_s >= _HELD_S and reason not in known:
+                known.add(reason)
+                plan.on_clock_held(reason)
 
 
 def spared_volumes(

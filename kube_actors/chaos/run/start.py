@@ -36,6 +36,7 @@ from kube_actors.chaos.run.real_pods import (
     real_nodes,
     spared_volumes,
     use_disks,
+    watch_clock,
     write_back,
 )
 from kube_actors.chaos.run.subjects import await_answers, choose_subjects, explore_services
@@ -83,6 +84,7 @@ async def _prepare_real_nodes(installation: Installation) -> NoDisks | None:
     """Start observing real pods, and give them disks. Returns why they get none, if so."""
     plan, cluster, host = installation.plan, installation.cluster, installation.host
     host.tasks.start_soon(installation.containers.watch_cpu)
+    host.tasks.start_soon(watch_clock, plan)
     cluster.faults.seed_volumes(host.seed)  # In real time, the cluster's seed is random.
     cluster.properties.include_all_containers()
     host.tasks.start_soon(cluster.properties.watch)

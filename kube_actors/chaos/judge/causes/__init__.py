@@ -7,12 +7,13 @@ reported. Causes have no effect on whether a run passes.
 
 from kube_actors.chaos.judge.causes import kinds
 from kube_actors.chaos.judge.causes.kinds import Diagnosis
-from kube_actors.chaos.judge.causes.losses import pods_at, victims
+from kube_actors.chaos.judge.causes.losses import ORDINARY_OPERATIONS, pods_at, victims
 from kube_actors.chaos.judge.causes.obstacles import Blocker, Obstacle, final_obstacles
 from kube_actors.chaos.judge.causes.signals import SCHEDULING, Signal, owner_by_name, signals_of
 from kube_actors.chaos.judge.causes.workloads import diagnose
 
 __all__ = [
+    "ORDINARY_OPERATIONS",
     "SCHEDULING",
     "Blocker",
     "Diagnosis",

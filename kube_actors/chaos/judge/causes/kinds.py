@@ -151,7 +151,13 @@ class EarlyStop:
 
 @frozen
 class EarlyStart:
-    """A root cause: pods without a readiness probe got requests before their port was open."""
+    """A root cause: new pods got requests too early, since ``containers`` lack a readiness probe.
+
+    With ``is_listening``, the pods' port was open before they could serve.
+    """
+
+    containers: tuple[str, ...]
+    is_listening: bool
 
 
 @frozen
@@ -228,7 +234,8 @@ Cause = (
     | CrashBesideOldPod
 )
 Wait = (
-    Literal["no replacement", "node away", "slow stop", "toleration", "unready", "start"] | PodState
+    Literal["no replacement", "node away", "slow stop", "toleration", "unready", "start", "probe"]
+    | PodState
 )
 """What a workload waited for during an outage. A ``PodState`` is a pod that could not start."""
 

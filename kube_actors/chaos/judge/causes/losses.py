@@ -8,8 +8,9 @@ from typing import Final, NamedTuple
 from kube_actors.chaos.plan import READY, REQUEST_S, TERMINATING, PodState, count_ready
 from kube_actors.chaos.record import Hit, PodTimeline, Record
 
-GRACEFUL: Final = ("rollout-restart", "drain", "scale-down")
-"""The faults that delete pods with their grace period."""
+ROLLOUTS: Final = ("rollout-restart", "upgrade")
+ORDINARY_OPERATIONS: Final = (*ROLLOUTS, "drain", "scale-down")
+"""The faults that a team causes on purpose. They delete pods with their grace period."""
 LAG_S: Final = 1.0
 _NOTICE_S: Final = 10.0
 """A pod's status may show the effect of a fault this long after the fault has ended."""
@@ -86,6 +87,13 @@ def _ready_again_s(timeline: PodTimeline, name: str) -> float:
     return next(returns, math.inf)
 
 
+def starts_of(record: Record, workload: str) -> Iterator[tuple[str, float]]:
+    """Yield the name of each pod that became ready during a run, and the time at which it did."""
+    for (_, before), (time_s, after) in pairwise(record.pods[workload]):
+        was_ready = {pod.name for pod in before if pod.state == READY}
+        yield from ((p.name, time_s) for p in after if p.state == READY and p.name not in was_ready)
+
+
 def _fault_behind(
     record: Record, workload: str, pod: PodState, time_s: float, *, is_deleted: bool
 ) -> Hit | None:
@@ -94,10 +102,10 @@ def _fault_behind(
         is_aimed = not {workload, pod.name, pod.node}.isdisjoint(hit.targets)
         if hit.begin_s > time_s + 1e-6 or not is_aimed:
             continue
-        if hit.fault.name in GRACEFUL:
+        if hit.fault.name in ORDINARY_OPERATIONS:
             # A rollout is injected at an instant, but deletes its old pods one after the other.
             is_old = pod.name in (each.name for each in victims(record.pods, (workload,), hit))
-            is_due = is_old if hit.fault.name == "rollout-restart" else time_s <= hit.end_s + LAG_S
+            is_due = is_old if hit.fault.name in ROLLOUTS else time_s <= hit.end_s + LAG_S
             if is_deleted and is_due:
                 return hit
         elif time_s <= hit.end_s + _NOTICE_S and (pod.node in hit.targets or not hit.has_two_sides):

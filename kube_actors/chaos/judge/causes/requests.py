@@ -10,14 +10,16 @@ from attrs import evolve
 from kube_actors.chaos.judge.causes import kinds
 from kube_actors.chaos.judge.causes.kinds import Cause, Diagnosis, FailedRequests, Wait
 from kube_actors.chaos.judge.causes.losses import (
-    GRACEFUL,
     LAG_S,
+    ORDINARY_OPERATIONS,
+    ROLLOUTS,
     Loss,
     find_losses,
     is_during,
     losses_of_all_pods,
     movers,
     pods_at,
+    starts_of,
     victims,
 )
 from kube_actors.chaos.judge.causes.obstacles import Obstacle, obstacles_in
@@ -33,8 +35,10 @@ from kube_actors.chaos.plan import (
 )
 from kube_actors.chaos.record import (
     NO_ENDPOINT,
+    NO_LOCAL_POD,
     NODE_DOWN,
     NOT_LISTENING,
+    REFUSED,
     STOPPED,
     UNANSWERED,
     WAITED,
@@ -53,6 +57,8 @@ Endpoint propagation explains shorter outages, so they are diagnosed as single e
 _ROUTING_S: Final = HEALTH_CHECK_S + REQUEST_S
 """The longest time for which a proxy or load balancer still sends to a removed endpoint."""
 _SAMPLES: Final = 20
+_NO_POD: Final = (NO_ENDPOINT, NO_LOCAL_POD, NODE_DOWN, STOPPED)
+"""The reasons of failed requests that reached no running pod."""
 _STOPPING: Final = ("kill", "crash", "shutdown")
 _CLUSTER_TARGETS: Final = ("node/", "master/", "store/")
 
@@ -81,6 +87,7 @@ class _Chain:
     Attributes:
         lost: In an outage, the downtime of every pod that had served. Empty if any pod still
             answered.
+        early_start: The cause, if new pods without a readiness probe explain the failed requests.
     """
 
     def __init__(self, record: Record, subject: str, obstacles: Sequence[Obstacle]) -> None:
@@ -97,6 +104,7 @@ class _Chain:
         self._losses = find_losses(record, self.names)
         self._obstacles: tuple[Obstacle, ...] = ()
         self.lost: list[Loss] = []
+        self.early_start = self._early_start() if self.names else None
         if harm.is_outage and self.names:
             self._obstacles = obstacles_in(obstacles, self.names, harm.begin_s, harm.end_s)
             self.lost = self._lost_pods() if harm.reason in (*UNANSWERED, WAITED) else []
@@ -127,12 +135,16 @@ class _Chain:
             faults = [hit for each in needs for hit in _faults_of(each.lost)]
             lingered_s = self.harm.end_s - max(each.harm.end_s for each in needs)
             cause = kinds.Dependency(_one_name_each(needs), max(lingered_s, 0))
+        elif self.early_start and self.harm.is_outage and (faults := _faults_of(self._lost_pods())):
+            # If no pod was left, a probe would only have changed the error that the requests got.
+            cause = self._why_no_pod_was_left(faults) or self.early_start
         else:
             cause, faults = self._why_some_failed()
         if isinstance(cause, kinds.Colocated):
             faults += cause.moved_by
-        has_waited = self.harm.is_outage and (self.lost or self.harm.reason == NO_ENDPOINT)
-        is_own = not (self._selects_one or isinstance(cause, kinds.Dependency))
+        had_no_pod = self.lost or self.early_start or self.harm.reason == NO_ENDPOINT
+        has_waited = self.harm.is_outage and had_no_pod
+        is_own = not (self._selects_one or isinstance(cause, kinds.Dependency | kinds.EarlyStart))
         needed = self._with_later_faults(faults or self._faults_at_the_time())
         waits = self._waits(needed) if has_waited and is_own and self.names else ()
         return Diagnosis(self.subject, self.names, self.harm, cause, needed, self._obstacles, waits)
@@ -145,8 +157,10 @@ class _Chain:
             return kinds.SingleEndpoint(self._replicas)
         if nodes == record.application.zones.keys():
             return kinds.EveryNode()
-        if set(names) == {"rollout-restart"} and stops_all(workload):
+        if set(names) <= set(ROLLOUTS) and stops_all(workload):
             return kinds.RolloutPace()
+        if set(names) <= set(ROLLOUTS) and not _leaves_gap(workload):  # The new pod starts first.
+            return self._why_some_failed()[0]
         if self._replicas == 1:
             return None if _hits_every_replica(first) else kinds.SingleReplica()
         if names.count("drain") > 1 and not workload.budgets:
@@ -154,11 +168,12 @@ class _Chain:
         if len(faults) == 1 and all(loss.pod.node in nodes for loss in self.lost):
             count = len(self.lost)
             return colocated(record, workload, first, count) or kinds.SeveralHit(count, True)
-        return self._why_some_failed()[0] if set(names) <= set(GRACEFUL) else None
+        return self._why_some_failed()[0] if set(names) <= set(ORDINARY_OPERATIONS) else None
 
     def _follows(self, other: "_Chain") -> bool:
         """Check whether this Service began to fail while faults had taken ``other`` down."""
-        if not (other.is_taken_by_faults and set(self.names).isdisjoint(other.names)):
+        was_starting = other.early_start and other.harm.is_outage and not self.early_start
+        if not (other.is_taken_by_faults or was_starting) or set(self.names) & set(other.names):
             return False
         begin_s, end_s = other.harm.begin_s - REQUEST_S, other.harm.end_s + REQUEST_S
         if not (self.names and begin_s <= self.harm.begin_s <= end_s):
@@ -195,12 +210,12 @@ class _Chain:
                 covered.update(seconds)
                 needed.append(loss)
         faults = _faults_of(needed)
-        if reason == NOT_LISTENING and not self._has_probe and self._follows_a_start():
+        if self.early_start:
             is_published = spec.get("publishNotReadyAddresses")
-            return (kinds.PublishedUnready() if is_published else kinds.EarlyStart()), faults
+            return (kinds.PublishedUnready() if is_published else self.early_start), faults
         if 2 * sum(self._traffic.failures[second] for second in covered) < self._traffic.failed:
             return None, []
-        is_graceful = all(hit.fault.name in GRACEFUL for hit in faults)
+        is_graceful = all(hit.fault.name in ORDINARY_OPERATIONS for hit in faults)
         if spec.get("publishNotReadyAddresses") and reason in (STOPPED, NOT_LISTENING):
             return kinds.PublishedUnready(), faults
         # A server that closes its port at SIGTERM may go on running for a while.
@@ -230,10 +245,43 @@ class _Chain:
         begin_s, end_s = loss.begin_s - REQUEST_S - 1, end_s + _ROUTING_S
         return [second for second in self._traffic.failures if begin_s <= second <= end_s]
 
-    @property
-    def _has_probe(self) -> bool:
-        containers = (c for each in self._workloads for c in each.template["spec"]["containers"])
-        return any(found.keys() & {"readinessProbe", "startupProbe"} for found in containers)
+    def _early_start(self) -> kinds.EarlyStart | None:
+        containers = [c for each in self._workloads for c in each.template["spec"]["containers"]]
+        unprobed = [c for c in containers if not c.keys() & {"readinessProbe", "startupProbe"}]
+        is_refused = self.harm.reason in (NOT_LISTENING, REFUSED)
+        is_evident = False
+        if len(unprobed) == len(containers):
+            is_evident = self.harm.reason == NOT_LISTENING and self._follows_a_start()
+        else:  # A container without a port, such as a log shipper, needs no probe.
+            unprobed = [found for found in unprobed if found.get("ports")]
+        if not (unprobed and (is_evident or self._has_failed_on_new_pods())):
+            return None
+        return kinds.EarlyStart(tuple(dict.fromkeys(c["name"] for c in unprobed)), not is_refused)
+
+    def _has_failed_on_new_pods(self) -> bool:
+        """Check whether requests failed from the start of a pod on, until that pod could serve."""
+        record, harm = self._record, self.harm
+        if harm.reason in _NO_POD or self._traffic.is_cut_short:
+            return False
+        ready = {p.name for p in pods_at(record.pods, self.names, harm.end_s) if p.state == READY}
+        starts = (start for name in self.names for start in starts_of(record, name))
+        since_s = min(
+            (at_s for pod, at_s in starts if pod in ready and at_s >= harm.begin_s - _ROUTING_S),
+            default=math.inf,
+        )
+        others = [hit for hit in record.hits if hit.fault.name not in ORDINARY_OPERATIONS]
+        failing = [at_s for at_s in self._traffic.failures if harm.begin_s - 1 < at_s < harm.end_s]
+        explained = [
+            at_s
+            for at_s in failing
+            if at_s + 1 > since_s and not any(hit.begin_s <= at_s < hit.end_s for hit in others)
+        ]
+        # An old pod that stops explains the errors just after its deletion, but no outage.
+        is_late = (
+            all(abs(s - loss.begin_s) > REQUEST_S for loss in self._losses) for s in explained
+        )
+        is_lasting = self._traffic.outage_s > _OUTAGE_MIN_S or any(is_late)
+        return is_lasting and 2 * len(explained) > len(failing)
 
     def _follows_a_start(self) -> bool:
         """Check whether requests began to fail just when a pod or container was replaced."""
@@ -274,7 +322,12 @@ class _Chain:
         if any(each.signal.begin_s <= time_s <= each.signal.end_s for each in self._obstacles):
             return None
         active = (hit for hit in faults if hit.begin_s <= time_s < hit.end_s)
-        away = {name for hit in active if hit.fault.name not in GRACEFUL for name in hit.targets}
+        away = {
+            name
+            for hit in active
+            if hit.fault.name not in ORDINARY_OPERATIONS
+            for name in hit.targets
+        }
         pods = pods_at(self._record.pods, self.names, time_s)
         if not pods or (self._workloads[0].kind == "Pod" and pods[0].state == TERMINATING):
             timelines = (self._record.pods[name] for name in self.names)
@@ -287,7 +340,9 @@ class _Chain:
             return "toleration"
         if pod.state == STARTING:
             return "unready" if pod.name in away else "start"
-        return None if pod.state == READY else pod._replace(name="", node="")
+        if pod.state == READY:
+            return "probe" if self.early_start else None
+        return pod._replace(name="", node="")
 
 
 def _failed_requests(traffic: Traffic, outage_min_s: float) -> FailedRequests:

@@ -13,13 +13,15 @@ from kube_actors.chaos.report.causes.settings import budget_terms, fields
 from kube_actors.chaos.report.phrases import seconds
 from kube_actors.chaos.report.remedies import Remedy
 
-_LINGER_MIN_S: Final = 10.0
+LINGER_MIN_S: Final = 10.0
+"""A Service that is down for this much longer than its dependency is slow to reconnect."""
 _WAITS: Final = {
     "no replacement": "nothing replaces its pod",
     "node away": "the pod is not replaced until its node returns",
     "slow stop": "slow to stop",
     "unready": "not ready",
     "start": "waits to become ready",
+    "probe": "without a readiness probe, the new pod gets requests before it can serve",
 }
 
 
@@ -34,7 +36,9 @@ def word_cause(diagnosis: kinds.Diagnosis, record: Record, evidence: str) -> tup
             text = f"1 replica (its autoscaler has {floor})" if floor else "1 replica"
             ports = record.application.spec_of(diagnosis.subject).get("ports", ())
             numbers = (port.get(key) for port in ports for key in ("port", "targetPort"))
-            return text, remedies.add_replica(workload, numbers)
+            remedy = remedies.add_replica(workload, numbers)
+            probe = ", and add a readiness probe" if "probe" in diagnosis.waits else ""
+            return text, remedy._replace(text=remedy.text + probe)
         case kinds.SingleEndpoint(pods):
             return f"the Service selects 1 of {pods} pods", Remedy()
         case kinds.EveryNode():
@@ -63,8 +67,11 @@ def word_cause(diagnosis: kinds.Diagnosis, record: Record, evidence: str) -> tup
         case kinds.EarlyStop():
             text = evidence + _assumption(workload, record.scripted)
             return text, remedies.sleep_before_stop(workload)
-        case kinds.EarlyStart():
-            return evidence, remedies.probe_readiness(workload)
+        case kinds.EarlyStart(containers, is_listening):
+            text = f"no readiness probe on {', '.join(containers)}, so new pods get requests early"
+            advice = "add a readiness probe that sends a request; a TCP probe would pass too early"
+            remedy = Remedy(advice) if is_listening else remedies.probe_readiness(workload)
+            return f"{text}: {evidence}", remedy
         case kinds.PublishedUnready():
             advice = "give its clients a Service without publishNotReadyAddresses"
             return f"{evidence}: the Service publishes unready pods", Remedy(advice)
@@ -111,7 +118,7 @@ def _dependency(cause: kinds.Dependency, subject: str, evidence: str) -> str:
     if len(names) > 1:
         text = f"it needs at least one of {', '.join(names)}, which were down"
     text += f": {evidence}"
-    if cause.lingered_s >= _LINGER_MIN_S:
+    if cause.lingered_s >= LINGER_MIN_S:
         text += f"; it recovered {seconds(cause.lingered_s)} after {' and '.join(names)}"
     return text
 
