@@ -175,7 +175,9 @@ def test_an_outage_in_an_ordinary_operation_precedes_a_longer_outage_under_a_dea
 def test_a_site_that_is_down_only_while_its_single_database_is_down_is_listed_last(
     end_s, is_single
 ):
-    first, *_, last = verdict(*judged(site_and_stores(range(11, end_s)), replaced(SLOW)))
+    results, rows = judged(site_and_stores(range(11, end_s)), replaced(SLOW))
+    first, *_, last = verdict(results, rows)
+    assert "it needs db, which was down" in "".join(chaos.verdict_screen(results, rows, "", []))
     assert last.startswith("single replica: db (needed by web);") == is_single
     assert ("under kill" in first) != is_single
 

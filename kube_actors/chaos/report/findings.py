@@ -236,6 +236,12 @@ def _of_single_replicas(rows: Sequence[Row], checks: Sequence[FailedCheck]) -> F
         if row.advice:
             subjects.setdefault(_remedy(row), []).append(name)
     lines = [f"remedy for {', '.join(names)}: {remedy}" for remedy, names in subjects.items()]
+    causes = {
+        (_subject(row), row.weakness.signals): f"{_subject(row)}: {_cause(row)}"
+        for row in reversed(rows)
+        if row.weakness.kind == "dependency"
+    }
+    lines += sorted(causes.values())
     check = checks[0] if checks else None
     run = check.runs[0] if check else first.result
     return FindingText(title, run, lines, check=check, rows=rows)

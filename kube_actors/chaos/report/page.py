@@ -46,8 +46,8 @@ _COLUMNS_MAX: Final = 12
 _WRITES_MAX: Final = 20
 _QUOTED_MAX: Final = 8
 _LEGEND: Final = (
-    "Red: a check failed, or an outage needs a fix. Amber: a lesser harm, or an outage that the "
-    "findings give no fix for, or that a single replica cannot avoid."
+    "Red: a check failed, or an outage needs a fix. Amber: any other harm, such as an outage "
+    "that a single replica cannot avoid."
 )
 _DETAILED_MAX: Final = 200
 """Beyond this many runs, a passing one is shown only if the verdict refers to it."""
