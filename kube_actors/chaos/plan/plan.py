@@ -211,6 +211,8 @@ class Plan:
         upgrade_objects: What Helm creates only in an upgrade or a rollback, such as hooks.
         installs_with_wait: Install the charts with ``helm install --wait``.
         suite: The programs of the user's tests, which must pass again after the faults.
+        on_clock_held: Is called with each reason that keeps the clock from skipping idle time, as
+            soon as it is known, in the process that makes the run.
     """
 
     manifests: Sequence[Any]
@@ -245,6 +247,7 @@ class Plan:
     upgrade_objects: Sequence[Object] = ()
     installs_with_wait: bool = False
     suite: Sequence[TestCase] = ()
+    on_clock_held: Callable[[str], object] | None = None
 
     @property
     def installed_charts(self) -> Sequence[Chart]:
