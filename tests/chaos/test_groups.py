@@ -94,6 +94,30 @@ def test_a_replication_group_includes_replicas_and_their_monitors_but_not_their_
     assert groups_of(app, packets | talk(product(pods("watch", 3), store)))[-1] == "copy main watch"
 
 
+@pytest.mark.parametrize(
+    ("ports", "still_talk", "is_group"),
+    [
+        ({"web": 80}, False, False),
+        ({"web": 80}, True, False),
+        ({"web": 80, "other": 9090}, False, False),
+        ({"web": 80, "other": 9090}, True, True),
+        ({"web": 80, "other": 80}, False, True),
+    ],
+)
+def test_deployments_with_one_image_form_a_group_only_if_both_are_servers(
+    ports, still_talk, is_group
+):
+    objects = objects_of("Deployment", web=(1, "shop"), other=(1, "shop"))
+    objects["services"] = [
+        {"kind": "Service", "metadata": {"name": name, "namespace": "default"}}
+        | {"spec": {"selector": {"app": name}, "ports": [{"port": port}]}}
+        for name, port in ports.items()
+    ]
+    ever = talk([("web-0", "other-0")])
+    groups = find_groups(Application.of(objects), ever, ever if still_talk else {})
+    assert bool(groups) == is_group
+
+
 def group_of(size):
     app = application(db=(size, "db"))
     packets = talk((f"db-{size - 1}", name) for name in pods("db", size - 1))

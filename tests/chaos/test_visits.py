@@ -23,6 +23,11 @@ from tests.chaos.test_verdict import app
 from tests.fork_server import offline_module
 
 PUBLIC_NAME = {"name": "Host", "value": "shop.example"}
+INGRESS = {
+    "apiVersion": "networking.k8s.io/v1",
+    "kind": "Ingress",
+    "metadata": {"name": "web", "namespace": "shop"},
+}
 POD = {
     "spec": {
         "containers": [
@@ -46,9 +51,9 @@ POD = {
 
 def test_the_load_generator_requests_the_root_page_and_the_paths_of_the_pods_probes():
     host = (("Host", "shop.example"),)
-    ready = Page("/ready%20now?full=1", host, is_readiness=True)
+    ready = Page("/ready%20now?full=1", host, is_readiness=True, is_probe=True)
     assert pages_of(POD, 8443) == [Page("/", host), ready]
-    assert pages_of(POD, 9090) == [Page("/"), Page("/live")]
+    assert pages_of(POD, 9090) == [Page("/"), Page("/live", is_probe=True)]
     schemes = [declared_scheme(POD, port) for port in (8443, 9090, 6379, 8080)]
     assert schemes == ["HTTPS", "HTTP", "", None]
 
@@ -58,9 +63,8 @@ def test_the_root_page_is_requested_with_the_host_name_of_the_ingress():
         return {"host": host, "http": {"paths": [{"backend": {"service": {"name": service}}}]}}
 
     rules = [rule("api.example", "api"), rule("", "web"), rule("*.shop.example", "web")]
-    ingress = {"apiVersion": "networking.k8s.io/v1", "metadata": {"namespace": "shop"}}
     custom = {"apiVersion": "example.com/v1", "spec": {"rules": [{"http": {"paths": [{}]}}]}}
-    objects = {"ingresses": [custom, ingress | {"spec": {"rules": rules}}]}
+    objects = {"ingresses": [custom, INGRESS | {"spec": {"rules": rules}}]}
     assert public_host("service/default/web", objects) == ""
     host = public_host("service/shop/web", objects)
     assert pages_of(POD, 9090, host)[0] == Page("/", (("Host", "www.shop.example"),))
@@ -74,8 +78,7 @@ def test_the_load_generator_uses_the_port_and_the_paths_of_an_ingress(routed, na
     spec = {"ports": [{"name": n, "port": port, "protocol": "TCP"} for n, port in names.items()]}
     backend = {"service": {"name": "web", "port": routed}}
     paths = [{"path": path, "backend": backend} for path in ("/", "/api", "/v(1|2)/.*")]
-    ingress = {"apiVersion": "networking.k8s.io/v1", "metadata": {"namespace": "shop"}}
-    objects = {"ingresses": [ingress | {"spec": {"rules": [{"http": {"paths": paths}}]}}]}
+    objects = {"ingresses": [INGRESS | {"spec": {"rules": [{"http": {"paths": paths}}]}}]}
     assert main_port("service/shop/web", spec, objects)["name"] == name
     pages = pages_of(POD, 9090, "", public_paths("service/shop/web", objects))
     assert [page.path for page in pages] == ["/", "/api", "/live"]
@@ -345,6 +348,40 @@ def test_a_real_server_that_crashes_after_each_restart_has_not_recovered(conditi
     fault = {"fault": "container-exit", "targets": ["pod[app=web]"]}
     found, output = chaos_run(tmp_path, manifests, fault, "--recover=90s")
     assert (found, "recovery: violated" in output) == (code, code == 1), output
+
+
+GRPC = """
+import concurrent.futures, grpc, os, socket
+def check(*_):
+    try:
+        with socket.create_connection(("db", 80), 1) as connection:
+            return bytes([8, 1 if connection.recv(1) else 2])
+    except OSError:
+        return bytes([8, 2])
+methods = {"Check": grpc.unary_unary_rpc_method_handler(check)}
+health = grpc.method_handlers_generic_handler("grpc.health.v1.Health", methods)
+server = grpc.server(concurrent.futures.ThreadPoolExecutor(), [health])
+server.add_insecure_port("0.0.0.0:8080"); server.start(); server.wait_for_termination()
+"""
+
+
+@pytest.mark.system("nft")
+def test_a_port_with_a_grpc_probe_is_down_while_its_health_check_fails(tmp_path):
+    probe = {"grpc": {"port": 8080}, "periodSeconds": 5, "failureThreshold": 30}
+    api = real("api", GRPC, command=[sys.executable, "-c", GRPC], readinessProbe=probe)
+    found = failures(tmp_path, [*real("db", DATABASE), *api])
+    assert found == {"db": {"timed out"}, "api": {"failed the gRPC health check"}}
+
+
+@pytest.mark.system("nft")
+@pytest.mark.parametrize(("is_hanging", "code"), [(False, 0), (True, 1)])
+def test_a_slow_site_passes_its_limits_unless_it_hangs_after_a_fault(is_hanging, code, tmp_path):
+    delay_s = f"99 if {is_hanging} and {LOST_FOR_GOOD} else 9"
+    manifests = [*real("db", DATABASE), *site("web", f"time.sleep({delay_s}) or 200")]
+    fault = {"fault": "pod-failure", "targets": ["pod[app=db]"], "for_s": 15}
+    limits = ("--max-errors=0", "--rate=1", "--exclude=db", "--recover=40s")
+    found, output = chaos_run(tmp_path, manifests, fault, *limits)
+    assert (found, "FAILED recovery of web" in output) == (code, is_hanging), output
 
 
 FLASK = """

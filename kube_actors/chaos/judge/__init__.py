@@ -14,6 +14,7 @@ from kube_actors.chaos.judge.dependencies import (
 from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART, SMALL_CLUSTER
 from kube_actors.chaos.judge.findings import (
     CutShort,
+    FailedJob,
     FewRequests,
     HistoryAudit,
     Limited,
@@ -44,6 +45,7 @@ from kube_actors.chaos.judge.identity import (
     workloads_of,
 )
 from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES
+from kube_actors.chaos.judge.reachability import find_dead_ends, unmeasured_services
 from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
@@ -70,6 +72,9 @@ __all__ = [
     "StaleReads",
     "UnusableClient",
     "CutShort",
+    "FailedJob",
+    "find_dead_ends",
+    "unmeasured_services",
     "FewRequests",
     "HistoryAudit",
     "Limited",

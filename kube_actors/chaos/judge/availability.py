@@ -19,6 +19,7 @@ from kube_actors.chaos.judge.findings import (
     Observations,
     RunFinding,
 )
+from kube_actors.chaos.judge.reachability import unmeasured_services
 from kube_actors.chaos.plan import Limits
 from kube_actors.chaos.record import Record, Unloaded
 
@@ -36,10 +37,9 @@ def judge_availability(limits: Limits, record: Record) -> Observations:
     if record.is_preparation:
         return [*found, *(Exempted(RESTART, name) for name in hurt)]
     findings = [*_exceeded(limits, record), *_unknown(limits, record), *_held(limits, record)]
-    unmeasured = [name for name, silence in record.silences.items() if not silence.answering]
     held = [name for name, holdup in record.holdups.items() if holdup.refusal]
     failing = {finding.object for finding in findings}
-    tolerated = dict.fromkeys((*hurt, *unmeasured, *held))
+    tolerated = dict.fromkeys((*hurt, *unmeasured_services(record), *held))
     found += (Exempted(NO_LIMIT, name) for name in tolerated if name not in failing)
     return [*findings, *found]
 
@@ -72,9 +72,8 @@ def _exceeded(limits: Limits, record: Record) -> Iterator[RunFinding]:
 def _unknown(limits: Limits, record: Record) -> Iterator[RunFinding]:
     if not (limit := limits.on_requests):
         return
-    for name, silence in record.silences.items():
-        if not silence.answering:
-            yield RunFinding(limit, name, record.end_s, silence)
+    for name, silence in unmeasured_services(record).items():
+        yield RunFinding(limit, name, record.end_s, silence)
     for name, traffic in record.traffic.items():
         if traffic.is_cut_short and (limits.outage_s is not None or name.startswith("service/")):
             # Otherwise the finding that ended the run already explains this.

@@ -6,7 +6,8 @@ from typing import Final
 CHECKS: Final[Mapping[str, str]] = {
     "start": (
         "Within `--recover`, all workloads other than Jobs are ready, the API accepts writes, and "
-        "requests succeed. All this must hold for 10 s."
+        "requests succeed. All this must hold for 10 s. With `--max-outage` or `--max-errors`, no "
+        "Job has failed for good."
     ),
     "recovery": (
         "The same as for `start` holds after the faults, and so do your `--expect` checks. "

@@ -51,7 +51,8 @@ DAMAGED_MEMBER: Final = Exemption(
 )
 FAILED_JOB: Final = Exemption(
     "failed-job",
-    "A Job other than a Helm hook had failed by the end, or its pods were still failing.",
+    "A Job other than a Helm hook had failed by the end, or its pods were still failing. With a "
+    "limit on requests, a Job that failed for good before any fault fails `start` instead.",
 )
 LAGGING_REPLICA: Final = Exemption(
     "lagging-replica",

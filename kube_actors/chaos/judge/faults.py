@@ -1,12 +1,11 @@
 """Judges faults that could not be injected, and finds container exits that no fault explains."""
 
-from collections.abc import Sequence
 from typing import Any, Final
 
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.chaos.judge.exemptions import MISSED_FAULT, UNREACHABLE_POD
 from kube_actors.chaos.judge.own_events import is_probe_under_fault, pod_of
-from kube_actors.chaos.plan import Plan, name_of
+from kube_actors.chaos.plan import Plan
 from kube_actors.chaos.record import Exit, Hit, Record, Withheld
 from kube_actors.faults import Fault, parse_selectors
 
@@ -110,17 +109,3 @@ def _ends(hit: Hit, ended: Exit) -> bool:
     # A restarted node may notice a lost container much later, and report that time as its exit.
     was_lost = ended.node in hit.targets and ended.reason == "ContainerStatusUnknown"
     return is_aimed and is_meant and has_existed and (is_recent or was_lost)
-
-
-def failed_jobs(record: Record, crashes: Sequence[Exit]) -> list[str]:
-    """Return the Jobs that failed, and the unfinished Jobs in which a container crashed."""
-    crashed = {crash.pod for crash in crashes}
-    pods = (pod for pod in record.objects.get("pods", ()) if name_of(pod) in crashed)
-    owners = {ref["uid"] for pod in pods for ref in pod["metadata"].get("ownerReferences", ())}
-    found = []
-    for job in record.objects.get("jobs", ()):
-        conditions = job.get("status", {}).get("conditions") or ()
-        reached = {each["type"] for each in conditions if each["status"] == "True"}
-        if "Complete" not in reached and ("Failed" in reached or job["metadata"]["uid"] in owners):
-            found.append(name_of(job))
-    return found

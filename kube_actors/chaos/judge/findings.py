@@ -51,6 +51,14 @@ class StuckRollout:
 
 
 @frozen
+class FailedJob:
+    """A Job failed before any fault. ``crash`` is the last exit of its pods, if one is known."""
+
+    reason: str
+    crash: Exit | None
+
+
+@frozen
 class WrongWrites:
     """Acknowledged writes were lost or applied twice; ``wrong`` names the affected replicas.
 
@@ -137,6 +145,7 @@ Detail = (
     | FewRequests
     | Holdup
     | StuckRollout
+    | FailedJob
 )
 """The evidence of a finding. A ``Silence`` stands for a Service that was not measured."""
 

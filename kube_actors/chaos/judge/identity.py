@@ -4,7 +4,7 @@ from collections.abc import Hashable
 from typing import Final
 
 from kube_actors.chaos.judge.causes import final_obstacles
-from kube_actors.chaos.judge.findings import RunFinding, RunVerdict, StuckRollout
+from kube_actors.chaos.judge.findings import FailedJob, RunFinding, RunVerdict, StuckRollout
 from kube_actors.chaos.judge.histories import INVALID_HISTORY
 from kube_actors.chaos.plan import READY, state_of
 from kube_actors.chaos.record import (
@@ -95,6 +95,8 @@ def crashes_behind(finding: RunFinding, record: Record, verdict: RunVerdict) -> 
     match detail:
         case Stop(HookFails(pods=hook_pods)):
             pods = {state_of(pod).name for pod in hook_pods[-1:]}
+        case FailedJob(crash=Exit(pod=pod)):
+            pods = {pod}
         case StuckRollout() | Stop(waited_s=float() | int()):
             pods = {crash.pod for crash in crashes_of_unready_pods(record, verdict)}
     last = {

@@ -27,7 +27,7 @@ from kube_actors.chaos.judge.findings import (
     WrongWrites,
 )
 from kube_actors.chaos.plan import REQUEST_S, Plan, name_of
-from kube_actors.chaos.record import HookFails, NoFirstResponse, Record, Stop
+from kube_actors.chaos.record import Exit, HookFails, NoFirstResponse, Record, Stop
 from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.runtimes import Property
 
@@ -150,6 +150,12 @@ def _unstartable(record: Record) -> Unstartable | None:
                 if line := next(filter(_NO_MODULE.fullmatch, ended.lines), ""):
                     return Unstartable(name, "not installed", line)
     return None
+
+
+def may_lack_program(ended: Exit) -> bool:
+    """Check whether a container may have failed only because this machine lacks a program."""
+    lacks_module = any(map(_NO_MODULE.fullmatch, ended.lines))
+    return lacks_module or ended.code in (_NOT_FOUND_CODE, _NO_START_CODE)
 
 
 def _lacking(record: Record) -> Limited | None:

@@ -8,10 +8,9 @@ from kube_actors.chaos.judge.causes import diagnose
 from kube_actors.chaos.judge.disks import damaged_pods, judge_refused_starts, spared_by_power_cuts
 from kube_actors.chaos.judge.exemptions import (
     BARE_POD,
-    FAILED_JOB,
     RECOVERED_CRASH,
 )
-from kube_actors.chaos.judge.faults import failed_jobs, find_crashes, judge_misses
+from kube_actors.chaos.judge.faults import find_crashes, judge_misses
 from kube_actors.chaos.judge.findings import (
     FewRequests,
     LongOutage,
@@ -22,6 +21,7 @@ from kube_actors.chaos.judge.findings import (
     WrongWrites,
 )
 from kube_actors.chaos.judge.histories import INVALID_HISTORY, judge_operations, judge_pods_history
+from kube_actors.chaos.judge.jobs import judge_jobs
 from kube_actors.chaos.judge.machine_trouble import find_starvation, find_trouble
 from kube_actors.chaos.judge.rollouts import judge_rollouts
 from kube_actors.chaos.judge.writes import judge_reads, judge_writes
@@ -64,8 +64,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     crashes = find_crashes(record)
     if not record.stop:
         seen += (Exempted(BARE_POD, pod) for pod in record.lost_pods)
-        jobs = failed_jobs(record, crashes)
-        seen += (Exempted(FAILED_JOB, job) for job in jobs)
+        seen += (jobs := list(judge_jobs(plan.limits, record, crashes)))
         stuck = {each.object for each in of_rollouts if isinstance(each, RunFinding)}
         stuck |= {member.pod for member in record.refused_starts}
         over = (crash for crash in crashes if stuck.isdisjoint((crash.workload, crash.pod)))

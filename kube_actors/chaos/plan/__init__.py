@@ -48,6 +48,7 @@ from kube_actors.chaos.plan.groups import (
     has_members,
     with_members,
 )
+from kube_actors.chaos.plan.jobs import is_setup_job, job_conditions, retrying_jobs
 from kube_actors.chaos.plan.patches import patched
 from kube_actors.chaos.plan.plan import (
     DEFAULT_CLASS,
@@ -82,12 +83,17 @@ from kube_actors.chaos.plan.visits import (
     Page,
     Visit,
     declared_scheme,
+    grpc_check,
+    ingress_routes,
+    is_for_metrics,
     main_port,
     pages_of,
     probe_pages,
     public_host,
     public_paths,
     redirected_path,
+    request_headers,
+    why_unusable,
 )
 from kube_actors.chaos.plan.workloads import (
     SET_SIGNATURES,
@@ -178,6 +184,14 @@ __all__ = [
     "public_host",
     "public_paths",
     "redirected_path",
+    "is_setup_job",
+    "job_conditions",
+    "retrying_jobs",
+    "grpc_check",
+    "ingress_routes",
+    "is_for_metrics",
+    "request_headers",
+    "why_unusable",
     "short_name",
     "slices_by_service",
     "spread_constraint",

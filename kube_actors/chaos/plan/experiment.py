@@ -15,13 +15,14 @@ class Experiment(NamedTuple):
     Experiments of the same ``group`` differ only in which nodes they hit. ``is_preparation`` is
     True if availability is not judged, but only the data and the recovery. That is so if the faults
     leave too few pods for any system to stay available, or if they only move pods. ``title`` is an
-    optional readable name.
+    optional readable name. The run lasts at least ``hold_s`` before its recovery begins.
     """
 
     group: str
     schedule: Schedule
     is_preparation: bool = False
     title: str = ""
+    hold_s: float = 0.0
 
 
 def is_wanted(name: str, wanted: Collection[str]) -> bool:

@@ -80,10 +80,10 @@ def find_groups(
     ``ever`` has all packets so far, and decides the groups. ``lately`` has the recent packets, and
     decides the order of their members.
 
-    A workload whose pods talk to each other is a group. Workloads that talk to each other and run
+    A workload whose pods talk to each other is a group. Servers that talk to each other and run
     the same image, such as a primary and its replicas, also form a group. Two groups are joined if
     every pod of one talks to every pod of the other, as monitors do with a store. A mere client of
-    a group is not a member.
+    a group is not a member, and neither is a worker that has the image of its web server.
 
     A group depends on the servers to which its pods have connected (``dialled``), such as etcd or
     the API. It also depends on its monitors: other groups whose pods all talk to every member, such
@@ -100,6 +100,14 @@ def find_groups(
     def links(one: Iterable[str], other: Iterable[str]) -> list[bool]:
         return [talk(*pair) for pair in product(pods_of(one), pods_of(other))]
 
+    def are_peers(one: str, other: str) -> bool:
+        if {app.workloads[one].kind, app.workloads[other].kind} == {"StatefulSet"}:
+            return True
+        ports, others = _served_ports(app, one), _served_ports(app, other)
+        # An idle replica may be silent for a while, but it serves the port of its primary.
+        still_talk = any(lately.get(pair) for pair in product(pods_of([one]), pods_of([other])))
+        return bool(ports & others or (ports and others and still_talk))
+
     alone = [
         (name,) for name in app.workloads if any(talk(*p) for p in combinations(pods_of([name]), 2))
     ]
@@ -107,6 +115,7 @@ def find_groups(
         (one, other)
         for one, other in combinations(app.workloads, 2)
         if _image(app.workloads[one]) == _image(app.workloads[other]) and any(links([one], [other]))
+        if are_peers(one, other)
     ]
     units = _components([*alone, *alike])
     meshes = [(*one, *other) for one, other in combinations(units, 2) if all(links(one, other))]
@@ -145,6 +154,13 @@ def find_links(
         if source in owners and destination in owners and owners[source] != owners[destination]:
             links.setdefault(owners[source], set()).add(owners[destination])
     return {name: tuple(sorted(others)) for name, others in sorted(links.items())}
+
+
+def _served_ports(app: Application, workload: str) -> set[int | str]:
+    """Return the target ports of a workload's Services; 0 stands for a Service without ports."""
+    specs = (app.specs[name] for name, behind in app.services.items() if workload in behind)
+    ports = (port for spec in specs for port in spec.get("ports") or [{"port": 0}])
+    return {port.get("targetPort", port["port"]) for port in ports}
 
 
 def _image(workload: Workload) -> str:

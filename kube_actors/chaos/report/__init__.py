@@ -15,6 +15,7 @@ from kube_actors.chaos.report.rows import OUTAGES, Row, patches_of, worst_rows
 from kube_actors.chaos.report.run_remarks import describe_no_disks
 from kube_actors.chaos.report.summary import (
     HEAD,
+    crash_key,
     exemptions_of,
     headline,
     outages,
@@ -34,6 +35,7 @@ from kube_actors.chaos.report.weaknesses import weaknesses_of
 
 __all__ = [
     "HEAD",
+    "crash_key",
     "OUTAGES",
     "Outcome",
     "Remedy",

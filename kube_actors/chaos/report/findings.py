@@ -27,7 +27,9 @@ from kube_actors.chaos.report.summary import (
     folded,
     row_outage,
     services_with_only_errors,
+    unprovoked,
 )
+from kube_actors.chaos.report.wording import LOG_OF
 
 _TEXT_CHARACTERS_MAX: Final = 190
 _OTHER_RUNS_MAX: Final = 2
@@ -124,12 +126,18 @@ def _of_check(check: FailedCheck) -> FindingText:
     title = f"FAILED {violation.invariant}"
     if violation.object:
         title += f" of {short_object(violation.object, run)}"
-    title += f" under {faults_of(run)}" if run.injected else " before any fault"
     rows = [row for row in check.rows if not row.weakness.is_single_replica]
-    lines, drawing = [], []
+    lines, drawing = unprovoked(quoted_crashes(violation, run), run), []
+    if lines:
+        title += ", whose container also exits without a fault"
+    elif run.injected and violation.invariant != "start":
+        title += f" under {faults_of(run)}"
+    else:
+        title += " before any fault"
     # A row's cause adds information only to an exceeded limit. Otherwise it repeats the violation.
     if violation.invariant in LIMIT_CHECKS or not rows:
         text, *more = without_log_lines(with_names(violation.text, run), run).split("\n")
+        text = text.partition(f"; {LOG_OF}")[0] if run.waiting_lines else text
         lines.append(textwrap.shorten(text, _TEXT_CHARACTERS_MAX, placeholder=" …"))
         if violation.invariant == INVALID_HISTORY and len(more) <= _ANOMALY_LINES_MAX:
             drawing = list(filter(None, more))
@@ -138,6 +146,9 @@ def _of_check(check: FailedCheck) -> FindingText:
         lines += [f"{label}: {_cause(row)}", *_remedy_lines(row)]
     if violation.invariant not in LIMIT_CHECKS:
         lines += loss_lines(run.losses, 1)
+    else:
+        own = (each for each in run.diagnoses if each.subject == violation.object)
+        lines += unprovoked([crash for each in own for crash in each.crashes], run)
     if others:
         faults = [faults_of(other) for other in others if other.group][:_OTHER_RUNS_MAX]
         examples = f": {'; '.join(faults)}" if faults else ""
@@ -145,8 +156,8 @@ def _of_check(check: FailedCheck) -> FindingText:
             examples += "; …"
         lines.append(f"the same check failed in {counted(len(others), 'more run')}{examples}")
     log_lines = [line for row in rows for line in row.weakness.log_lines]
-    crashes = quoted_crashes(violation, run)
-    return FindingText(title, run, lines, log_lines or log_lines_of(crashes), check, rows, drawing)
+    log_lines = log_lines or log_lines_of(quoted_crashes(violation, run)) or run.waiting_lines
+    return FindingText(title, run, lines, log_lines, check, rows, drawing)
 
 
 def _of_rows(group: Sequence[Row]) -> FindingText:

@@ -13,6 +13,7 @@ from kube_actors.api.storage import (
     PROVISIONED_BY,
     network_disk,
 )
+from kube_actors.chaos.judge import find_dead_ends
 from kube_actors.chaos.plan import (
     HEALTH_CHECK_S,
     HOSTNAME,
@@ -58,6 +59,8 @@ def find_hazards(record: Record) -> list[Hazard]:
             workloads = [app.workloads[name] for name in names]
             found += _routing(service, workloads, len(app.zones))
             found += _undeclared_ports(service, workloads, is_scripted)
+    ends = find_dead_ends(record)
+    found += (Hazard(end.subject, f"requests {end.reason}", end.remedy) for end in ends)
     return list(dict.fromkeys(found))
 
 

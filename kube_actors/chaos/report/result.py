@@ -11,7 +11,7 @@ from kube_actors._base.compat_hooks import accepts_old_results
 from kube_actors.chaos.judge import RunFinding, RunVerdict
 from kube_actors.chaos.judge.causes import pods_at, signals_of
 from kube_actors.chaos.plan import Plan, PodState
-from kube_actors.chaos.record import Record
+from kube_actors.chaos.record import Exit, Record
 from kube_actors.chaos.report import wording
 from kube_actors.chaos.report.audits import compressed_history
 from kube_actors.chaos.report.disks import ranked_losses, why_not_measured
@@ -62,6 +62,7 @@ class Result:
         recurrences: How many of those repeats violated the same invariant.
         is_whole: False after ``drop_details``, when the record is no longer fit to be saved.
         given: Values that replace views, from a program that passed them as arguments.
+        unprovoked: The crashes that also happened in a run without faults, as that run saw them.
     """
 
     record: Record = field(repr=False)
@@ -71,6 +72,7 @@ class Result:
     recurrences: int = 0
     is_whole: bool = True
     given: Mapping[str, Any] = field(default=Factory(dict), repr=False)
+    unprovoked: tuple[Exit, ...] = ()
 
     seed = _View(lambda run: run.record.seed)
     schedule = _View(lambda run: run.record.schedule)
@@ -124,7 +126,9 @@ class Result:
     skipped = _View(lambda run: [f"{each.entry}: {each.message}" for each in run.record.withheld])
     """The faults that had no target when they were due, with the reason."""
     unmeasured = _View(lambda run: wording.unmeasured(run.record))
-    """Why each Service that has no ``traffic`` could not be measured."""
+    """Why each Service that served nothing before the faults could not be measured."""
+    waiting_lines = _View(lambda run: wording.waiting_lines(run.record))
+    """After a failed start, the last log lines of the unready containers, as (container, line)."""
     not_measured = _View(lambda run: why_not_measured(run.verdict))
     """Why the run could not check for data loss, although it was meant to."""
     starvation = _View(lambda run: wording.longest_starvation(run.verdict))

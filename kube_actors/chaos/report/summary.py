@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge import LIMIT_CHECKS, find_dependencies, twins, untested_stores
-from kube_actors.chaos.plan import Group, Page, Visit, short_name
+from kube_actors.chaos.plan import REQUEST_S, Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.audits import summarize_operations
 from kube_actors.chaos.report.failed_checks import failed_checks
@@ -38,7 +38,8 @@ class Crashes(NamedTuple):
 
 def crash_key(crash: Exit) -> CrashKey:
     """Return the key that groups repeated crashes: workload, container and exit code."""
-    return crash.workload, crash.container, crash.code
+    is_of_job = crash.workload == crash.pod and not crash.is_server  # Each retry has a new pod.
+    return crash.pod.rsplit("-", 1)[0] if is_of_job else crash.workload, crash.container, crash.code
 
 
 def outage_text(result: Result, subject: str) -> str:
@@ -349,15 +350,22 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         if page.is_shallow and any(300 <= each < 400 for each in page.usual_statuses):
             return f"{page.path} (its redirect led to no page before any fault)"
         errors = " or ".join(str(each) for each in sorted(page.usual_statuses) if each >= 400)
-        return f"{page.path} (status {errors} before any fault too)" if errors else page.path
+        if errors:
+            return f"{page.path} (status {errors} before any fault too)"
+        if page.is_shallow:
+            return f"{page.path} (its body did not end before any fault, and is not read)"
+        return page.path + (
+            f" (timeout {page.timeout_s:g} s)" if page.timeout_s > REQUEST_S else ""
+        )
 
     visits = _visits(results)
     bare = []
     for name, visit in visits.items():
         service = short_name(name, list(visits))
         if visit.pages:
-            scheme = "HTTPS" if visit.uses_tls else "HTTP"
-            yield f"load: {service} got {scheme} GET {', '.join(map(describe, visit.pages))}"
+            method = "HTTPS GET" if visit.uses_tls else "HTTP GET"
+            method = method if visit.pages[0].grpc_service is None else "gRPC"
+            yield f"load: {service} got {method} {', '.join(map(describe, visit.pages))}"
         else:
             bare.append(service)
         if visit.unanswered:
@@ -392,11 +400,19 @@ def crashes_of(results: Sequence[Result]) -> Iterator[Crashes]:
         crash, result = min(found, key=lambda pair: pair[0].seen_s < 0)
         count = sum(run is result for _, run in found)
         text = f"crashed: {describe_crash(crash)}"
-        if len(results) > 1:
+        control = unprovoked([crash], result)
+        if len(results) > 1 and not control:
             text += f", in the run of {run_title(result)}"
         if count > 1:
             text += f", {count} times in all"
-        yield Crashes(crash, result, text)
+        yield Crashes(crash, result, "; ".join((text, *control)))
+
+
+def unprovoked(crashes: Sequence[Exit], result: Result) -> list[str]:
+    """Return a line for each of a run's ``crashes`` that also happened in a run without faults."""
+    keys = set(map(crash_key, crashes))
+    same = (each for each in result.unprovoked if crash_key(each) in keys)
+    return [f"in a run without faults too, {describe_crash(each)}" for each in same]
 
 
 def exemptions_of(results: Sequence[Result]) -> list[Exempted]:

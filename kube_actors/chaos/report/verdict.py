@@ -23,6 +23,7 @@ from kube_actors.chaos.report.summary import (
     image_warnings,
     notes,
     run_notes,
+    unprovoked,
 )
 from kube_actors.faults import Evidence
 
@@ -62,6 +63,7 @@ def finding_of(result: Result, replay: str) -> Finding:
     details = [f"  {entry}" for entry in result.schedule.entries]
     details += (f"also {v.invariant}, by {v.object}: {v.text}" for v in result.further_violations)
     details += loss_lines(result.losses)
+    details += unprovoked(result.crashes, result)
     if result.repeats:
         details.append(result.recurrence)
     return Finding.of(result.name, result.seed, result.violation, replay, details)

@@ -1,10 +1,13 @@
 """Words the typed findings of a run, and the trouble with the machine that spoilt a run. Pure."""
 
+import re
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from typing import Final, assert_never
 
 from kube_actors.chaos.judge import (
     CutShort,
+    FailedJob,
     FewRequests,
     HistoryAudit,
     Limited,
@@ -22,9 +25,11 @@ from kube_actors.chaos.judge import (
     WrongHistory,
     WrongWrites,
     crashes_of_unready_pods,
+    unmeasured_services,
 )
 from kube_actors.chaos.plan import (
     READY,
+    Application,
     pods_by_workload,
     state_of,
 )
@@ -58,6 +63,10 @@ UNDECIDED: Final = (
 )
 _LESS_BUSY: Final = "run the test on a machine that is less busy"
 _HOOK_LINES: Final = 10
+_WAIT_LINES: Final = 3
+_LINE_CHARACTERS_MAX: Final = 500
+LOG_OF: Final = "the log of "
+"""The words that begin the quotation of ``waiting_lines``, which ends a violation's text."""
 
 
 def violations(record: Record, verdict: RunVerdict) -> list[Violation]:
@@ -76,9 +85,42 @@ def injected(record: Record) -> list[tuple[float, float, str]]:
 
 
 def unmeasured(record: Record) -> dict[str, str]:
-    """Say for each Service of which no endpoint answered what its requests got."""
-    silences = record.silences.items()
-    return {name: describe_silence(silence) for name, silence in silences if not silence.answering}
+    """Say for each Service that served nothing before the faults what its requests got."""
+    return {name: describe_silence(each) for name, each in unmeasured_services(record).items()}
+
+
+def waiting_lines(record: Record) -> list[tuple[str, str]]:
+    """After a failed start, return the last log lines of the containers that keep running in vain.
+
+    The lines are (container, line), and begin with the workload that the run waited for.
+    """
+    if record.stop is None or record.stop.phase != "start" or record.stop.waited_s is None:
+        return []
+    app, subject = Application.of(record.objects), record.stop.object
+    problem = record.stop.problem
+    own = app.services.get(f"service/{subject.partition(':')[0]}", (subject,))
+    found = []
+    for name in sorted(app.workloads, key=lambda name: name not in own):
+        is_probed = name in own and isinstance(problem, RequestsFail)
+        running = [
+            f"{pod['metadata']['name']}/{each['name']}"
+            for pod in app.workloads[name].pods
+            for field in ("initContainerStatuses", "containerStatuses")
+            for each in pod["status"].get(field, ())
+            if "running" in each["state"] and (is_probed or not each.get("ready"))
+        ]
+        ends = ([(each, line) for line in _log_end(each, record, _WAIT_LINES)] for each in running)
+        found += next(filter(None, ends), [])
+    return found if isinstance(problem, NotReady | RequestsFail) else []
+
+
+def _log_end(container: str, record: Record, count: int) -> list[str]:
+    """Return a container's last log lines. Of lines that differ only in numbers, the last stays."""
+    lines = (line.strip() for _, name, line in reversed(record.pod_logs) if name == container)
+    shapes: dict[str, str] = {}
+    for line in filter(None, lines):
+        shapes.setdefault(re.sub(r"\d+", "", line), line[:_LINE_CHARACTERS_MAX])
+    return list(shapes.values())[:count][::-1]
 
 
 def longest_starvation(verdict: RunVerdict) -> tuple[float, str] | None:
@@ -128,7 +170,13 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
         case Silence():
             option = f"--exclude {finding.object.removeprefix('service/')}"
             advice = f"make the Service answer, or leave it out with {option}"
-            return f"it was not measured: {describe_silence(detail)}; {advice}"
+            if finding.object in record.visits and record.visits[finding.object].failure:
+                advice = f"name a page that works with --probe, or use {option}"
+            text = f"it was not measured: {describe_silence(detail)}; {advice}"
+            return _joined(text, _last_logged(finding.object, record) if detail.endpoints else "")
+        case FailedJob(reason, crash):
+            text = f"the Job failed before any fault ({reason})"
+            return _joined(text, describe_crash(crash), last_lines(crash)) if crash else text
         case CutShort():
             return "its outage was not measured to the end: it was still down when the run ended"
         case FewRequests(duration_s):
@@ -170,7 +218,11 @@ def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
     if stop.waited_s is None:
         return text
     why = why_not_ready(stop.object, record)
-    return _joined(f"{text} after {stop.waited_s:g} s", why, *_cannot_start(record, verdict))
+    logs = (
+        f"{LOG_OF}{name} ends: {' | '.join(printable(line) for _, line in lines)}"
+        for name, lines in groupby(waiting_lines(record), lambda pair: pair[0])
+    )
+    return _joined(f"{text} after {stop.waited_s:g} s", why, *_cannot_start(record, verdict), *logs)
 
 
 def _failed_hook(problem: HookFails, record: Record) -> str:

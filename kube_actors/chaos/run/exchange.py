@@ -25,7 +25,7 @@ _LENGTH: Final = re.compile("[0-9]{1,18}")
 _HEAD_BYTES_MAX: Final = 1 << 16
 _BODY_BYTES_MAX: Final = 64 << 20
 _CHUNKED_BYTES_MAX: Final = 16 << 20
-"""A page whose chunked body is longer is taken for a stream that never ends."""
+"""A page whose body has no Content-Length and is longer is taken for a stream that never ends."""
 
 
 class Exchange:
@@ -37,6 +37,8 @@ class Exchange:
     Attributes:
         status: The response's status, or 0 while there is none.
         location: The response's ``Location`` header, or "".
+        sets_cookie: True if the response has a ``Set-Cookie`` header.
+        is_empty: True until a byte of the body has been received.
         body: As much of the response's body as ``fetch`` has received.
     """
 
@@ -51,6 +53,7 @@ class Exchange:
         self._keeps_body = False
         self.status = 0
         self.location = ""
+        self.sets_cookie, self.is_empty = False, True
         self.body = bytearray()
 
     async def check(
@@ -63,7 +66,7 @@ class Exchange:
     ) -> str:
         """Check that a page has a status that ``accepts`` allows, and that its body is complete.
 
-        The body is discarded. With ``is_shallow``, a chunked body is not awaited. With
+        The body is discarded. With ``is_shallow``, a body without a length is not awaited. With
         ``tls_host``, the request uses TLS, and accepts any certificate, as a kubelet's probe does.
         """
         try:
@@ -83,6 +86,13 @@ class Exchange:
                 return ""
             head = await self._head()
             self.location = _header(head, "location")
+            self.sets_cookie = bool(_header(head, "set-cookie"))
+            if not (_is_chunked(head) or _header(head, "content-length")):
+                # The body ends with the connection, which a shell script may end with a reset.
+                if not is_shallow and self.status // 100 == 2:
+                    with suppress(anyio.EndOfStream, anyio.BrokenResourceError, ConnectionError):
+                        await self._receive_body(_CHUNKED_BYTES_MAX)
+                return ""
             if is_shallow and (_is_chunked(head) or not head.endswith("\r\n\r\n")):
                 return ""
             return "" if await self._framed_body(head, _CHUNKED_BYTES_MAX) else INCOMPLETE
@@ -174,6 +184,7 @@ class Exchange:
             if self._keeps_body:
                 self.body += piece
             count -= len(piece)
+            self.is_empty &= not piece
             if not count or len(self.body) > _BODY_BYTES_MAX:
                 return
             self._buffer += await self._stream.receive()

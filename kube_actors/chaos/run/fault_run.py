@@ -86,7 +86,8 @@ class FaultRun:
         if any(isinstance(entry.fault, Drain) for entry in entries):
             state.start_task(partial(self._timelines.watch_drains, state))
         is_endless = any(entry.for_s is None and entry.fault.spec.lasting for entry in entries)
-        return self.schedule.end_s + (self._plan.duration_s if is_endless else _TAIL_S)
+        end_s = self.schedule.end_s + (self._plan.duration_s if is_endless else _TAIL_S)
+        return max(end_s, self.experiment.hold_s if self.experiment else 0.0)
 
     def _choose_schedule(self) -> Schedule:
         if self.experiment:

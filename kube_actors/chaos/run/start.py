@@ -8,7 +8,8 @@ import anyio
 from anyio.abc import TaskStatus
 
 from kube_actors.campaign import find_unknown_name
-from kube_actors.chaos.plan import Application, ClientFile, Requests
+from kube_actors.campaign.runner import settle
+from kube_actors.chaos.plan import Application, ClientFile, Requests, retrying_jobs
 from kube_actors.chaos.record import NoDisks, Notice, RequestsFail, UnreadWorkload
 from kube_actors.chaos.run.clients import (
     ClientPool,
@@ -41,6 +42,10 @@ from kube_actors.chaos.run.real_pods import (
 from kube_actors.chaos.run.subjects import await_answers, choose_subjects, explore_services
 
 _AUTOSCALER_S: Final = 20.0
+_RETRIES_S: Final = 900.0
+"""The time for a Job to use up the default ``backoffLimit``, whose back-offs add up to 630 s."""
+_ATTEMPT_S: Final = 30.0
+"""A Job whose next attempt runs for this long is left to run beside the faults."""
 
 
 async def start_application(installation: Installation) -> None:
@@ -145,6 +150,13 @@ async def _await_ready(installation: Installation) -> None:
     if objects().get("horizontalpodautoscalers"):
         await anyio.sleep(_AUTOSCALER_S)
     await await_health(diagnose, plan.always, objects, plan.recover_s)
+
+    async def backs_off() -> bool:
+        return not all(retrying_jobs(objects()).values())
+
+    # Only a Job that has failed for good fails a limit, so wait for the outcome of its retries.
+    if plan.limits.on_requests and retrying_jobs(objects()):
+        await settle(backs_off, timeout_s=_RETRIES_S, stable_s=_ATTEMPT_S)
 
 
 async def _await_services(installation: Installation) -> tuple[set[str], set[str]]:

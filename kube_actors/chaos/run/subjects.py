@@ -124,10 +124,16 @@ async def explore_services(
     """
     app, found = Application.of(objects), dict[str, Visit]()
     written = plan.requests and not plan.client and plan.requests.write.target.service_name
+    # A site without a working page fails a limit, so it gets as much time as a silent Service.
+    is_needed = plan.limits.on_requests and not (plan.write_check or plan.probes)
+    deadline_s = anyio.current_time() + (plan.recover_s if is_needed else 0)
 
     async def explore(name: str) -> None:
-        if visit := await targets.explore(name, app, objects, plan.recover_s):
+        while visit := await targets.explore(name, app, objects, plan.recover_s):
             found[name] = visit
+            if not visit.failure or anyio.current_time() >= deadline_s:
+                return
+            await anyio.sleep(_PERIOD_S_MAX)
 
     async with anyio.create_task_group() as tasks:
         for name in (name for name in names if name in app.services and name != written):

@@ -1,5 +1,6 @@
 """Chooses where the load generator sends its requests, and keeps the endpoints up to date."""
 
+import math
 from collections.abc import Collection, Mapping, Sequence
 from random import Random
 from typing import Final
@@ -25,6 +26,7 @@ from kube_actors.chaos.run.standbys import Standbys
 from kube_actors.chaos.run.visits import Answer, Visitor
 
 _BAD_REQUEST: Final = 400
+_TOO_MANY_REQUESTS: Final = 429
 
 
 @define(eq=False)
@@ -35,7 +37,10 @@ class Target:
         takes_writes: True if each request is a write of the plan's client.
         is_partial: True if some endpoints are not expected to answer.
         has_changed: For each page that has given its usual response, whether its latest differed.
-        lost_pages: The pages that no longer work but give no server error, and what they give.
+        lost_pages: What a page gives that no longer works, unless that is a server error, by pod
+            UID and path.
+        served_s: When each pod last gave the usual response for each page, by the same key.
+        is_rate_limited: True if the load got status 429 even without a fault.
     """
 
     route: Route
@@ -44,20 +49,40 @@ class Target:
     visit: Visit = Factory(Visit)
     is_partial: bool = False
     has_changed: dict[str, bool] = Factory(dict)
-    lost_pages: dict[str, str] = Factory(dict)
+    lost_pages: dict[tuple[str, str], str] = Factory(dict)
+    served_s: dict[tuple[str, str], float] = Factory(dict)
+    is_rate_limited: bool = False
     turn: int = 0
 
-    def compare(self, page: Page, answer: Answer) -> str:
-        """Record a page's response; return how it differs from that before the faults, or ""."""
-        change = page.change(answer.status, answer.path)
+    def compare(self, page: Page, answer: Answer, uid: str, disturbed_s: float | None) -> str:
+        """Record a page's response; return how it differs from that before the faults, or "".
+
+        ``uid`` identifies the pod. ``disturbed_s`` is the time of the last change of faults or
+        pods, or None before the run's first fault.
+        """
+        change = page.change(answer.status, answer.path, is_empty=answer.is_empty)
         # A page whose redirect never repeats may have a token in its path, so ignore the change.
         if change and page.path not in self.has_changed and answer.status < _BAD_REQUEST:
             return ""
         self.has_changed[page.path] = bool(change)
-        self.lost_pages.pop(page.path, None)
-        if page.is_lost(answer.status, answer.path):
-            self.lost_pages[page.path] = change
+        self.lost_pages.pop(key := (uid, page.path), None)
+        is_lost = page.is_lost(answer.status, answer.path, is_empty=answer.is_empty)
+        if not change:
+            self.served_s[key] = anyio.current_time()
+        elif answer.status == _TOO_MANY_REQUESTS:
+            # The load itself may exceed a rate limit, but a limiter lets some requests through.
+            self.is_rate_limited |= disturbed_s is None
+            served_s = self.served_s.get(key, -math.inf)
+            is_lost &= not self.is_rate_limited and served_s < (disturbed_s or 0)
+        if is_lost:
+            self.lost_pages[key] = change
         return change
+
+    @property
+    def lost_page(self) -> str:
+        """What a current endpoint gives for a page that no longer works; "" if all pages work."""
+        uids = {"", *(backend.uid for backend in self.route.backends)}
+        return next((text for (uid, _), text in self.lost_pages.items() if uid in uids), "")
 
 
 def require_port(probe: Probe, service: Object, origin: str = "probe") -> None:
@@ -204,7 +229,7 @@ class Targets:
 
     def visitor(self, target: Target) -> Visitor:
         """Return the object that fetches a target's pages."""
-        address = (target.route.cluster_ip, target.probe.port) if target.probe else None
+        address = target.route.cluster_ip, target.probe.port if target.probe else 0
         return Visitor(self._dialer, target.route.service, address)
 
     def aim(

@@ -1,25 +1,31 @@
 """Fetches HTTP pages for the load generator, after learning each Service's usual responses."""
 
+import math
+import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
+from importlib.util import find_spec
 from typing import Final, NamedTuple
 
 import anyio
 
-from kube_actors.api import Object
+from kube_actors.api import Object, with_port
 from kube_actors.chaos.plan import (
     REQUEST_S,
     Page,
     Probe,
     Visit,
     declared_scheme,
+    grpc_check,
     pages_of,
     probe_pages,
     redirected_path,
+    request_headers,
+    why_unusable,
 )
 from kube_actors.chaos.record import TIMED_OUT
 from kube_actors.chaos.run.dialer import PROGRAM, REAL, Backend, Dialer
-from kube_actors.chaos.run.exchange import Exchange
+from kube_actors.chaos.run.exchange import INCOMPLETE, Exchange
 
 WARM_UP_S: Final = 60.0
 """How long a page must return an error, before any fault, for that to count as its usual answer.
@@ -29,10 +35,15 @@ A pod that is ready may still be waiting for its database.
 _FIRST_RESPONSE_S: Final = 10.0
 """The timeout of the first request, for which a program may have to load much of its code."""
 _PERIOD_S: Final = 2.0
+_SLOWDOWN: Final = 2
+"""A page times out once it takes this many times as long as before the faults."""
+_SAMPLES: Final = 3
+_HOST_NAME: Final = re.compile(r"([\w-]{1,63}(?:\.[\w-]{1,63})*)\.?(?::\d*)?", re.ASCII)
 _REDIRECTS: Final = (301, 302, 303, 307, 308)
 _REDIRECTS_MAX: Final = 5
 _LOOP: Final = "were redirected in a loop"
-_BAD_REQUEST, _NOT_IMPLEMENTED = 400, 501
+_NOT_SERVING: Final = "failed the gRPC health check"
+_OK, _BAD_REQUEST, _NOT_IMPLEMENTED, _UNAVAILABLE = 200, 400, 501, 503
 
 
 class Answer(NamedTuple):
@@ -44,6 +55,7 @@ class Answer(NamedTuple):
     reason: str
     status: int
     path: str
+    is_empty: bool = False
 
 
 class Visitor:
@@ -53,7 +65,7 @@ class Visitor:
     port.
     """
 
-    def __init__(self, dialer: Dialer, name: str, address: tuple[str, int] | None = None) -> None:
+    def __init__(self, dialer: Dialer, name: str, address: tuple[str, int] = ("", 0)) -> None:
         self._dialer, self._name, self._address = dialer, name, address
 
     async def visit(
@@ -65,15 +77,18 @@ class Visitor:
     ) -> str:
         """Fetch the pages of ``visit`` in order; return the error of the first that fails, or "".
 
-        ``is_harmless`` may excuse the failure of any page but the first. ``succeeded`` is called
-        with each successful response.
+        ``is_harmless`` may excuse the failure of any HTTP page but the first. ``succeeded`` is
+        called with each successful response.
         """
         for page in visit.pages:
             answer = await self.get(backend, page, visit.uses_tls)
+            is_declined = page.grpc_service is not None and answer.status
             if not answer.reason:
                 succeeded(page, answer)
-            elif page is visit.pages[0] or not await is_harmless(page, answer):
-                named = page.path if page.must_succeed else "/"
+            elif (page is visit.pages[0] and not is_declined) or not await is_harmless(
+                page, answer
+            ):
+                named = page.path if page.must_succeed or is_declined else "/"
                 is_elsewhere = answer.status and answer.path != named
                 return f"{answer.reason} for {answer.path}" if is_elsewhere else answer.reason
         return ""
@@ -95,18 +110,30 @@ class Visitor:
             return Visit()
         pod, port = pods[backends[0]], backends[0].port
         scheme = declared_scheme(pod, port)
+        wanted = pages_of(pod, port, host, paths)
+        if scheme is None and (check := grpc_check(pod, port)) and find_spec("h2"):
+            scheme, wanted = "HTTP", [check]
         if scheme is None:
-            scheme = await self._find_scheme(backends[0], Page("/"))
+            scheme = await self._find_scheme(backends[0], wanted[0])
         if not scheme:
             return Visit()
         uses_tls = scheme == "HTTPS"
         deadline = anyio.current_time() + min(WARM_UP_S, patience_s)
-        pages = {
-            page.path: await self._calibrate(page, backends, uses_tls, deadline)
-            for page in pages_of(pod, port, host, paths)
-        }
-        unanswered = tuple(path for path, page in pages.items() if page is None)
-        return Visit(tuple(filter(None, pages.values())), uses_tls, unanswered)
+        pages, failures = list[Page](), dict[str, str]()
+        for first in wanted:
+            page, failure = await self._calibrate(first, backends, uses_tls, deadline)
+            is_rejected = page is None or _BAD_REQUEST in page.usual_statuses
+            if is_rejected and not (first.headers or first.is_probe):
+                # The site's public name is unknown, and the site may reject the Service's name.
+                other = first._replace(is_probe=True)
+                found, problem = await self._calibrate(other, backends, uses_tls, deadline)
+                if found and not problem and _BAD_REQUEST not in found.usual_statuses:
+                    page, failure = found, ""
+            pages += [page] if page else []
+            failures |= {first.path: failure} if failure else {}
+        answered = {page.path for page in pages}
+        unanswered = tuple(page.path for page in wanted if page.path not in answered)
+        return Visit(tuple(pages), uses_tls, unanswered, why_unusable(pages, failures, paths, pod))
 
     async def try_probe(
         self,
@@ -130,9 +157,8 @@ class Visitor:
             scheme = await self._find_scheme(backend, pages[0])
         uses_tls, attempts = scheme == "HTTPS", []
         for page in pages if is_warm else pages[:1]:
-            answers = [await self.get(each, page, uses_tls) for each in pods]
+            usual, answers = await self._measure(page, list(pods), uses_tls)
             reasons = [answer.reason for answer in answers]
-            usual = _with_usual(page, [answer for answer in answers if not answer.reason])
             attempts.append((Visit((usual,), uses_tls), reasons))
             if not any(reasons):
                 return attempts[-1]
@@ -140,8 +166,8 @@ class Visitor:
 
     async def _find_scheme(self, backend: Backend | None, page: Page) -> str:
         """Try plain HTTP and then TLS. Returns "HTTP", "HTTPS", or "" for another protocol."""
-        page = page._replace(is_shallow=True)
-        reason, plain, _ = await self.get(backend, page, False, timeout_s=_FIRST_RESPONSE_S)
+        page = page._replace(is_shallow=True, timeout_s=_FIRST_RESPONSE_S)
+        reason, plain, *_ = await self.get(backend, page, False)
         # An HTTPS server closes a plain connection at once, or explains itself with this status.
         may_use_tls = plain == _BAD_REQUEST or not (plain or reason == TIMED_OUT)
         if may_use_tls and (await self.get(backend, page, True)).status:
@@ -150,62 +176,98 @@ class Visitor:
 
     async def _calibrate(
         self, page: Page, backends: Sequence[Backend], uses_tls: bool, deadline: float
-    ) -> Page | None:
-        """Learn which statuses a page returns before the faults; None if some pod never answers."""
+    ) -> tuple[Page | None, str]:
+        """Learn how a page is answered before the faults; None if some pod never answers.
+
+        Also returns the error, if no pod gave a response that a visitor could use.
+        """
+        failure = ""
         while True:
             tolerant = page._replace(usual_statuses=frozenset(range(1000)))
-            answers = [await self.get(backend, tolerant, uses_tls) for backend in backends]
+            usual, answers = await self._measure(tolerant, backends, uses_tls)
             errors = {answer.status for answer in answers if not page.accepts(answer.status)}
-            has_answered = not any(answer.reason for answer in answers)
+            reasons = [answer.reason for answer in answers]
             is_late = anyio.current_time() >= deadline
-            if has_answered and (is_late or errors <= {_NOT_IMPLEMENTED}):
-                return _with_usual(page, answers)
+            if not any(reasons) and (is_late or errors <= {_NOT_IMPLEMENTED}):
+                return usual, failure
             if not is_late:
                 await anyio.sleep(_PERIOD_S)
             elif page.is_shallow:
-                return None
+                return None, reasons[0] if all(reasons) else ""
             else:
+                # A body that times out may be a stream, so that is no proof of a broken page.
+                failure = reasons[0] if set(reasons) <= {_LOOP, INCOMPLETE} else ""
                 page = page._replace(is_shallow=True)
 
-    async def get(
-        self, backend: Backend | None, page: Page, uses_tls: bool, timeout_s: float = REQUEST_S
-    ) -> Answer:
+    async def _measure(
+        self, page: Page, backends: Sequence[Backend | None], uses_tls: bool
+    ) -> tuple[Page, list[Answer]]:
+        """Get a page from each pod. Returns the answers, and the page with what they show."""
+        patient = page._replace(timeout_s=max(page.timeout_s, _FIRST_RESPONSE_S))
+
+        async def timed(backend: Backend | None) -> tuple[Answer, float]:
+            began_s = anyio.current_time()
+            answer = await self.get(backend, patient, uses_tls)
+            return answer, 0 if answer.reason else anyio.current_time() - began_s
+
+        answers, timeout_s = [], 0
+        for backend in backends:
+            answer, latency_s = await timed(backend)
+            answers.append(answer)
+            # Only the first response may be slow, so it does not set the timeout.
+            for _ in range(_SAMPLES if _SLOWDOWN * latency_s > REQUEST_S else 0):
+                timeout_s = max(timeout_s, math.ceil(_SLOWDOWN * (await timed(backend))[1]))
+        good = [answer for answer in answers if not answer.reason]
+        usual = page._replace(
+            usual_statuses=frozenset(answer.status for answer in good),
+            usual_path=good[0].path.partition("?")[0] if good else "",
+            has_body=not (page.is_shallow or any(answer.is_empty for answer in good)),
+            timeout_s=max(timeout_s, page.timeout_s),
+            is_slow=timeout_s > REQUEST_S,
+        )
+        return usual, answers
+
+    async def get(self, backend: Backend | None, page: Page, uses_tls: bool) -> Answer:
         """Get a page, and follow its redirects within the site, all on the same backend."""
-        destination = backend or self._address
-        assert destination is not None
-        port = destination.port if isinstance(destination, Backend) else destination[1]
-        host, paths = self._name.rpartition("/")[2], [page.path]
+        if backend and page.grpc_service is not None:
+            return await self._check_health(backend, page)
+        ip, port = (backend.ip, backend.port) if backend else self._address
+        service, paths, has_cookie = self._name.rpartition("/")[2], [page.path], False
+        page = page._replace(headers=request_headers(page, service, with_port(ip, port)))
+        host = _HOST_NAME.fullmatch(page.headers[0][1])
         while True:
-            request = Exchange("GET", page.path, _headers(page, host))
+            request = Exchange("GET", page.path, page.headers)
             talk = partial(
                 request.check,
                 accepts=page.accepts,
                 is_shallow=page.is_shallow,
-                tls_host=host if uses_tls else None,
+                tls_host=(host[1] if host else service) if uses_tls else None,
             )
-            reason = await self._dialer.send(destination, talk, timeout_s)
-            path = None
+            reason = await self._dialer.send(backend or self._address, talk, page.timeout_s)
+            path, has_cookie = None, has_cookie or request.sets_cookie
             if request.status in _REDIRECTS and not (reason or page.is_shallow):
                 path = redirected_path(page, request.location, self._name, port)
             # A site behind a TLS-terminating proxy redirects each plain request to its HTTPS
             # address.
             wants_tls = not uses_tls and request.location.lower().startswith("https:")
             if path in paths and not wants_tls:
-                return Answer(_LOOP, request.status, paths[0])
+                # A browser would return the cookie, which may end the loop.
+                reason = f"{_LOOP} that sets a cookie" if has_cookie else _LOOP
+                return Answer(reason, request.status, paths[0])
             if path is None or path in paths or len(paths) > _REDIRECTS_MAX:
-                return Answer(reason, request.status, page.path)
+                return Answer(reason, request.status, page.path, request.is_empty)
             paths.append(path)
             page = page._replace(path=path, must_succeed=False)
 
+    async def _check_health(self, backend: Backend, page: Page) -> Answer:
+        """Send a gRPC health check. A response other than SERVING counts as status 503."""
+        from kube_actors.grpc import Endpoint, health
 
-def _headers(page: Page, host: str) -> list[tuple[str, str]]:
-    """Return the request headers for ``page``, whose own ``Host`` header overrides ``host``."""
-    headers = {"host": ("Host", host)} | {pair[0].lower(): pair for pair in page.headers}
-    headers["connection"] = ("Connection", "close")
-    return list(headers.values())
+        async def check(_: object) -> str:
+            # The dialer's connection shows that the pod is reachable, and its timeout comes first.
+            endpoint = Endpoint(backend.ip, backend.port)
+            failure = await health.check(endpoint, page.grpc_service or "", page.timeout_s + 1)
+            return failure and _NOT_SERVING
 
-
-def _with_usual(page: Page, answers: Sequence[Answer]) -> Page:
-    statuses = frozenset(answer.status for answer in answers)
-    path = answers[0].path.partition("?")[0] if answers else ""
-    return page._replace(usual_statuses=statuses, usual_path=path)
+        reason = await self._dialer.send(backend, check, page.timeout_s)
+        return Answer(reason, {"": _OK, _NOT_SERVING: _UNAVAILABLE}.get(reason, 0), page.path)

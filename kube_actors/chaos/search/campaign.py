@@ -19,6 +19,7 @@ from kube_actors.chaos.report import (
     worst_rows,
 )
 from kube_actors.chaos.search.chart_values import with_chart_values
+from kube_actors.chaos.search.control import mark_unprovoked
 from kube_actors.chaos.search.remedies import try_remedies
 from kube_actors.chaos.search.seeds import Interrupted, confirm
 from kube_actors.chaos.search.sweep import run_seeds, run_sweep
@@ -113,6 +114,8 @@ class Search:
             self._try_seeds()
         if plan.skip_idle:
             self._confirm()
+        if not (options.expired() or options.interrupted()):
+            mark_unprovoked(plan, self._results)
         if all(result.verdict.passed for result in self._results):
             self._require_evidence()
         if not is_baseline_broken:

@@ -3,6 +3,7 @@
 import math
 from collections import Counter, defaultdict
 from collections.abc import Collection
+from functools import partial
 from typing import Final
 
 import anyio
@@ -27,6 +28,7 @@ from kube_actors.chaos.run.targets import Target
 from kube_actors.chaos.run.visits import Answer
 from kube_actors.chaos.run.workloads.disturbances import Disturbances
 from kube_actors.chaos.run.workloads.responses import Responses
+from kube_actors.chaos.run.workloads.slow_visits import SlowVisits
 from kube_actors.chaos.run.workloads.workload import Workload
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import Schedule
@@ -35,23 +37,29 @@ _RECHECK_S: Final = 1.0
 """How often a steady load looks for changes that the API has not reported."""
 _PROMPT_S: Final = 0.2
 _UNAVAILABLE: Final = 503
+_SILENCE_S: Final = 5.0
+"""How long after a change of faults or pods a site with a long timeout must have served again.
+
+Otherwise a site that hangs could count as recovered before its first request has timed out.
+"""
 
 
 class Load(Workload):
     """The load generator of one run: sends requests to each target at the plan's rate.
 
-    It does not wait for earlier responses.
+    It does not wait for earlier responses, unless a page is slow even without faults.
     """
 
     def __init__(self, run: RunState) -> None:
         self._run, self._rate = run, run.plan.load_rate
         self._dialer, self._targets = run.installation.dialer, run.installation.targets
         self._responses = defaultdict[Target, Responses](Responses)
+        self._slow_visits = SlowVisits()
         self._disturbances = Disturbances()
         self._began_s = 0.0
         self._counted = math.inf
         self._sent, self._changed_s, self._idle = 0, 0.0, anyio.CancelScope()
-        self._is_stopped = False
+        self._is_stopped = self._has_had_fault = False
         self._stalls: list[tuple[float, float]] = []
         """The begin and end of each period in which the machine did not let the load run."""
         run.on_change.append(self._objects_changed)
@@ -68,6 +76,7 @@ class Load(Workload):
             self._wake()
 
     def _fault_changed(self, handle: FaultHandle) -> None:
+        self._has_had_fault = True
         self._disturbances.fault_changed(handle)
         self._targets.standbys.doubt()
         self._wake()
@@ -197,6 +206,9 @@ class Load(Workload):
             reason = await self._write()
         elif backend and not target.visit.pages:
             reason = await self._dialer.send(backend)
+        elif any(page.is_slow for page in target.visit.pages):
+            visit = partial(self._visit, target, backend)
+            reason = await self._slow_visits.share((target, backend), visit)
         else:
             reason = await self._visit(target, backend)
         latency_s = anyio.current_time() - began_s
@@ -215,17 +227,22 @@ class Load(Workload):
             return is_declined
 
         def compare(page: Page, answer: Answer) -> None:
-            changes.append(target.compare(page, answer))
+            disturbed_s = self._changed_s if self._has_had_fault else None
+            changes.append(
+                target.compare(page, answer, backend.uid if backend else "", disturbed_s)
+            )
 
         declined: list[Page] = []
         changes: list[str] = []
+        began_s = anyio.current_time()
         reason = await self._targets.visitor(target).visit(
             backend, target.visit, is_harmless, compare
         )
         if change := next(filter(None, changes), ""):
             self._responses[target].changes[change] += 1
-        if declined and not reason:
-            self._responses[target].declined += 1
+        if not reason:
+            self._responses[target].answered_s = began_s
+            self._responses[target].declined += bool(declined)
         return reason
 
     async def _is_declined(
@@ -271,7 +288,11 @@ class Load(Workload):
         Recent means within the last second, or within the last round of requests to all endpoints.
         """
         round_s = max(_RECHECK_S, len(target.route.backends) / self._rate) + 1 / self._rate
-        return self._responses[target].recent_failure(round_s, self._changed_s)
+        responses = self._responses[target]
+        is_patient = any(page.timeout_s > REQUEST_S for page in target.visit.pages)
+        is_silent = responses.answered_s < self._changed_s < anyio.current_time() - _SILENCE_S
+        hangs = is_patient and is_silent and not self._is_stopped
+        return responses.recent_failure(round_s, self._changed_s) or (TIMED_OUT if hangs else "")
 
     def failure(self, lost: Collection[str]) -> Unhealthy | None:
         """Return a Service or workload whose requests still fail, if any.
@@ -280,7 +301,7 @@ class Load(Workload):
         """
         for name, target in self._targets.by_name.items():
             is_excused = not target.probe and any(each in lost for each in target.route.workloads)
-            reason = self._recent_failure(target) or next(iter(target.lost_pages.values()), "")
+            reason = self._recent_failure(target) or target.lost_page
             if reason and not is_excused:
                 return _failing(name, target, reason)
         return None

@@ -22,12 +22,14 @@ class Responses:
         timings: The requests of a probe or a writer, as (time, latency, succeeded).
         declined: The number of requests in which only the page of a pod's probe failed.
         changes: The number of requests with an unusual response, by the kind of difference.
+        answered_s: When the last successful visit of the pages began.
     """
 
     failed: dict[int, Failure] = Factory(dict)
     timings: list[tuple[float, float, bool]] = Factory(list)
     declined: int = 0
     changes: Counter[str] = Factory(Counter)
+    answered_s: float = -math.inf
     _failed_s: float = -math.inf
     _reason: str = ""
     _errors_s: deque[float] = Factory(lambda: deque(maxlen=2))

@@ -1,0 +1,112 @@
+"""Finds the Services that serve no client even without a fault.
+
+The load goes straight to the pods, so it does not notice a wrong Ingress or a NetworkPolicy. Those
+are judged by their manifests.
+"""
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from kube_actors.api import Object
+from kube_actors.chaos.plan import ingress_routes, is_for_metrics, main_port
+from kube_actors.chaos.record import Record, Silence
+from kube_actors.proxy.policies import Policies, peer_of
+
+_NETWORKING: Final = "networking.k8s.io/v1"
+
+
+class DeadEnd(NamedTuple):
+    """A route on which no request reaches a pod. ``reason`` completes the sentence "requests …".
+
+    ``is_total`` is True if the Service ``subject`` certainly has no other route.
+    """
+
+    subject: str
+    reason: str
+    remedy: str
+    is_total: bool = False
+
+
+def unmeasured_services(record: Record) -> dict[str, Silence]:
+    """Return the Services that served nothing before any fault, which no fault can then hurt."""
+    reasons = {each.subject: each.reason for each in find_dead_ends(record) if each.is_total}
+    # A key with a colon names a probe or the writes, which show that those workloads do serve.
+    proven = {name for key, each in record.traffic.items() if ":" in key for name in each.workloads}
+    for name, visit in record.visits.items():
+        if visit.failure and proven.isdisjoint(record.application.services.get(name, ())):
+            reasons[name] = visit.failure
+    silent = {name: silence for name, silence in record.silences.items() if not silence.answering}
+    return {name: Silence(reason, 0, 0, False) for name, reason in reasons.items()} | silent
+
+
+def find_dead_ends(record: Record) -> list[DeadEnd]:
+    """Return the Ingress routes that lead nowhere, and the Services that NetworkPolicies close."""
+    if not record.application.specs:
+        return []
+    return [*_of_ingresses(record), *_of_policies(record)]
+
+
+def _of_ingresses(record: Record) -> Iterator[DeadEnd]:
+    specs, routes = record.application.specs, list(ingress_routes(record.objects))
+    loaded = {name.partition(":")[0] for name in record.traffic}
+    for route in routes:
+        name, path = route.service, f"for {route.host}{route.path}"
+        # The AWS load balancer controller takes such a backend from an annotation.
+        if route.port == "use-annotation" or name in record.excluded:
+            continue
+        if name not in specs:
+            reason = f"{path} go to {name}, which does not exist"
+            remedy = "correct the backend's name, unless that Service is deployed separately"
+            yield DeadEnd(route.ingress, reason, remedy)
+        elif specs[name].get("ports") and route.port not in (ports := _ports(specs[name])):
+            reason = f"{path} go from {route.ingress} to port {route.port}, which the Service lacks"
+            is_total = all(other.port not in ports for other in routes if other.service == name)
+            yield DeadEnd(name, reason, "correct the backend's port", is_total and name in loaded)
+
+
+def _ports(spec: Object) -> set[object]:
+    # ingress-nginx also accepts a targetPort.
+    return {port.get(key, "") for port in spec["ports"] for key in ("name", "port", "targetPort")}
+
+
+def _of_policies(record: Record) -> Iterator[DeadEnd]:
+    app, objects = record.application, record.objects
+    policies = [p for p in objects.get("networkpolicies", ()) if p["apiVersion"] == _NETWORKING]
+    # The policies of a network plugin, such as Cilium's, may allow more.
+    count = sum(len(objects[plural]) for plural in objects if plural.endswith("networkpolicies"))
+    loaded = {name.partition(":")[0] for name in record.traffic}
+    for name in sorted(loaded & app.services.keys()) if policies else ():
+        spec = app.specs[name]
+        pods = [pod for workload in app.services[name] for pod in app.workloads[workload].pods]
+        port = main_port(name, spec, objects)
+        if not (port and pods) or _is_open(port, pods, policies):
+            continue
+        ports = [each for each in spec["ports"] if not is_for_metrics(each)]
+        is_closed = bool(ports) and not any(_is_open(each, pods, policies) for each in ports)
+        # A headless Service may exist only to name the pods of a StatefulSet.
+        is_total = is_closed and count == len(policies) and spec.get("clusterIP") != "None"
+        reason = (
+            f"to port {port['port']} are denied: the NetworkPolicies of its pods admit no client"
+        )
+        yield DeadEnd(
+            name, reason, "add an ingress rule for that port to a NetworkPolicy", is_total
+        )
+
+
+def _is_open(port: Object, pods: list[Object], policies: list[Object]) -> bool:
+    """Check whether the policies let any client at all reach a Service's port on some pod."""
+
+    def for_all_clients(policy: Object) -> Object:
+        rules = [{"ports": rule.get("ports")} for rule in policy["spec"].get("ingress") or ()]
+        return policy | {"spec": policy["spec"] | {"ingress": rules}}
+
+    lenient = Policies(list(map(for_all_clients, policies)), (), {})
+    target, protocol = port.get("targetPort") or port["port"], port["protocol"]
+    for pod in pods:
+        peer = peer_of(pod)
+        number = {name: number for name, _, number in peer.ports}.get(target, target)
+        if pod["spec"].get("hostNetwork") or not isinstance(number, int):
+            return True
+        if lenient.allows("Ingress", peer, peer, protocol, number):
+            return True
+    return False

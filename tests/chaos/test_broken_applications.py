@@ -1,0 +1,155 @@
+"""An application that is broken without any fault does not pass, and no fault gets the blame."""
+
+import json
+
+import anyio
+import pytest
+from attrs import evolve
+
+from kube_actors import chaos, faults
+from kube_actors.chaos.judge import find_dead_ends
+from kube_actors.chaos.plan import Application, Visit
+from kube_actors.chaos.record import Traffic
+from kube_actors.chaos.search import conclude
+from tests.chaos.judge.records import PLAN, WEB, down, ended, outcome, record
+from tests.chaos.test_groups import objects_of
+from tests.chaos.test_verdict import app, chaos_run, plan_of
+
+LIMITS = chaos.Limits(errors=0)
+LIMITED = evolve(PLAN, limits=LIMITS)
+PREFIX = "simulate.kube-actors.dev/"
+HTTP = {"name": "http", "port": 80, "targetPort": 8080, "protocol": "TCP"}
+
+
+def manifest(kind, spec, version="networking.k8s.io/v1"):
+    metadata = {"name": "web", "namespace": "default"}
+    return {"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec}
+
+
+def run_with(service=(), **objects):
+    spec = {"selector": {"app": "web"}, "ports": [HTTP], **dict(service)}
+    found = objects_of(web=(1, "web")) | {"services": [manifest("Service", spec, "v1")]}
+    return record(application=Application.of(found), objects=objects, traffic=down(()))
+
+
+def ingress(*backends):
+    paths = [{"backend": {"service": {"name": name, "port": port}}} for name, port in backends]
+    spec = {"defaultBackend": paths[0]["backend"], "rules": [{"http": {"paths": paths[1:]}}]}
+    return {"ingresses": [manifest("Ingress", spec)]}
+
+
+def policy(*rules, selector=None, kind="Ingress"):
+    spec = {"podSelector": selector or {}, "policyTypes": [kind], "ingress": list(rules)}
+    return manifest("NetworkPolicy", spec)
+
+
+PROXY = {"from": [{"namespaceSelector": {"matchLabels": {"name": "proxy"}}}]}
+CALICO = manifest("NetworkPolicy", {}, "crd.projectcalico.org/v1")
+
+
+@pytest.mark.parametrize(
+    ("objects", "expected"),
+    [
+        (ingress(("web", {"number": 80}), ("web", {"name": "http"})), "passes"),
+        (ingress(("redirect", {"name": "use-annotation"})), "passes"),
+        (ingress(("elsewhere", {"number": 80})), "warns"),
+        (ingress(("web", {"number": 80}), ("web", {"number": 81})), "warns"),
+        (ingress(("web", {"name": "https"})), "fails"),
+        ({"networkpolicies": [policy()]}, "fails"),
+        ({"networkpolicies": [policy({"ports": [{"port": 80}]})]}, "fails"),
+        ({"networkpolicies": [policy(), policy(PROXY | {"ports": [{"port": 8080}]})]}, "passes"),
+        ({"networkpolicies": [policy(selector={"matchLabels": {"app": "db"}})]}, "passes"),
+        ({"networkpolicies": [policy(kind="Egress")]}, "passes"),
+        ({"networkpolicies": [policy(), CALICO]}, "warns"),
+        ({"networkpolicies": [policy()], "service": {"clusterIP": "None"}}, "warns"),
+        (
+            {"networkpolicies": [policy()], "service": {"ports": [HTTP | {"name": "metrics"}]}},
+            "warns",
+        ),
+    ],
+)
+def test_a_route_to_nowhere_is_reported_and_fails_a_limit_if_no_other_can_exist(objects, expected):
+    run = run_with(**objects)
+    assert bool(find_dead_ends(run)) == (expected != "passes")
+    assert outcome(LIMITED, run) == (["max-errors"] if expected == "fails" else [])
+    assert outcome(PLAN, run) == outcome(LIMITED, evolve(run, traffic={}, excluded=(WEB,))) == []
+
+
+def test_a_site_without_a_working_page_fails_a_limit_unless_writes_measure_its_pods():
+    run = evolve(run_with(), visits={WEB: Visit(failure="got status 500 for /")})
+    writes = {f"{WEB}:writes": Traffic.of(run.application.services[WEB], 60, 1, {})}
+    assert outcome(LIMITED, run) == ["max-errors"]
+    assert outcome(LIMITED, evolve(run, traffic=run.traffic | writes)) == outcome(PLAN, run) == []
+    assert list(conclude(PLAN, run).unmeasured) == [WEB]
+
+
+def failed_job(second=0, **metadata):
+    time = f"1970-01-01T00:00:0{second}Z"
+    job = manifest("Job", {}, "batch/v1")
+    job["metadata"] |= {"uid": "1", **metadata}
+    condition = {"type": "Failed", "status": "True", "lastTransitionTime": time}
+    return record(objects={"jobs": [job | {"status": {"conditions": [condition]}}]})
+
+
+@pytest.mark.parametrize(
+    "run",
+    [
+        failed_job(second=5),
+        failed_job(ownerReferences=[{"kind": "CronJob"}]),
+        failed_job(annotations={"helm.sh/hook": "test"}),
+        evolve(failed_job(), series=faults.Schedule()),
+        evolve(failed_job(), refusals=((None, "postgres", 5432),)),
+        evolve(failed_job(), exits=(ended(-5, code=127, is_server=False),)),
+    ],
+)
+def test_a_failed_job_passes_if_a_fault_or_the_test_may_be_the_cause(run):
+    assert outcome(LIMITED, run) == outcome(PLAN, failed_job()) == []
+    assert outcome(LIMITED, failed_job()) == ["start"]
+
+
+@pytest.mark.parametrize(
+    ("policy", "failures", "passes"),
+    [("Never", 9, False), ("OnFailure", 9, False), ("Never", 3, True)],
+)
+def test_a_migration_fails_the_start_only_once_its_retries_are_used_up(policy, failures, passes):
+    attempts = []
+
+    async def migrate(container):
+        attempts.append(container)
+        await anyio.sleep(2)
+        if len(attempts) <= failures:
+            raise RuntimeError("no such column")
+
+    pod = {"restartPolicy": policy, "containers": [{"name": "main", "image": "migrate"}]}
+    job = manifest("Job", {"backoffLimit": 3, "template": {"spec": pod}}, "batch/v1")
+    images = {"images": {"migrate": migrate}}
+    plan = plan_of([*app("web"), job], faults.PodKill("pod/*"), limits=LIMITS, cluster=images)
+    result = chaos.run_once(evolve(plan, schedule=faults.Schedule()), 0)
+    found = [(each.invariant, "no such column" in each.text) for each in result.violations]
+    screen = chaos.verdict_screen([result], [], "", [])
+    assert sum(line.startswith("crashed:") for line in screen) == passes
+    assert (found, result.warnings) == ([] if passes else [("start", True)], [])
+
+
+def test_a_failed_start_quotes_the_log_of_the_container_that_waits():
+    async def wait(container):
+        for attempt in range(99):
+            container.log(f"waiting for postgres:5432, attempt {attempt}")
+            await anyio.sleep(5)
+
+    manifests = app("web", pod={"initContainers": [{"name": "wait", "image": "wait"}]})
+    plan = plan_of(manifests, faults.PodKill("pod/*"), cluster={"images": {"wait": wait}})
+    result = chaos.run_once(plan, 0)
+    screen = chaos.verdict_screen([result], [], "", [])
+    assert "/wait ends: waiting for postgres:5432, attempt 1" in result.violation.text
+    assert sum("waiting for postgres" in line for line in screen) == 1
+
+
+def test_a_fault_is_not_blamed_for_a_container_that_also_exits_without_it(tmp_path):
+    manifests = app("web", annotations={f"{PREFIX}run-s": "40", f"{PREFIX}exit-code": "3"})
+    (path := tmp_path / "app.yaml").write_text("\n---\n".join(map(json.dumps, manifests)))
+    words = "--nodes 1 --jobs 1 --no-skip-idle --fault pod-kill --sweep-only --recover 60s"
+    result = chaos_run(f"-f {path} {words}")
+    assert result.exit_code == 1, result.stdout
+    assert "deployment/web, whose container also exits without a fault\n" in result.stdout
+    assert "in a run without faults too, web-" in result.stdout
