@@ -15,6 +15,7 @@ from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART, SM
 from kube_actors.chaos.judge.findings import (
     BrokenOldPods,
     CutShort,
+    FailedJob,
     FewRequests,
     HistoryAudit,
     Limited,
@@ -45,6 +46,7 @@ from kube_actors.chaos.judge.identity import (
     workloads_of,
 )
 from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES
+from kube_actors.chaos.judge.reachability import find_dead_ends, unmeasured_services
 from kube_actors.chaos.judge.upgrades import is_upgrade_untested
 from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
@@ -74,6 +76,9 @@ __all__ = [
     "StaleReads",
     "UnusableClient",
     "CutShort",
+    "FailedJob",
+    "find_dead_ends",
+    "unmeasured_services",
     "FewRequests",
     "HistoryAudit",
     "Limited",

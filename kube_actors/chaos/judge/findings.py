@@ -59,6 +59,14 @@ class BrokenOldPods:
 
 
 @frozen
+class FailedJob:
+    """A Job failed before any fault. ``crash`` is the last exit of its pods, if one is known."""
+
+    reason: str
+    crash: Exit | None
+
+
+@frozen
 class WrongWrites:
     """Acknowledged writes were lost or applied twice; ``wrong`` names the affected replicas.
 
@@ -146,6 +154,7 @@ Detail = (
     | Holdup
     | StuckRollout
     | BrokenOldPods
+    | FailedJob
 )
 """The evidence of a finding. A ``Silence`` stands for a Service that was not measured."""
 

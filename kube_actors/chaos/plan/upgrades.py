@@ -78,7 +78,8 @@ def with_lasting_pages(visit: Visit, new: Plan) -> Visit:
     """Return a visit without the paths of probes and Ingresses that the new version lacks."""
     texts = _values_at(objects_of(new.manifests), ("path",))
     paths = {"/", *(f"/{text.removeprefix('/')}" for text in texts if isinstance(text, str))}
-    return evolve(visit, pages=tuple(page for page in visit.pages if page.path in paths))
+    kept = (page for page in visit.pages if page.path in paths or page.grpc_service is not None)
+    return evolve(visit, pages=tuple(kept))
 
 
 def changed_secrets(before: Objects, after: Objects) -> dict[str, list[str]]:
