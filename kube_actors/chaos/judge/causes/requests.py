@@ -12,7 +12,6 @@ from kube_actors.chaos.judge.causes.kinds import Cause, Diagnosis, FailedRequest
 from kube_actors.chaos.judge.causes.losses import (
     LAG_S,
     ORDINARY_OPERATIONS,
-    ROLLOUTS,
     Loss,
     find_losses,
     is_during,
