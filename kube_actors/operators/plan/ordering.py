@@ -46,6 +46,7 @@ The overall rate is mixed in because each verb has few measured runs.
 """
 _VERBS = {"patch": "update", "POST": "create", "PUT": "update", "PATCH": "update", "GET": "get"}
 """Maps a verb to the verb that it counts as. Capitals are HTTP calls to mocked servers."""
+_UPDATES = ("update", "patch", "PUT", "PATCH")
 _YIELD_MIN = 0.03
 _PRIOR_RUNS = 4
 """A fault's failure rate in the benchmark weighs as much as this many runs of the operator."""
@@ -79,6 +80,9 @@ class Site(NamedTuple):
     the stale server takes the operator back to the step in which it deleted that object. With
     ``splits_creations``, the operator crashes between creating two objects with related names. Its
     code may check only whether the first object exists.
+
+    ``later_updates`` counts the later updates of the same object, each of which may repair what the
+    fault at this one has left undone.
     """
 
     point: InjectionPoint
@@ -87,11 +91,13 @@ class Site(NamedTuple):
     repeats_deletion: bool = False
     splits_creations: bool = False
     nth_of_name: int = 1
+    later_updates: int = 0
 
 
 def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
     """Find the object that each injection point hits in the fault-free run ``record``."""
     names = defaultdict(list)
+    later_updates = _later_updates(record, max((point.step for point in points), default=0))
     deleted: dict[Key, int] = {}
     recreations: dict[int, set[Key]] = defaultdict(set)
     for _, step, event in record.moments:
@@ -134,9 +140,25 @@ def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
             and last_step in recreated_after_own_delete,
             splits_creations=point.fault == "crash-after" and request in paired_creations,
             nth_of_name=hit_names[: point.nth].count(name),
+            # A crash after a write leaves that write done, and the later ones undone.
+            later_updates=0
+            if point.fault == "crash-after"
+            else later_updates.get((point.step, point.verb, point.resource, point.nth), 0),
         )
 
     return list(map(site, points))
+
+
+def _later_updates(record: Record, last_step: int) -> dict[tuple[int, str, str, int], int]:
+    """Count for each update, by step, verb, resource and number, the later ones of its object."""
+    numbers: Counter[tuple[int, str, str]] = Counter()
+    updates = defaultdict(list)
+    for _, step, line in record.moments:
+        if step <= last_step and isinstance(line, Traced) and line.verb in _UPDATES:
+            request = step, line.verb, line.resource
+            numbers[request] += 1
+            updates[key_of(line)].append((*request, numbers[request]))
+    return {each: later for same in updates.values() for later, each in enumerate(reversed(same))}
 
 
 def kind_of(point: InjectionPoint) -> tuple[str, str]:
@@ -168,6 +190,10 @@ class Yields:
         if site.repeats_deletion:
             patterns += 2
         return rate * weight * _PATTERN_WEIGHT**patterns / repetition
+
+    def cost(self, site: Site) -> tuple[float, int]:
+        """Return a sort key: the best estimate first, and of an object's updates the last one."""
+        return -self.estimate(site), site.later_updates
 
     def take(self, site: Site) -> None:
         """Count an injection point as tried, whether by this search or by an earlier search."""
@@ -253,5 +279,5 @@ class PlanQueue:
         if plan in self._sites:
             self._yields.observe(record, plan.faults[0], found)
 
-    def _cost(self, plan: Plan) -> tuple[int, float]:
-        return self._turns[plan], -self._yields.estimate(self._sites[plan])
+    def _cost(self, plan: Plan) -> tuple[int, float, int]:
+        return self._turns[plan], *self._yields.cost(self._sites[plan])

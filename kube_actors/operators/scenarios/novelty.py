@@ -203,9 +203,9 @@ class InjectionQueue:
         Ties go to the injection that is likeliest to find a bug.
         """
 
-        def cost(group: tuple[int, Hashable]) -> tuple[int, int, float]:
+        def cost(group: tuple[int, Hashable]) -> tuple[int, int, float, int]:
             turn, likeness = group
-            return turn, self._tried[likeness], -self.yields.estimate(self._waiting[group][0].site)
+            return turn, self._tried[likeness], *self.yields.cost(self._waiting[group][0].site)
 
         group = min(self._waiting, key=cost)
         injection = self._waiting[group].pop(0)

@@ -62,3 +62,24 @@ def test_runs_that_failed_in_earlier_searches_are_tried_before_runs_that_passed(
     turns = dict(zip(map(name_of, plans), (1, 0, -1), strict=True))
     queue = PlanQueue(plans, Record(0), turns.__getitem__)
     assert [queue.pop() for _ in plans] == plans[::-1]
+
+
+@pytest.mark.parametrize("fault", ["api-status:500", "conflict", "crash-before", "api-lose-answer"])
+def test_the_last_update_of_each_object_is_failed_before_any_earlier_update(fault: str) -> None:
+    updates = [
+        (1, "patch", "pods/status", "a", 1),
+        (1, "patch", "pods/status", "b", 2),
+        (1, "patch", "pods/status", "b", 3),
+        (1, "patch", "pods/status", "a", 4),
+        (2, "update", "pods/status", "a", 1),
+    ]
+    moments = [
+        Moment(0, step, Traced(at_s=0, verb=verb, resource=resource, name=name, code=200))
+        for step, verb, resource, name, _ in updates
+    ]
+    plans = [
+        Plan(0, (InjectionPoint(fault, step, verb, resource, nth),), "--point 1", origin="point")
+        for step, verb, resource, _, nth in updates
+    ]
+    queue = PlanQueue(plans, Record(0, moments), lambda run: 0)
+    assert [plans.index(queue.pop()) for _ in plans] == [2, 4, 1, 3, 0]

@@ -132,3 +132,13 @@ def test_an_injection_point_identifies_a_create_by_object_name_if_the_name_is_st
     queue.add(change_scenario("a"), record, points, {"tls"})
     named = parse_point("crash-after,step=1,verb=create,resource=secrets,name=tls")
     assert [queue.pop().point for _ in points] == [points[0], named]
+
+
+def test_a_scenario_fails_the_last_update_of_an_object_first_but_crashes_after_the_first():
+    moments = [request(1, "patch", "widgets/status", "a")] * 3
+    nths = 1, 2, 3
+    firsts = [
+        first_point(moments, [InjectionPoint(fault, 1, "patch", "widgets/status", n) for n in nths])
+        for fault in ("api-status:500", "crash-after")
+    ]
+    assert [point.nth for point in firsts] == [3, 1]
