@@ -192,7 +192,9 @@ def test_a_patch_saved_in_a_scenario_file_turns_the_old_object_into_the_new_obje
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("format: 3\nsteps: [wait 1s]", "1: this version reads formats up to 2"),
+        ("format: 4\nsteps: [wait 1s]", "1: this version reads formats up to 3"),
+        ("format: 2\nsteps: [delete pod/a --cascade=orphan]", "2: `--cascade` needs `format: 3`"),
+        ("steps: [delete pod/a --cascade=later]", "1: expected 'delete KIND/NAME"),
         ("format: 1\ndate: 2030-01-01\nsteps: [wait 1s]", "2: `date` needs `format: 2`"),
         ("format: 2\ndate: today\nsteps: [wait 1s]", "2: date: expected a time"),
         ("date: 0001-01-01\nsteps: [wait 1s]", "1: date: expected a time"),
@@ -406,3 +408,22 @@ def test_recording_the_creation_of_a_preinstalled_object_adds_a_delete_step_befo
     session.store("a", sample)
     session.call("patch", "a", sample)
     assert session.steps(sample) == ["delete configmaps/a -n default", {"apply": [sample]}]
+
+
+@pytest.mark.parametrize(
+    ("policy", "version"), [("Background", 2), ("Foreground", 3), ("Orphan", 3)]
+)
+def test_a_recorded_deletion_keeps_its_propagation_policy(policy, version, tmp_path):
+    session = Session()
+    session.store("a", config("a"))
+    session.call("delete", "a", body={"propagationPolicy": policy})
+    (path := tmp_path / "steps.yaml").write_text(render(translate(session.transcript)))
+    (step,) = parse_steps([path])
+    assert (step.deleted, step.propagation) == (("configmaps", "a", "default"), policy)
+    assert yaml.safe_load(path.read_text())["format"] == version
+
+
+@pytest.mark.parametrize(("cascade", "direct"), [("foreground", []), ("orphan", None)])
+def test_steps_that_orphan_dependents_have_no_direct_path(cascade, direct):
+    steps = parse_steps([config("a"), f"delete configmap/a --cascade {cascade} -n default"])
+    assert direct_steps(steps) == direct

@@ -10,16 +10,18 @@ from typing import Any
 
 from attrs import evolve, field, frozen
 
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, Propagation, StatusError
 from kube_actors.api.patches import merge_patch
 from kube_actors.client import Client, objects_of, parse_condition, split_target
 from kube_actors.serialization import Document, InputError, parse_duration, read_documents, shown
 
-SCENARIO_FORMAT = 2
-_FIELDS = {1: ("format", "steps"), 2: ("format", "date", "steps")}
+SCENARIO_FORMAT = 3
+_FIELDS = {1: ("format", "steps"), 2: ("format", "date", "steps"), 3: ("format", "date", "steps")}
 _YEARS = range(2000, 2100)
 """The years that a step's date may be in; a test's certificates are valid only in these years."""
 _DELETE = re.compile(r"delete (\S+/\S+)(?: -n (\S+))?")
+_CASCADE = re.compile(r" --cascade[= ](background|foreground|orphan)(?= |$)")
+_PROPAGATIONS: dict[str, Propagation] = {"foreground": "Foreground", "orphan": "Orphan"}
 _WAIT_FOR = re.compile(
     r"wait (\S+/\S+|\S+\]) (?!-n )(?:--for[= ])?(?:condition=)?(.+?)(?: -n (\S+))?"
 )
@@ -31,6 +33,7 @@ class Step:
     """An action of the operator's user: apply or patch objects, delete one, wait or call ``done``.
 
     ``deleted`` is (kind, name, namespace), and ``awaited`` is (KIND/NAME, condition, namespace).
+    ``propagation`` says what a deletion does with the object's dependents.
     After a step marked ``unsatisfiable``, the operator is allowed to keep retrying.
     ``patched`` holds merge patches, each with its object's kind and name. In the name of an object
     that is patched, deleted or awaited, ``*`` stands for a generated part. ``date_s`` is the Unix
@@ -50,6 +53,7 @@ class Step:
     date_s: float | None = field(default=None, kw_only=True)
     restarts: bool = field(default=False, kw_only=True)
     stride_s: float = field(default=0.0, kw_only=True, repr=False)
+    propagation: Propagation = field(default="Background", kw_only=True)
 
 
 def parse_steps(values: Iterable[Any]) -> list[Step]:
@@ -127,6 +131,8 @@ def _read_scenario(document: Document) -> list[Step]:
             steps.append(evolve(parse_entry(entry), date_s=date_s))
         except (ValueError, StatusError) as error:
             raise document.error(str(error), "steps", index) from None
+        if version < 3 and steps[-1].propagation != "Background":
+            raise document.error("`--cascade` needs `format: 3`", "steps", index)
     return steps
 
 
@@ -157,11 +163,14 @@ def _parse_step(value: Any) -> Step:
 
 
 def _delete_step(text: str) -> Step:
-    if match := _DELETE.fullmatch(text):
+    if match := _DELETE.fullmatch(_CASCADE.sub("", text, 1)):
         kind, namespace, name, labels = split_target(match[1])
         if name and not labels:
-            return Step(text, deleted=(kind, name, namespace or match[2]))
-    raise ValueError(f"expected 'delete KIND/NAME [-n NAMESPACE]', not {text!r}")
+            propagation = _PROPAGATIONS.get("".join(_CASCADE.findall(text)), "Background")
+            return Step(text, deleted=(kind, name, namespace or match[2]), propagation=propagation)
+    raise ValueError(
+        f"expected 'delete KIND/NAME [-n NAMESPACE] [--cascade=foreground|orphan]', not {text!r}"
+    )
 
 
 def _wait_step(text: str) -> Step:
@@ -210,7 +219,8 @@ def direct_steps(steps: Sequence[Step]) -> list[Step] | None:
     """Return steps that create the final version of each object, and nothing that is deleted later.
 
     Returns None if the steps already create everything directly, or if their effect is unknown: a
-    step calls a function, or patches or deletes an object that no step has applied.
+    step calls a function, orphans dependents, or patches or deletes an object that no step has
+    applied.
     """
     final: dict[tuple[object, ...], tuple[int, Object]] = {}
     for index, step in enumerate(steps):
@@ -225,7 +235,7 @@ def direct_steps(steps: Sequence[Step]) -> list[Step] | None:
             final[_identity(patch)] = created_in, merge_patch(obj, patch)
         if step.deleted:
             matches = [key for key, (_, obj) in final.items() if _is_named(obj, *step.deleted)]
-            if len(matches) != 1:
+            if len(matches) != 1 or step.propagation == "Orphan":
                 return None
             del final[matches[0]]
         elif not (step.applied or step.patched):

@@ -12,7 +12,7 @@ import anyio
 import orjson
 
 from kube_actors.actor import Blob
-from kube_actors.api import Kind, Object, StatusError, UnknownKind
+from kube_actors.api import Kind, Object, Propagation, StatusError, UnknownKind
 from kube_actors.campaign.charts import is_webhook, pod_obstacles
 from kube_actors.client import ApiRequest, Client, apply_all, parse_condition, split_target
 from kube_actors.host import coarse_jumps, real_time_only
@@ -102,7 +102,7 @@ class User:
                 with suppress(*tolerated):
                     _, name, namespace = step.deleted
                     key = _key(kind, name, namespace or self._test.namespace)
-                    await self._delete(kind, next(iter(self._matching(key)), key))
+                    await self._delete(kind, next(iter(self._matching(key)), key), step.propagation)
             if step.wait_s:
                 with coarse_jumps(step.stride_s) if step.stride_s else nullcontext():
                     await anyio.sleep(step.wait_s * self._test.operator.pace)
@@ -233,9 +233,9 @@ class User:
         if kind.plural == "customresourcedefinitions":
             await self._client.wait_for(f"crd/{key.name}", "Established", timeout_s=_TIMEOUT_S)
 
-    async def _delete(self, kind: Kind, key: Key) -> None:
+    async def _delete(self, kind: Kind, key: Key, propagation: Propagation = "Background") -> None:
         delete = partial(self._client.delete, kind, key.name, key.namespace or None)
-        await self._retrying(partial(delete, propagation="Background"))
+        await self._retrying(partial(delete, propagation=propagation))
         self.deleted.add(key)
 
     async def _retrying(self, request: Callable[[], Awaitable[_T]]) -> _T:

@@ -102,7 +102,9 @@ def record_scenario(
 
 def render(entries: Sequence[Entry], date_s: float | None = None) -> str:
     """Return the text of a scenario file, in which the steps that are left out are comments."""
-    lines = [_HEADING, f"format: {SCENARIO_FORMAT}"]
+    # Earlier releases can read a file that does not need the newest format.
+    cascades = any(isinstance(each.step, str) and "--cascade" in each.step for each in entries)
+    lines = [_HEADING, f"format: {SCENARIO_FORMAT if cascades else 2}"]
     if date_s is not None:
         lines.append(f"date: {datetime.fromtimestamp(date_s, UTC):%Y-%m-%dT%H:%M:%SZ}")
     lines.append("steps:")

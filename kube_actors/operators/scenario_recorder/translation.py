@@ -111,13 +111,9 @@ class _Translation:
         if self._clean_up_from is None and key in self._created:
             self._clean_up_from = len(self._entries)
         self._known[key] = None
-        self._entries.append(Entry(self._command("delete", key)))
-        if (policy := (call.body or {}).get("propagationPolicy")) in ("Orphan", "Foreground"):
-            reason = (
-                "a scenario cannot choose a propagation policy; "
-                "it always deletes dependents in the background"
-            )
-            self._entries.append(Entry(f"propagation policy {policy}", reason))
+        policy = (call.body or {}).get("propagationPolicy")
+        cascade = [f"--cascade={policy.lower()}"] if policy in ("Orphan", "Foreground") else []
+        self._entries.append(Entry(self._command("delete", key, *cascade)))
 
     def _add_write(self, call: Call, key: Key, subresource: str) -> None:
         revision, after = self._transcript.version(key, call.line.version)

@@ -33,6 +33,7 @@ from kube_actors.operators.report import Verdict, notes
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.scenarios.drift import drift_scenarios
 from kube_actors.operators.scenarios.generation import (
+    FOREGROUND,
     MID_RECONCILE,
     OWN,
     Scenario,
@@ -442,7 +443,7 @@ def _belongs_to_scenario(point: InjectionPoint, scenario: Scenario) -> bool:
     overtaken = point.fault == "api-delay" and (point.step, point.span) == (last - 1, 1)
     if scenario.name == MID_RECONCILE:
         return overtaken
-    if scenario.name == "delete" and overtaken:
+    if scenario.name in ("delete", FOREGROUND) and overtaken:
         return False
     if scenario.name.startswith(OWN):
         return True

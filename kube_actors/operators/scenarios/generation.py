@@ -17,6 +17,8 @@ from kube_actors.operators.stand_ins import matches
 
 OWN = "steps"
 """The name of the scenario that the user has written."""
+FOREGROUND = "delete-foreground"
+"""The name of the scenario in which the object's dependents are deleted before the object."""
 MID_RECONCILE = "delete-mid-reconcile"
 """The name of the scenario that deletes the object during its first reconciliation.
 
@@ -105,6 +107,8 @@ class _Example:
         target = (self.kind.group_resource, metadata["name"], metadata.get("namespace"))
         deleted = [*created, Step(f"delete {self._name}", deleted=target)]
         yield Scenario("delete", deleted)
+        text = f"delete {self._name} --cascade=foreground"
+        yield Scenario(FOREGROUND, [*created, Step(text, deleted=target, propagation="Foreground")])
         yield Scenario(MID_RECONCILE, deleted)
         # The whole example is applied again: its other objects may have gone with this one.
         recreate = Step(f"recreate {self._name}", created[-1].applied)

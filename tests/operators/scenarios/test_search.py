@@ -35,7 +35,8 @@ def test_generated_scenarios_cover_partial_step_lists_deletions_and_every_field(
         widgets(example=widget(size=3, colour="red"), steps=[widget(size=5)])
     )
     assert [scenario.name for scenario in scenarios] == [
-        *("steps", "steps:1", "delete", "delete-mid-reconcile", "recreate", "recreate-changed"),
+        *("steps", "steps:1", "delete", "delete-foreground", "delete-mid-reconcile"),
+        *("recreate", "recreate-changed"),
         *("change:spec.size=4", "toggle:spec.size=4", "change:spec.size=2", "toggle:spec.size=2"),
         "change:spec.colour=alpha",
         *(
@@ -202,7 +203,7 @@ def test_the_time_budget_stops_the_search_and_the_coverage_summary_says_so() -> 
         progress=lambda *_: progress_calls.append(None),
     )
     assert not verdict.findings
-    assert (2, 13, "scenarios") in verdict.searched
+    assert (2, 14, "scenarios") in verdict.searched
     assert notes.stopped_early(Limit.TIME) in verdict.advice
 
 
@@ -247,3 +248,36 @@ def test_a_search_whose_time_ends_before_the_first_scenario_does_not_pass() -> N
     verdict = search_scenarios(widgets(), with_faults=False, time_s=0)
     assert not verdict.passed
     assert (verdict.gap, verdict.for_campaign().exit_code) == (Gap.NO_SCENARIO, 2)
+
+
+@pytest.mark.parametrize("needs_child", [True, False])
+@pytest.mark.usefixtures("no_workloads")
+def test_a_clean_up_that_needs_a_dependent_is_stuck_only_in_a_foreground_deletion(
+    needs_child: bool,
+) -> None:
+    async def reconcile(client: Any, item: Any) -> None:
+        metadata = item["metadata"]
+        children = (await client.list("secrets", "default"))["items"]
+        if "deletionTimestamp" in metadata:
+            if children or not needs_child:
+                await client.patch("widgets", "one", {"metadata": {"finalizers": None}}, "default")
+        elif not children:
+            await client.patch("widgets", "one", {"metadata": {"finalizers": ["a/b"]}}, "default")
+            owner = {key: item[key] for key in ("apiVersion", "kind")}
+            owner |= {"name": "one", "uid": metadata["uid"]}
+            child = {"name": "one", "ownerReferences": [owner]}
+            await client.create({"apiVersion": "v1", "kind": "Secret", "metadata": child})
+
+    async def main() -> None:
+        async with connect() as client:
+            while True:
+                for item in (await client.list("widgets", "default"))["items"]:
+                    await reconcile(client, item)
+                await asyncio.sleep(1.5)
+
+    program = Program(main)
+    program.linger_s = 0
+    test = OperatorTest(program, setup=CRD, example=widget(size=3), schedules=1, settle_s=4)
+    verdict = search_scenarios(test, scenarios=["delete", "delete-fore*"], with_faults=False)
+    found = [(each.invariant, each.scenario, each.also) for each in verdict.findings]
+    assert found == [("finalizers", "delete-foreground", ())] * needs_child
