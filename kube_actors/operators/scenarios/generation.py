@@ -17,7 +17,7 @@ from kube_actors.operators.stand_ins import matches
 
 OWN = "steps"
 """The name of the scenario that the user has written."""
-FOREGROUND = "delete-foreground"
+FOREGROUND = "delete:foreground"
 """The name of the scenario in which the object's dependents are deleted before the object."""
 MID_RECONCILE = "delete-mid-reconcile"
 """The name of the scenario that deletes the object during its first reconciliation.

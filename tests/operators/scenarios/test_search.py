@@ -35,7 +35,7 @@ def test_generated_scenarios_cover_partial_step_lists_deletions_and_every_field(
         widgets(example=widget(size=3, colour="red"), steps=[widget(size=5)])
     )
     assert [scenario.name for scenario in scenarios] == [
-        *("steps", "steps:1", "delete", "delete-foreground", "delete-mid-reconcile"),
+        *("steps", "steps:1", "delete", "delete:foreground", "delete-mid-reconcile"),
         *("recreate", "recreate-changed"),
         *("change:spec.size=4", "toggle:spec.size=4", "change:spec.size=2", "toggle:spec.size=2"),
         "change:spec.colour=alpha",
@@ -278,6 +278,6 @@ def test_a_clean_up_that_needs_a_dependent_is_stuck_only_in_a_foreground_deletio
     program = Program(main)
     program.linger_s = 0
     test = OperatorTest(program, setup=CRD, example=widget(size=3), schedules=1, settle_s=4)
-    verdict = search_scenarios(test, scenarios=["delete", "delete-fore*"], with_faults=False)
+    verdict = search_scenarios(test, scenarios=["delete", "delete:fore*"], with_faults=False)
     found = [(each.invariant, each.scenario, each.also) for each in verdict.findings]
-    assert found == [("finalizers", "delete-foreground", ())] * needs_child
+    assert found == [("finalizers", "delete:foreground", ())] * needs_child
