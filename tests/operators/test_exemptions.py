@@ -19,7 +19,7 @@ from kube_actors.campaign import Exempted, Exemption
 from kube_actors.faults import Traced
 from kube_actors.operators import InjectionPoint, Mask, OperatorTest, Record, Scenario
 from kube_actors.operators.deployment.volumes import hash_volumes, read_volumes, summarize
-from kube_actors.operators.judge import Drift, Expectations, exemptions
+from kube_actors.operators.judge import Drift, Expectations, exemptions, judge_path_dependence
 from kube_actors.operators.judge.goal import optional_failures, unfinished_work
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.permissions import lack_of_progress
@@ -99,7 +99,7 @@ def probe_of(changed: Record, direct: Record, example: Record | None = None, **f
     prober = Prober(a_test(), example or writing(data(size="1")), Mask(), Mock())
     vars(prober).update(
         _run=lambda given, *_, **__: changed if given is steps else direct,
-        _steps_by_field=dict.fromkeys(("a", "b", "c"), steps),
+        _changes=dict.fromkeys(("a", "b", "c"), scenario),
         **{"_reacted": lambda *_: True} | fakes,
     )
     return prober.probe(scenario)
@@ -587,6 +587,41 @@ def detail_of_the_status_or_its_health(bug: bool) -> Judged:
     return probed(writing(status(**{name: 1})), writing(status(**{name: 2})), writing(status()))
 
 
+@case_of(exemptions.NEEDS_SERVER)
+def status_that_follows_a_blocked_update_or_another(bug: bool) -> Judged:
+    def running(image: str, phase: str = "Running") -> Record:
+        fields = {"spec": {"image": image}, "status": {"image": image, "phase": phase}}
+        return writing((Key("", "pods", "n", "a"), fields))
+
+    probe = probe_of(evolve(running("old"), refusals=[(1, "database:5432")]), running("new"))
+    # A fault has hidden the first step, so this run ends as direct creation does.
+    faulty = running("new", "Failed" if bug else "Running")
+    return Judged(compared(faulty, running("old"), probe.mask).is_finding, probe.exempted)
+
+
+@case_of(exemptions.REPORTED)
+def value_of_direct_creation_or_a_third_one_after_a_warning(bug: bool) -> Judged:
+    changed, direct, faulty = (writing(status(size=n)) for n in (1, 2, 0 if bug else 2))
+    probe = probe_of(changed, direct, direct)
+    assert probe.warning
+    return compared(faulty, changed, probe.mask)
+
+
+@case_of(exemptions.REPORTED)
+def value_of_direct_creation_or_a_third_one_after_a_fault_showed_the_first(bug: bool) -> Judged:
+    changed, direct, faulty = (writing(status(size=n)) for n in (1, 2, 0 if bug else 2))
+    *_, mask = judge_path_dependence(direct, changed, direct, Mask())
+    return compared(faulty, changed, mask)
+
+
+@case_of(exemptions.REPORTED)
+def value_after_an_earlier_step_or_within_a_step(bug: bool) -> Judged:
+    changed = writing(*(status(revision=n) for n in (0, 2, 3)))
+    changed.moments[-2:] = [moment._replace(step=2) for moment in changed.moments[-2:]]
+    direct, faulty = (writing(status(revision=n)) for n in (1, 0 if bug else 2))
+    return compared(faulty, changed, probe_of(changed, direct, direct).mask)
+
+
 @case_of(exemptions.BY_DESIGN)
 def operator_that_ignores_most_updates_or_one(bug: bool) -> Judged:
     reactions = {"_reacted": lambda *_: False, "_reacts_to": lambda field: bug}
@@ -594,16 +629,14 @@ def operator_that_ignores_most_updates_or_one(bug: bool) -> Judged:
 
 
 @case_of(exemptions.BY_DESIGN)
-def status_that_follows_an_ignored_update_or_another(bug: bool) -> Judged:
-    def running(image: str, phase: str = "Running") -> Record:
-        fields = {"spec": {"image": image}, "status": {"image": image, "phase": phase}}
-        return writing((Key("", "pods", "n", "a"), fields))
-
-    reactions = {"_reacted": lambda *_: False, "_reacts_to": lambda field: False}
-    probe = probe_of(running("old"), running("new"), **reactions)
-    # A fault has hidden the first step, so this run ends as direct creation does.
-    faulty = running("new", "Failed" if bug else "Running")
-    return Judged(compared(faulty, running("old"), probe.mask).is_finding, probe.exempted)
+def stuck_deletion_of_an_object_in_use_without_or_with_a_logged_secret(bug: bool) -> Judged:
+    user = WIDGET._replace(name="user")
+    record = writing(status(), (user, {"spec": {"uses": WIDGET.name}}))
+    record.supplied = {WIDGET, user}
+    record.incidents.append(Incident(IncidentType.DELETION_AWAITED, stuck=WIDGET))
+    logged = Incident(IncidentType.SECRET_LOGGED, logged=(SecretValue("password", CONFIG),))
+    record.incidents += [logged] * bug
+    return probed(Expectations.of(a_test()).judge(record), writing(status()))
 
 
 @case_of(exemptions.BY_DESIGN)

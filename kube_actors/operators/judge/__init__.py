@@ -12,7 +12,13 @@ from kube_actors.operators.judge import exemptions, reruns, review, schedules, u
 from kube_actors.operators.judge.causes import Cause
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.judge.drift import DRIFT, Drift, is_repaired, judge_repair
-from kube_actors.operators.judge.failures import Failure, Trigger, add_finding, index_of_cause
+from kube_actors.operators.judge.failures import (
+    Failure,
+    Trigger,
+    add_finding,
+    index_of_cause,
+    is_doubted,
+)
 from kube_actors.operators.judge.goal import (
     optional_failures,
     outside_calls,
@@ -25,8 +31,9 @@ from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.paths import (
     ORACLE,
     cannot_satisfy,
-    dependent_fields,
+    does_less_work,
     judge_path_dependence,
+    with_direct_values,
 )
 from kube_actors.operators.judge.patterns import matched_patterns
 from kube_actors.operators.judge.review import Gap
@@ -62,9 +69,10 @@ __all__ = [
     "Work",
     "add_finding",
     "cannot_satisfy",
-    "dependent_fields",
+    "does_less_work",
     "exemptions",
     "index_of_cause",
+    "is_doubted",
     "is_repaired",
     "judge_path_dependence",
     "judge_repair",
@@ -78,5 +86,6 @@ __all__ = [
     "unfinished_work",
     "unmet_goals",
     "updates",
+    "with_direct_values",
     "without_probes",
 ]

@@ -28,7 +28,7 @@ from kube_actors.operators.judge.copies import Copies, diverged_copies, find_cop
 from kube_actors.operators.judge.final_states import Comparison
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.passwords import lost_values
-from kube_actors.operators.judge.patterns import is_ignored, is_insisted_on
+from kube_actors.operators.judge.patterns import is_count_ignored, is_ignored, is_insisted_on
 from kube_actors.operators.judge.repeats import Lists
 from kube_actors.operators.judge.rollouts import missed_rollouts
 from kube_actors.operators.judge.view import RULES, View, is_compared
@@ -63,14 +63,18 @@ class Mask:
         nameless: Resources whose names are never compared.
         names: The patterns of generated names.
         leaks: Resources that the operator leaves behind without faults.
+        leaked: The aliases of the objects that the operator leaves behind. If a resource has such
+            aliases, its other objects must go.
         standing: The aliases of objects that the operator creates before the user's first step.
         given: The times and UUIDs in the user's manifests, or in every fault-free run. These values
             do not vary, so they are compared.
         copies: The fields that share a generated value. The value is masked, but the fields must
             agree.
         lists: How the history lists (lists that only grow) outside ``status`` vary without faults.
-        reported: Fields, in the form of ``learned``, that are wrong without any fault, or that
-            depend on how the spec was reached. No fault is blamed for these fields.
+        reported: Fields, in the form of ``learned``, that a finding shows to be in a race. No
+            fault is blamed for these fields.
+        alternatives: Fields, each with the ``repr`` of another final value that a run without
+            faults has reached. No fault is blamed for that value, but for any other.
         varying_lines: For each text field in ``learned``, the parts of its text that stay constant,
             if any.
     """
@@ -86,6 +90,8 @@ class Mask:
     lists: Lists = attrs.field(factory=Lists, kw_only=True)
     reported: frozenset[str] = attrs.field(default=frozenset(), kw_only=True)
     varying_lines: VaryingLines = attrs.field(factory=dict, kw_only=True, hash=False)
+    leaked: frozenset[Key] = attrs.field(default=frozenset(), kw_only=True)
+    alternatives: frozenset[tuple[Key, str, str]] = attrs.field(default=frozenset(), kw_only=True)
 
     taught = OldAttribute()
 
@@ -121,9 +127,22 @@ class Mask:
         created = (aliases[change.key] for change in startup_changes if change.before is None)
         return evolve(self, standing=self.standing.union(created))
 
+    def learn_leaks(self, runs: Sequence[Record]) -> "Mask":
+        """Return a mask that lets only those objects remain that the fault-free runs have left.
+
+        If the runs leave different objects of a resource, any object of the resource may remain.
+        """
+        left = [set(self.names.aliases(run.objects, run.remaining).values()) for run in runs]
+        leaked = set().union(*left) - self.standing
+        varying = {key.resource for key in leaked - leaked.intersection(*left)}
+        constant = frozenset(key for key in leaked if key.resource not in varying)
+        return evolve(self, leaks=frozenset(key.resource for key in leaked), leaked=constant)
+
     def may_remain(self, key: Key, state: State) -> bool:
         """Check whether an object may remain after the clean-up, as it does in fault-free runs."""
-        return key.resource in self.leaks or self.names.aliases(state, [key])[key] in self.standing
+        if key.resource in self.leaks - {alias.resource for alias in self.leaked}:
+            return True
+        return self.names.aliases(state, [key])[key] in self.standing | self.leaked
 
     def hide(self, fields: Collection[tuple[Key, str]], records: Sequence[Record] = ()) -> "Mask":
         """Return a mask that also ignores ``fields``, given as (object alias, field path).
@@ -148,6 +167,11 @@ class Mask:
     def with_reported(self, fields: Iterable[tuple[Key, str]]) -> "Mask":
         """Return a mask that marks fields as already reported, so no fault is blamed for them."""
         return evolve(self, reported=self.reported.union(f"{key} {path}" for key, path in fields))
+
+    def with_alternatives(self, values: Iterable[tuple[Key, str, object]]) -> "Mask":
+        """Return a mask that lets fields, given as (alias, path, value), end with these values."""
+        added = ((key, path, repr(value)) for key, path, value in values)
+        return evolve(self, alternatives=self.alternatives.union(added))
 
     def variations(self, records: Sequence[Record]) -> dict[tuple[Key, str], list[str]]:
         """Return the fields whose final values differ between runs, with each run's value or ""."""
@@ -323,7 +347,8 @@ def exempted_differences(
 def is_checked(mask: Mask, change: Change, objects: State) -> bool:
     """Check whether a change of an object alters any field that the mask does not hide."""
     alias = mask.names.aliases(objects, [change.key])[change.key]
-    return f"{alias} {COUNT}" not in mask.learned | mask.reported and mask.matters(change)
+    is_hidden = f"{alias} {COUNT}" in mask.learned | mask.reported
+    return not (is_hidden or is_count_ignored(alias, mask.ignored)) and mask.matters(change)
 
 
 def _generated_keys(variations: Mapping[tuple[Key, str], list[str]]) -> list[tuple[Key, str]]:

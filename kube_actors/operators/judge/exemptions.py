@@ -21,8 +21,8 @@ VARIES: Final = Exemption(
 )
 REPORTED: Final = Exemption(
     "reported",
-    "The field is already reported, or has the same final value as when the "
-    "final spec is created directly.",
+    "The field is in a race that is a finding, or has the same final value as in another run "
+    "without faults, such as one that creates the final spec directly.",
 )
 HISTORY: Final = Exemption(
     "history",
@@ -125,7 +125,7 @@ STILL_FINDINGS: Final = {
         "any other field; a race; copies of a generated value that differ; an object that outlives "
         "its owner"
     ),
-    REPORTED: "any other field",
+    REPORTED: "any other field; any other value, unless the field is in such a race",
     HISTORY: (
         "another newest entry; a repeated entry outside a status; the order of a list in a spec"
     ),
@@ -133,7 +133,7 @@ STILL_FINDINGS: Final = {
     LAPSED: "a condition that was never True; `Ready`, `Available`, `Reconciled` or `Synced`",
     IGNORED: "any other field; a container that keeps crashing",
     OPAQUE_FILE: "other text files; a missing binary file",
-    OUTLIVES: "a leak of another resource",
+    OUTLIVES: "a leak of another object",
     RESTARTED: "the third exit, not counting three for each fault",
     SLOW: "a violation that outlasts the longer wait",
     NOT_REPEATED: (

@@ -204,6 +204,16 @@ def _subject(finding: Failure) -> tuple[object, ...]:
     return key.resource, actual is None, expected is None, finding.scenario.startswith("rollback")
 
 
+def is_doubted(finding: Failure, warning: Failure | None) -> bool:
+    """Check whether a ``path-independence`` finding has only the differences of ``warning``.
+
+    Both must be of one scenario. They then repeat one comparison, which was found to be doubtful.
+    """
+    if not (warning and finding.invariant == warning.invariant == ORACLE):
+        return False
+    return {each[:2] for each in finding.differences} <= {each[:2] for each in warning.differences}
+
+
 def add_finding(findings: list[Failure], finding: Failure) -> int:
     """Add a finding, or list it under an earlier finding with the same cause; return the index."""
     if (index := index_of_cause(findings, finding)) is None:

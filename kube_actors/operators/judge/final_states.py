@@ -7,6 +7,7 @@ from fnmatch import fnmatchcase
 
 from kube_actors.campaign import Exemption
 from kube_actors.operators.judge.exemptions import (
+    IGNORED,
     ISSUED,
     LAPSED,
     OPAQUE_FILE,
@@ -16,7 +17,7 @@ from kube_actors.operators.judge.exemptions import (
 from kube_actors.operators.judge.goal import GOOD_CONDITIONS
 from kube_actors.operators.judge.histories import find_histories
 from kube_actors.operators.judge.orphans import orphans
-from kube_actors.operators.judge.patterns import is_insisted_on
+from kube_actors.operators.judge.patterns import is_count_ignored, is_insisted_on
 from kube_actors.operators.judge.provenance import Issued
 from kube_actors.operators.judge.view import Masking, View, is_compared
 from kube_actors.operators.record import (
@@ -65,7 +66,8 @@ class Comparison:
             for key, obj in record.end.items():
                 alias = view.aliases[key]
                 is_reported = REPORTED in rules and f"{alias} {COUNT}" in self._mask.reported
-                if is_reported or not is_compared(key, self._resources):
+                is_ignored = IGNORED in rules and is_count_ignored(key, self._mask.ignored)
+                if is_reported or is_ignored or not is_compared(key, self._resources):
                     continue
                 if not self._count_varies(alias, rules):
                     by_alias[alias].append(view.fields(key, obj))
@@ -80,6 +82,7 @@ class Comparison:
     def differences(self, rules: Collection[Exemption]) -> list[Difference]:
         """List how the first run's final state differs from the second's, likely causes first."""
         actual, expected = states = self.final_states(rules)
+        alternatives = self._mask.alternatives if REPORTED in rules else frozenset()
         ranked = []
         for key in sorted(actual | expected):
             if len(actual[key]) < len(expected[key]) and self._count_varies(key, rules):
@@ -92,7 +95,8 @@ class Comparison:
             for difference in differences:
                 path = difference.path
                 rank = (field_rank(path), owner_kind in _WORKLOADS, path != COUNT)
-                ranked.append((rank, difference))
+                if (key, path, repr(difference.actual)) not in alternatives:
+                    ranked.append((rank, difference))
         ranked.sort(key=lambda pair: pair[0])
         return [difference for _, difference in ranked]
 

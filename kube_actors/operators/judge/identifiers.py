@@ -33,6 +33,7 @@ _KINDS: Final[Mapping[SymptomType | IncidentType, str]] = {
     SymptomType.UNCOMPARED_WORK: (
         "it wrote {listed} only in the first fault-free run, so they are not compared"
     ),
+    SymptomType.VARYING_COUNT: "the number of {s.key.resource} varies",
     SymptomType.STALE_IMAGE: "the image {s.subject} may be outdated",
     SymptomType.UPDATE_STUCK: "{goals}, unlike after direct creation",
     SymptomType.ONLY_RESTART_REPAIRS: "only a restart of the operator repairs its {s.key.resource}",

@@ -30,13 +30,14 @@ from kube_actors.operators.record import (
     Key,
     Record,
     StepTaken,
+    fields_of,
     is_annotation,
     is_custom,
     written,
 )
 
 ORACLE = "path-independence"
-_HISTORY = ("controllerrevisions", "replicasets")
+_REVISIONS = ("controllerrevisions", "replicasets")
 _LASTING = ("jobs", "persistentvolumeclaims")
 """Resources that may keep traces of an earlier spec by design.
 
@@ -83,14 +84,41 @@ def judge_path_dependence(
     run is wrong in the fields where these two agree. A fault can hide a step from the operator,
     which must then reach the same state without the step.
 
-    Returns the symptom if there is one, the tolerated differences, and a mask that marks the wrong
-    fields as reported.
+    Returns the symptom if there is one, the tolerated differences, and a mask under which no fault
+    is blamed for the values of direct creation.
     """
-    if not (fields := _agreed_fields(record, fault_free, direct, mask)):
+    if not (agreed := _agreed_differences(record, fault_free, direct, mask)):
         return None, [], mask
     symptom = update_differs(*compare_paths(fault_free, direct, mask))
-    fields = fields.union(each[:2] for each in symptom.differences) if symptom else fields
-    return symptom, list(exempted_paths(fault_free, direct, mask)), mask.with_reported(fields)
+    tolerant = with_direct_values(symptom, fault_free, direct, mask)
+    exempted = list(exempted_paths(fault_free, direct, mask))
+    return symptom, exempted, tolerant.with_alternatives(each[:3] for each in agreed)
+
+
+def with_direct_values(
+    symptom: Symptom | None, changed: Record, direct: Record, mask: Mask
+) -> Mask:
+    """Return a mask that allows the values of ``direct`` in the fields that ``symptom`` shows.
+
+    A fault can hide a step from the operator, and is not to blame for these values. That includes
+    the status fields that the cluster derives from them, and the values that ``changed`` had after
+    an earlier step, such as a lower revision number. Any other value is still a difference.
+    """
+    shown = symptom.differences if symptom and symptom.invariant == ORACLE else ()
+    specs = {key for key, path, *_ in shown if path.startswith(".spec.") and not is_custom(key)}
+    others = mask.between(changed, direct, {key.resource for key in specs})
+    derived = (d for d in others if d.key in specs and d.path.startswith(".status."))
+    values = [(d.key, d.path, d.expected) for d in (*shown, *derived)]
+    aliases = mask.names.aliases(changed.objects)
+    step_ends = {
+        (step, event.key): event.after
+        for _, step, event in changed.moments
+        if isinstance(event, Change) and event.after
+    }
+    for (_, key), obj in step_ends.items():
+        if paths := {d.path for d in shown if d.key == aliases[key]}:
+            values += [(aliases[key], *field) for field in fields_of(obj) if field[0] in paths]
+    return mask.with_alternatives(values)
 
 
 def update_differs(errors: Sequence[Difference], doubtful: Sequence[Difference]) -> Symptom | None:
@@ -101,10 +129,10 @@ def update_differs(errors: Sequence[Difference], doubtful: Sequence[Difference])
     return symptom.as_warning() if doubtful else None
 
 
-def _agreed_fields(
+def _agreed_differences(
     record: Record, fault_free: Record, direct: Record, mask: Mask
-) -> set[tuple[Key, str]]:
-    """Return the fields in which ``record`` agrees with ``direct`` but not with ``fault_free``.
+) -> list[Difference]:
+    """Return the differences of ``record`` from ``fault_free`` in which it equals ``direct``.
 
     A string that holds a list is split into entries only if it grew in one of the two runs
     compared. One comparison may therefore name ``.data.items``, and the other
@@ -122,19 +150,9 @@ def _agreed_fields(
             for other in (each.path for each in disputed if each.key == key)
         )
 
-    fields = {each[:2] for each in mask.compare(record, fault_free)}
-    fields -= {each[:2] for each in mask.inconsistencies(record, fault_free)}
-    return {field for field in fields if not is_disputed(*field)}
-
-
-def dependent_fields(
-    reported: Sequence[Difference], changed: Record, direct: Record, mask: Mask
-) -> list[tuple[Key, str]]:
-    """Return the ``reported`` fields, and the status fields that the cluster derives from them."""
-    specs = {key for key, path, *_ in reported if path.startswith(".spec.") and not is_custom(key)}
-    differences = mask.between(changed, direct, {key.resource for key in specs})
-    following = (d for d in differences if d.key in specs and d.path.startswith(".status."))
-    return [(key, path) for key, path, *_ in (*reported, *following)]
+    inconsistent = {each[:2] for each in mask.inconsistencies(record, fault_free)}
+    differences = mask.compare(record, fault_free)
+    return [d for d in differences if d[:2] not in inconsistent and not is_disputed(*d[:2])]
 
 
 def _classify(
@@ -153,8 +171,9 @@ def _classify(
         key, path, actual, expected = difference
         extra = path == COUNT and actual > expected
         in_both = None not in (actual, expected)
-        if key.resource in _HISTORY:
-            yield difference, HISTORY, False
+        if key.resource in _REVISIONS:
+            is_spec = key.resource == "replicasets" and path.startswith(".spec.")
+            yield difference, HISTORY, path == COUNT or is_spec
         elif consumed or is_stuck:
             yield difference, OTHER_INPUT, True
         elif is_bookkeeping(path, actual, expected):
@@ -164,10 +183,12 @@ def _classify(
         elif path.startswith(".status."):
             is_doubtful = is_custom(key) and in_both and not path.startswith(".status.conditions")
             yield difference, BY_DESIGN, is_doubtful
-        elif _is_time_or_counter(difference, changed) or (extra and key.resource in _LASTING):
+        elif _is_time_or_counter(difference, changed):
             yield difference, HISTORY, False
+        elif extra and key.resource in _LASTING:
+            yield difference, HISTORY, True
         elif extra and key.resource in mask.leaks:
-            yield difference, OUTLIVES, False
+            yield difference, OUTLIVES, True
         else:
             yield difference, BY_DESIGN if key.resource in _LASTING else None, True
 
@@ -178,9 +199,14 @@ def cannot_satisfy(record: Record, steps: int, example: Record, example_steps: i
     An error in the log counts only if the operator has also done less work.
     """
     goals, usual = obstacles(record, steps), obstacles(example, example_steps)
-    if not _work_done(example, steps) - _work_done(record, steps):
+    if not does_less_work(record, example, steps):
         goals = [unmet for unmet in goals if not unmet.is_from_log]
     return len(goals) > len(usual)
+
+
+def does_less_work(record: Record, example: Record, steps: int) -> bool:
+    """Check whether, up to step ``steps``, a run lacks an object or status of the ``example``."""
+    return bool(_work_done(example, steps) - _work_done(record, steps))
 
 
 def _work_done(record: Record, steps: int) -> Counter[tuple[str, bool]]:

@@ -17,6 +17,11 @@ def is_ignored(key: Key, path: str, patterns: Collection[str]) -> bool:
     return is_matched and not is_insisted_on(key, path, patterns)
 
 
+def is_count_ignored(key: Key, patterns: Collection[str]) -> bool:
+    """Check whether a pattern such as ``jobs(count)`` leaves out the objects of a resource."""
+    return is_ignored(key, COUNT, [pattern for pattern in patterns if pattern.endswith(COUNT)])
+
+
 def is_insisted_on(key: Key, path: str, patterns: Collection[str]) -> bool:
     """Check whether a pattern that begins with ``!`` asks to compare a field, even if it varies."""
     negated = (pattern[1:] for pattern in patterns if pattern.startswith("!"))

@@ -18,7 +18,7 @@ from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.judge.work import real_work
-from kube_actors.operators.record import WARNINGS, Key, Record, is_custom, written
+from kube_actors.operators.record import COUNT, WARNINGS, Key, Record, is_custom, key_of, written
 
 Variations = dict[tuple[Key, str], list[str]]
 """The value of fields in each run. The first run waits longest, and the second is the reference."""
@@ -41,12 +41,55 @@ def _has_few_outcomes(field: tuple[Key, str], values: list[str]) -> bool:
     The first run waits longer than the others, so a value that only the first run has proves
     nothing.
     """
-    key, path = field
-    # The cluster's own controllers write the status of built-in objects.
-    builtin_status = path.startswith(".status.") and not is_custom(key)
-    bookkeeping = is_bookkeeping(path, *(value.strip("'") for value in values))
     few_outcomes = len(set(values)) <= max(2, len(values) // 2)
-    return few_outcomes and len(set(values[1:])) > 1 and not (builtin_status or bookkeeping)
+    return few_outcomes and len(set(values[1:])) > 1 and _is_chosen(field, values)
+
+
+def _is_chosen(field: tuple[Key, str], values: list[str]) -> bool:
+    """Check whether the operator chose a field's values, and not its framework or the cluster."""
+    key, path = field
+    builtin_status = path.startswith(".status.") and not is_custom(key)
+    return not (builtin_status or is_bookkeeping(path, *(value.strip("'") for value in values)))
+
+
+def paced_variations(mask: Mask, runs: Sequence[Record]) -> Variations:
+    """Return the fields that would be masked, but may only depend on the pace of the steps.
+
+    These are the numbers of objects, and the fields in which only the slow first run differs.
+    """
+    return {
+        field: values
+        for field, values in mask.learn_volatile(runs).variations(runs).items()
+        if _is_chosen(field, values) and not _has_few_outcomes(field, values)
+        if field[1] == COUNT or len(set(values[1:])) == 1
+    }
+
+
+def race_of_pace(
+    quick: Record, slow: Record, mask: Mask, paced: Collection[tuple[Key, str]]
+) -> Symptom | None:
+    """Return a symptom if quick and slow steps end differently, even after a long wait.
+
+    The symptom is a finding if quick steps leave an object that the operator deletes after slow
+    steps. Any other difference is a warning, since a timer may span two steps on purpose.
+    """
+    differences = [each for each in mask.compare(quick, slow) if each[:2] in paced]
+    aliases = mask.names.aliases(slow.objects)
+    # The clean-up after the last step deletes objects too, but those are in ``slow.end``.
+    deletions = {key_of(line) for line in slow.lines if line.verb == "delete"} - slow.end.keys()
+    deleted = {aliases.get(key) for key in deletions}
+    missed = [d for d in differences if (d.path, d.expected) == (COUNT, 0) and d.key in deleted]
+    symptom = Symptom("race", SymptomType.QUICK_STEPS, differences=tuple(missed or differences))
+    return symptom if missed else symptom.as_warning() if differences else None
+
+
+def varying_counts(known: Mask, mask: Mask, runs: Sequence[Record]) -> Iterator[Symptom]:
+    """Yield a warning for each number of objects that ``mask`` hides, and ``known`` does not."""
+    if counts := {field for field in mask.learned - known.learned if field.endswith(COUNT)}:
+        for (key, path), values in evolve(mask, learned=known.learned).variations(runs).items():
+            if f"{key} {path}" in counts:
+                symptom = Symptom("race", SymptomType.VARYING_COUNT, key=key, names=tuple(values))
+                yield symptom.as_warning()
 
 
 def race_between(record: Record, expected: Record, mask: Mask, racy: Variations) -> Symptom | None:

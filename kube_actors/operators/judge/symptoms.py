@@ -35,6 +35,8 @@ class SymptomType(Enum):
     UNMET_GOALS = auto()
     UNCOMPARED_WORK = auto()
     RACE = auto()
+    QUICK_STEPS = auto()
+    VARYING_COUNT = auto()
     STALE_IMAGE = auto()
     UPDATE_DIFFERS = auto()
     UPDATE_STUCK = auto()

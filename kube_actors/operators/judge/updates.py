@@ -83,8 +83,15 @@ def scenario_failures(record: JudgedRecord) -> list[str]:
 
 
 def judge_failure(record: JudgedRecord, example: Record, example_steps: int) -> Symptom:
-    """Decide whether a generated scenario's first violation is a finding or only a warning."""
-    symptom = record.symptoms[scenario_failures(record)[0]]
+    """Return the first violation in a generated scenario that is a finding, or else a warning."""
+    symptoms = (record.symptoms[name] for name in scenario_failures(record))
+    judged = (_judge_symptom(each, record, example, example_steps) for each in symptoms)
+    return min(judged, key=lambda symptom: symptom.is_warning)
+
+
+def _judge_symptom(
+    symptom: Symptom, record: Record, example: Record, example_steps: int
+) -> Symptom:
     # Without its server the operator cannot finish even the example, so a deletion may wait too.
     lacks_server = obstacles(example, example_steps) or example.refusals
     if symptom.invariant == "finalizers" and lacks_server and outside_calls(record):

@@ -68,6 +68,10 @@ class Masking(Protocol):
         """The fields that are wrong without faults, so that no fault is blamed for them."""
 
     @property
+    def alternatives(self) -> frozenset[tuple[Key, str, str]]:
+        """The other final values of fields that runs without faults have reached."""
+
+    @property
     def nameless(self) -> frozenset[str]:
         """The resources whose names are never compared."""
 

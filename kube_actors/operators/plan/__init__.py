@@ -38,6 +38,7 @@ from kube_actors.operators.plan.timing import (
     extended,
     initial_timing,
     last_change_s,
+    late_watch_s,
     learn_timing,
     with_recorded_steps,
 )
@@ -69,6 +70,7 @@ __all__ = [
     "has_custom_group",
     "initial_timing",
     "last_change_s",
+    "late_watch_s",
     "learn_timing",
     "name_of",
     "parse_entry",

@@ -63,7 +63,27 @@ def with_recorded_steps(test: OperatorTest, timing: Timing, record: Record) -> T
     began_s = {moment.step: moment.at_s for moment in reversed(record.moments)}
     starts_s = [began_s.get(step, record.lasted_s) for step in range(1, len(test.steps) + 2)]
     steps_s = ((end_s - start_s) / test.operator.pace for start_s, end_s in pairwise(starts_s))
-    return evolve(timing, steps_s=(0.0, *steps_s))
+    start_s = record.timing.steps_s[:1] if record.timing else ()
+    return evolve(timing, steps_s=(*(start_s or [0.0]), *steps_s))
+
+
+def late_watch_s(test: OperatorTest, record: Record) -> float:
+    """Return how long the operator took to watch all that it listed at its start.
+
+    The result is 0 if it did so before the user's first step.
+    """
+    moments = [moment for moment in record.moments if 0 <= moment.step <= len(test.steps)]
+    listed, watched, late_s = set(), set(), 0.0
+    for at_s, step, line in moments:
+        if not isinstance(line, Traced) or line.resource in watched:
+            continue
+        if line.verb == "list" and not step:
+            listed.add(line.resource)
+        elif line.verb == "watch":
+            watched.add(line.resource)
+            if step and line.resource in listed:
+                late_s = at_s - moments[0].at_s
+    return late_s / test.operator.pace
 
 
 def _dialling_s(record: Record, steps: int) -> Iterator[float]:

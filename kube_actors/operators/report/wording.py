@@ -36,6 +36,11 @@ _SYMPTOMS: Mapping[SymptomType | IncidentType, str] = {
         "the operator wrote {listed} only in the first fault-free run, so they are not compared"
     ),
     SymptomType.RACE: "{s.differences[0].key}: {field} is {outcomes} of the fault-free runs",
+    SymptomType.QUICK_STEPS: "{s.differences[0]} as when the user pauses between the steps",
+    SymptomType.VARYING_COUNT: (
+        "the number of {s.key} varies without faults ({listed}), so these objects are not "
+        "compared; if that is intended, pass --ignore '{s.key.resource}(count)'"
+    ),
     SymptomType.STALE_IMAGE: "the image {s.subject} may be outdated: {s.detail}",
     SymptomType.UPDATE_DIFFERS: "{s.differences[0]} as after direct creation",
     SymptomType.UPDATE_STUCK: "{goals}, unlike after direct creation",

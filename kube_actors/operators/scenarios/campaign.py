@@ -401,9 +401,9 @@ class _Campaign:
         On the first call for a scenario, its injection points are queued too.
         """
         test = variant(self._test, scenario.steps)
-        mask = evolve(mask, leaks=self._tally.mask.leaks | record.leaks)
+        mask = mask.learn_volatile([record]).learn_leaks([record])
         is_new = scenario.name not in self._judge.references
-        self._judge.references[scenario.name] = Attempt(test, record, mask.learn_volatile([record]))
+        self._judge.references[scenario.name] = Attempt(test, record, mask)
         if is_new:
             points, _ = find_points(record, len(test.steps), test.faults)
             # In real time, the second creation may be that of another object in the next run.

@@ -9,6 +9,7 @@ from kube_actors.operators.judge import (
     RunResult,
     add_finding,
     index_of_cause,
+    is_doubted,
     updates,
 )
 from kube_actors.operators.plan import OperatorTest, Plan
@@ -28,6 +29,7 @@ class Judge:
         self._own = own
         self._tally = own.tally
         self._baselines = {OWN: own}
+        self._doubted: dict[str, Failure] = {}
         self.references: dict[str, Attempt] = {}
 
     def add_probe(self, probe: Probe) -> None:
@@ -44,10 +46,15 @@ class Judge:
             tally.unmeasured.append(updates.Unmeasured(probe.obstacle, name))
         if probe.record:
             tally.doubt_images(probe.record)
+            if name != OWN and "no-leak" in probe.record.symptoms:
+                add_finding(tally.warnings, Failure("no-leak", (), probe.record, scenario=name))
         if probe.finding:
             reference = probe.finding.reference or tally.fault_free
             add_finding(tally.findings, evolve(probe.finding, scenario=name, reference=reference))
+        for warning in probe.varying_counts:
+            add_finding(tally.warnings, evolve(warning, scenario=name))
         if probe.warning:
+            self._doubted[name] = probe.warning
             add_finding(tally.warnings, evolve(probe.warning, scenario=name))
 
     def add_run(self, injection: Injection, record: JudgedRecord) -> None:
@@ -94,11 +101,12 @@ class Judge:
         result = confirm(baseline, plan.faults[0])
         if not updates.scenario_failures(result.fault_free):
             self.references[name] = Attempt(baseline.test, result.fault_free, result.mask)
-        findings = [finding for finding in result.findings if not self._is_warned_of(finding, name)]
+        doubted = self._doubted.get(name)
+        findings = [finding for finding in result.findings if not is_doubted(finding, doubted)]
         self._tally.slow += result.slow
         self._tally.exempted.update(result.exemptions)
         for warning in result.warnings:
-            if warning.faults:
+            if warning.faults or warning.invariant in (ORACLE, "race"):
                 add_finding(self._tally.warnings, evolve(warning, scenario=name))
         return findings
 
@@ -114,9 +122,3 @@ class Judge:
         is_first = all(each.invariant != "final-state" for each in tally.findings)
         doubles = has_race or is_first
         return Baseline(test, self._own.jobs, varying=tally.mask, doubles=doubles)
-
-    def _is_warned_of(self, finding: Failure, scenario: str) -> bool:
-        """Check whether a ``path-independence`` finding has already been reported as a warning."""
-        warnings = [warning for warning in self._tally.warnings if warning.invariant == ORACLE]
-        located = evolve(finding, scenario=scenario)
-        return finding.invariant == ORACLE and index_of_cause(warnings, located) is not None

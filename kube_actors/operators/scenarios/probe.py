@@ -20,14 +20,16 @@ from kube_actors.operators.judge import (
     Mask,
     Symptom,
     cannot_satisfy,
-    dependent_fields,
+    does_less_work,
     index_of_cause,
     is_repaired,
     judge_repair,
     matched_patterns,
     review,
+    schedules,
     unmet_goals,
     updates,
+    with_direct_values,
 )
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected, extended, variant
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
@@ -59,6 +61,7 @@ class Probe:
         measured: The name of the invariant that the scenario was able to check, or "".
         obstacle: Why the scenario could not be compared with a run that creates the final objects
             directly.
+        varying_counts: The warnings about numbers of objects that only ``mask`` hides.
     """
 
     scenario: Scenario
@@ -71,6 +74,7 @@ class Probe:
     matched_patterns: frozenset[str] = frozenset()
     measured: str = ""
     obstacle: updates.Obstacle | None = None
+    varying_counts: Sequence[Failure] = ()
 
 
 class Prober:
@@ -89,6 +93,7 @@ class Prober:
         self._is_offline = updates.is_offline(own, len(test.steps))
         self._known: Sequence[Failure] = ()
         self._exempted: set[Exempted] = set()
+        self._varying_counts: list[Failure] = []
         self._matched: frozenset[str] = frozenset()
         self._reactions: dict[str, bool] = {}
         self._recent: deque[tuple[Sequence[Step], JudgedRecord]] = deque(maxlen=_RECENT_MAX)
@@ -99,9 +104,9 @@ class Prober:
         A violation among the ``known`` findings needs fewer reruns.
         """
         self._known = known
-        self._exempted = set()
+        self._exempted, self._varying_counts = set(), []
         try:
-            probe = self._probe(scenario)
+            probe = evolve(self._probe(scenario), varying_counts=self._varying_counts)
             if probe.obstacle:
                 self._exempted.update(updates.Unmeasured(probe.obstacle, scenario.name).exempted)
             return evolve(probe, exempted=frozenset(self._exempted), matched_patterns=self._matched)
@@ -217,7 +222,16 @@ class Prober:
 
         A scenario may create new objects, with values that differ in every run.
         """
-        return self.mask.learn(direct, self._run(steps, seed=1))
+        runs = direct, self._run(steps, seed=1)
+        mask = self.mask.learn(*runs)
+        if any(schedules.varying_counts(self.mask, mask, runs)):
+            # One run may only have ended too early.
+            runs = self._run(steps, longer=True), self._run(steps, seed=1, longer=True)
+            mask = self.mask.learn(*runs)
+        if "race" not in self._test.without:
+            counts = schedules.varying_counts(self.mask, mask, runs)
+            self._varying_counts += [Failure.of(symptom, runs[0]) for symptom in counts]
+        return mask
 
     def _without_obstacle(self, ways: updates.TwoWays) -> updates.TwoWays:
         """Try to make an updating run comparable with the run that created its spec directly.
@@ -272,9 +286,7 @@ class Prober:
             symptom = doubtful
         elif symptom.is_finding and self._ignores_updates(scenario, ways.changed):
             symptom = updates.doubted(symptom, Doubt.IGNORES_UPDATES)
-        # A fault that hides a step from the operator is not to blame for these differences.
-        fields = dependent_fields(symptom.differences, ways.changed, ways.direct, mask)
-        mask = mask.with_reported(fields) if symptom.invariant == ORACLE else mask
+        mask = with_direct_values(symptom, ways.changed, ways.direct, mask)
         probe = Probe(scenario, record, mask=mask, measured=ORACLE)
         return self._with_symptom(probe, symptom, ways.changed, ways.direct)
 
@@ -305,28 +317,37 @@ class Prober:
 
         That is assumed if it lacks a server, and ignores both the update and the reverse update.
         """
-        mutation = scenario.mutation
-        if not (self._is_offline and mutation) or self._reacted(record, scenario.steps):
-            return False
-        reverse = [*scenario.direct, Step(f"reverse {scenario.name}", [mutation.before])]
+        return bool(self._is_offline and scenario.mutation) and not self._handles(scenario, record)
+
+    def _handles(self, scenario: Scenario, record: JudgedRecord) -> bool:
+        """Check whether the operator reacts to a scenario's update, or to the reverse update."""
+        assert scenario.mutation is not None
+        reverse = [*scenario.direct, Step(f"reverse {scenario.name}", [scenario.mutation.before])]
         with suppress(StepRejected):
-            return not self._reacted(self._run(reverse), reverse)
-        return True
+            return self._reacted(record, scenario.steps) or self._reacted(
+                self._run(reverse), reverse
+            )
+        return False
 
     def _ignores_updates(self, scenario: Scenario, record: JudgedRecord) -> bool:
-        """Check whether the operator ignores updates in general, by updating other fields too."""
+        """Check whether the operator ignores updates in general, by updating other fields too.
+
+        If the operator handles the scenario's field, it must be shown to ignore another field.
+        """
         if self._is_offline or not scenario.mutation:
             return False
-        others = [field for field in self._steps_by_field if field != scenario.mutation.field]
+        others = [field for field in self._changes if field != scenario.mutation.field]
         others = others[:_CONTROLS_MAX]
         reacted = chain([self._reacted(record, scenario.steps)], map(self._reacts_to, others))
-        return updates.ignores_updates(reacted, 1 + len(others))
+        if not updates.ignores_updates(reacted, 1 + len(others)):
+            return False
+        return not self._handles(scenario, record) or any(map(self._ignores, others))
 
     @cached_property
-    def _steps_by_field(self) -> dict[str, Sequence[Step]]:
-        """For each field of the user's example object, the steps that change that field."""
+    def _changes(self) -> dict[str, Scenario]:
+        """For each field of the user's example object, a scenario that changes that field."""
         return {
-            scenario.mutation.field: scenario.steps
+            scenario.mutation.field: scenario
             for scenario in generate(self._test, self._user_run.end)
             if scenario.mutation and scenario.mutation.action == "change"
         }
@@ -334,10 +355,28 @@ class Prober:
     def _reacts_to(self, field: str) -> bool:
         if field not in self._reactions:
             self._reactions[field] = False
-            steps = self._steps_by_field[field]
+            steps = self._changes[field].steps
             with suppress(StepRejected):
                 self._reactions[field] = self._reacted(self._run(steps), steps)
         return self._reactions[field]
+
+    def _ignores(self, field: str) -> bool:
+        """Check whether a field's new value has an effect at creation, but none in an update.
+
+        A string that keeps the operator from its work proves nothing: it may name an absent object.
+        """
+        change = self._changes[field]
+        assert change.mutation is not None
+        if self._reacts_to(field):
+            return False
+        try:
+            changed, direct = self._run(change.steps), self._run(change.direct)
+        except StepRejected:
+            return False
+        is_blocked = does_less_work(direct, self._user_run, len(change.direct))
+        if is_blocked and isinstance(change.mutation.value, str):
+            return False
+        return bool(updates.TwoWays(changed, change.steps, direct, change.direct).judge(self.mask))
 
     def _reacted(self, record: JudgedRecord, steps: Sequence[Step]) -> bool:
         creation_step = self._test.steps.index(self._test.example) + 1 if self._test.example else 0

@@ -3,11 +3,12 @@
 The first run waits generously, to measure how long the operator takes. The other runs use that
 timing, and vary the order of requests and watch events (the schedule). A field that ends with a new
 value in almost every run is volatile, and is masked. A field that ends with one of a few values
-shows a race, which is reported and then masked too, so that no fault is blamed for it.
+shows a race. Once that is a finding, the field is masked too, so that no fault is blamed for it.
+The number of objects is masked only with a warning.
 """
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import closing
 from copy import copy
 from functools import cached_property
@@ -46,6 +47,7 @@ from kube_actors.operators.plan import (
 from kube_actors.operators.record import (
     COUNT,
     Difference,
+    Key,
     Timing,
     field_rank,
     is_write,
@@ -111,7 +113,7 @@ class Baseline:
         cached, mask = self.tally.fault_free, self.tally.mask
         fresh = run_once(self.test, 0, mask=mask, timing=self._timing)
         same_writes = any(_writes(fresh) == _writes(run) for run in self._runs)
-        same_leaks = fresh.leaks <= mask.leaks
+        same_leaks = not fresh.leaks
         if fresh.image_doubts.keys() != cached.image_doubts.keys():
             return False
         return (
@@ -198,8 +200,25 @@ class Baseline:
         defers = self._defers and not self.cache.reused
         seeds = [0] if defers else [0, *range(2, test.schedules + 1)]
         runs = self._run_schedules(seeds)
+        paced = self._paced_fields(runs)
+        # Fields that also differ between two runs with pauses vary by chance or with time.
+        slow = self._run_with_longer_pauses(first) if paced else first
+        volatile = (
+            tally.mask.learn_volatile([first, slow]).variations([first, slow]) if paced else {}
+        )
+        if defers and paced - volatile.keys():
+            defers, seeds = False, [0, *range(2, test.schedules + 1)]
+            runs += self._run_schedules(seeds[1:])
+            paced = self._paced_fields(runs)
         missed_work = schedules.missed_work(runs[0], first, steps)
-        if missed_work or schedules.has_fewer_objects(runs[0], first):
+        lacks_work = missed_work or schedules.has_fewer_objects(runs[0], first)
+        if stable := paced - volatile.keys():
+            self._report_quick_steps(slow, stable)
+        if stable and not lacks_work:
+            # With equal pauses in all runs, a field that measures time would seem constant.
+            passed = [first, slow, *(run for run in runs if not run.failed_invariants)]
+            self._set_mask(tally.mask.learn_volatile(passed).hide(paced - stable, passed), passed)
+        if stable or lacks_work:
             self._timing = with_recorded_steps(test, self._timing, first)
             runs = self._run_schedules(seeds)
             self._warn(schedules.missed_work(runs[0], first, steps), runs[0])
@@ -208,9 +227,41 @@ class Baseline:
         if self.usable and defers:
             # Two runs cannot tell a race from a volatile field, so this mask is provisional.
             self._mask_before_schedules = tally.mask
-            tally.mask = tally.mask.learn(first, runs[0])
+            tally.mask = tally.mask.learn(first, runs[0]).learn_leaks([first, runs[0]])
         elif self.usable:
             self._compare(runs)
+
+    def _paced_fields(self, runs: Sequence[JudgedRecord]) -> set[tuple[Key, str]]:
+        if runs[0].failed_invariants:
+            return set()
+        passed = [self._runs[0], *(run for run in runs if not run.failed_invariants)]
+        return set(schedules.paced_variations(self.tally.mask, passed))
+
+    def _run_with_longer_pauses(self, first: JudgedRecord) -> JudgedRecord:
+        """Make a fault-free run whose steps last twice as long as those of the ``first`` run."""
+        timing = with_recorded_steps(self.test, self._timing, first)
+        return self._run([0], evolve(timing, steps_s=tuple(2 * s for s in timing.steps_s)))[0]
+
+    def _report_quick_steps(self, slow: JudgedRecord, fields: Collection[tuple[Key, str]]) -> None:
+        """Report the ``fields`` that still differ from the ``slow`` run long after quick steps."""
+        if "race" in self.test.without:
+            return
+        # A timer must have as long to fire as in the first run.
+        tally, wait_s = self.tally, self._runs[0].lasted_s / self.test.operator.pace
+        (quick,) = self._run([0], evolve(extended(self.test, self._timing), final_wait_s=wait_s))
+        if quick.failed_invariants:
+            return
+        mask = tally.mask.learn_volatile([self._runs[0], quick, slow])
+        if symptom := schedules.race_of_pace(quick, slow, mask, fields):
+            known = tally.warnings if symptom.is_warning else tally.findings
+            known.append(Failure.of(symptom, quick, reference=slow))
+
+    def _set_mask(self, mask: Mask, runs: Sequence[JudgedRecord]) -> None:
+        """Adopt a mask learned from ``runs``, and warn of each number of objects that it hides."""
+        if "race" not in self.test.without:
+            for symptom in schedules.varying_counts(self.tally.mask, mask, runs):
+                add_finding(self.tally.warnings, Failure.of(symptom, runs[0]))
+        self.tally.mask = mask
 
     def _warn(self, symptom: Symptom | None, record: JudgedRecord) -> None:
         if symptom and symptom.invariant not in self.test.without:
@@ -376,7 +427,6 @@ class Baseline:
         )
         self.tally.exempted.update(slow)
         self.tally.fault_free_runs += 1
-        self.tally.mask = evolve(self.tally.mask, leaks=self.tally.mask.leaks | record.leaks)
         self._report(record)
         return record
 
@@ -395,16 +445,17 @@ class Baseline:
         """Mask the fields that vary between the passing fault-free runs, and report any races."""
         tally = self.tally
         self._runs += [run for run in runs if not run.failed_invariants]
-        tally.mask, racy = schedules.learn_variations(tally.mask, self._runs)
-        if racy and "race" not in self.test.without and self._report_race(racy):
-            tally.mask = tally.mask.with_reported(racy)
-        else:
+        mask, racy = schedules.learn_variations(tally.mask, self._runs)
+        self._set_mask(mask.learn_leaks(self._runs), self._runs)
+        if "race" in self.test.without:
             tally.mask = tally.mask.hide(racy)
+        elif racy and self._report_race(racy):
+            tally.mask = tally.mask.with_reported(racy)
 
     def _report_race(self, racy: schedules.Variations) -> bool:
         """Rerun with a longer wait the fault-free runs that disagree on the ``racy`` fields.
 
-        Returns whether a race was reported.
+        Returns whether a race was reported as a finding.
         """
         values = racy[min(racy, key=lambda field: (field_rank(field[1]), field[1] != COUNT))]
         # Run 0 is the first, which waits longer. Run 1 is the reference.
@@ -428,7 +479,7 @@ class Baseline:
                 symptom, record, repeats=bool(repeated), divergence=divergence, reference=expected
             )
         )
-        return True
+        return bool(repeated)
 
     def _long_pairs(self, seeds: Sequence[int]) -> Iterator[tuple[JudgedRecord, JudgedRecord]]:
         """Rerun each seed with a long wait, and yield each rerun paired with a reference run.

@@ -18,6 +18,7 @@ from kube_actors.operators.judge import (
     Mask,
     RunResult,
     Tally,
+    index_of_cause,
     review,
     schedules,
 )
@@ -356,7 +357,7 @@ class _Runs:
             error, warning = self._baseline.path_dependence(finding.record)
             if error:
                 findings.append(evolve(error, revealed_by=finding.faults))
-            if warning:
+            if warning and index_of_cause(self._tally.warnings, warning) is None:
                 warning = evolve(warning, revealed_by=finding.faults)
                 self._tally.warnings.append(self._with_run_details(warning, plan))
         return findings + self._remaining(finding)

@@ -11,7 +11,7 @@ from kube_actors.operators.judge import (
     Mask,
     reruns,
 )
-from kube_actors.operators.plan import OperatorTest, extended, initial_timing, variant
+from kube_actors.operators.plan import OperatorTest, extended, initial_timing, late_watch_s, variant
 from kube_actors.operators.record import WARNINGS, Timing
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.search.confirmation import confirm_fault_free
@@ -44,6 +44,10 @@ def make_first_run(
         lambda record: idle or reruns.may_be_slow(record),
     )
     check_start(test, first)
+    if not first.failed_invariants and (start_s := late_watch_s(test, first)):
+        # Otherwise every run would lose the first step's events, and all would end alike.
+        timing = evolve(first.timing or initial_timing(test), steps_s=(start_s,))
+        first = _first_run(cache, test, timing=timing)
     mask = Mask(test.uncompared, varying.learned, given=test.given | varying.given)
     mask = evolve(mask, varying_lines=varying.varying_lines).learn_standing(first)
     if first.leaks and not first.failed_invariants:

@@ -17,6 +17,7 @@ from kube_actors.operators.judge import (
 )
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.record import (
+    COUNT,
     Incident,
     IncidentType,
     RestartRequested,
@@ -55,6 +56,39 @@ def test_an_object_count_that_varies_without_faults_does_not_hide_orphaned_objec
     mask = Mask().learn(*(with_claim(has_claim=each, has_owner=True) for each in (True, False)))
     left, gone = (with_claim(has_claim=each, has_owner=has_owner) for each in (True, False))
     assert bool(mask.compare(left, gone)) != has_owner
+
+
+def with_parts(count):
+    metadata = {"metadata": {"generateName": "part-"}}
+    return writing(*((CONFIG._replace(name=f"part-{n}"), metadata) for n in range(count)))
+
+
+@pytest.mark.parametrize("counts", [(0, 1), (0, 1, 1, 1), (1, 1, 0, 1), (0, 1, 2, 3, 4, 5)])
+def test_a_varying_number_of_objects_is_a_race_or_is_masked_with_a_warning(counts):
+    runs = [with_parts(count) for count in counts]
+    mask, racy = schedules.learn_variations(Mask(), runs)
+    warned = [each.names for each in schedules.varying_counts(Mask(), mask, runs)]
+    assert warned == ([] if racy else [tuple(map(str, counts))])
+    assert bool(schedules.paced_variations(Mask(), runs)) != bool(racy)
+    differences = [each[1:] for each in mask.compare(with_parts(1), with_parts(0))]
+    assert differences == ([(COUNT, 1, 0)] if racy else [])
+
+
+@pytest.mark.parametrize(
+    ("pattern", "differs"), [("configmaps(count)", False), ("pods(count)", True), ("*", True)]
+)
+def test_only_a_pattern_that_names_the_count_ignores_which_objects_exist(pattern, differs):
+    assert bool(Mask((pattern,)).compare(with_parts(2), with_parts(1))) == differs
+
+
+def test_an_object_that_leaks_without_faults_does_not_excuse_another_of_its_resource():
+    other = CONFIG._replace(name="other")
+    record = evolve(writing(data(), (other, {})), remaining=(CONFIG,))
+    mask = Mask(leaks=frozenset(["configmaps"]))
+    assert mask.may_remain(other, record.end)
+    assert mask.learn_leaks([record, evolve(record, remaining=())]).may_remain(other, record.end)
+    mask = mask.learn_leaks([record, record])
+    assert [mask.may_remain(key, record.end) for key in (CONFIG, other)] == [True, False]
 
 
 def restarted(before, after, *, created_in=1):
