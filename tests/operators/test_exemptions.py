@@ -48,6 +48,7 @@ from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.scenarios.probe import Probe, Prober
 from kube_actors.operators.search import Baseline, confirmation
+from tests.operators.judge.test_learning import with_parts
 from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, WIDGET, condition, data, status, writing
 
@@ -610,6 +611,13 @@ def value_of_direct_creation_or_a_third_one_after_a_warning(bug: bool) -> Judged
 @case_of(exemptions.REPORTED)
 def value_of_direct_creation_or_a_third_one_after_a_fault_showed_the_first(bug: bool) -> Judged:
     changed, direct, faulty = (writing(status(size=n)) for n in (1, 2, 0 if bug else 2))
+    *_, mask = judge_path_dependence(direct, changed, direct, Mask())
+    return compared(faulty, changed, mask)
+
+
+@case_of(exemptions.REPORTED)
+def number_of_objects_after_a_missed_step_or_a_higher_number(bug: bool) -> Judged:
+    changed, direct, faulty = map(with_parts, (3, 1, 4 if bug else 2))
     *_, mask = judge_path_dependence(direct, changed, direct, Mask())
     return compared(faulty, changed, mask)
 

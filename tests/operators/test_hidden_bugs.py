@@ -94,34 +94,41 @@ def test_a_deletion_that_is_missed_during_a_slow_start_is_a_finding(steps, tmp_p
 
 def test_an_operator_that_catches_up_after_a_slow_start_passes():
     verdict = mirror([DELETE], is_correct=True)
-    assert (verdict.findings, verdict.warnings, verdict.mask.learned) == ([], [], frozenset())
+    assert (verdict.findings, verdict.warnings, verdict.observations) == ([], [], [])
+    assert not verdict.mask.learned
 
 
-def test_the_warning_about_an_update_missed_at_a_slow_start_does_not_mask_its_field():
+def test_the_note_about_an_update_missed_at_a_slow_start_does_not_mask_its_field():
     verdict = mirror([source("new")])
-    (warning,) = verdict.warnings
-    assert first_difference(warning)[:3] == ("secrets", "source", ".metadata.annotations.a")
-    (difference,) = verdict.mask.compare(warning.record, verdict.fault_free)
-    assert difference == warning.differences[0]
+    assert (verdict.findings, verdict.warnings) == ([], [])
+    (noted,) = verdict.observations
+    assert first_difference(noted)[:3] == ("secrets", "source", ".metadata.annotations.a")
+    (difference,) = verdict.mask.compare(noted.record, verdict.fault_free)
+    assert difference == noted.differences[0]
 
 
 @pytest.mark.parametrize(
-    ("real_time", "repeats", "results"),
-    [(False, True, (1, 0)), (True, False, (0, 1)), (False, False, (0, 0))],
-    ids=["finding", "warning", "only slow"],
+    ("real_time", "repeats", "values", "results"),
+    [
+        (False, True, "aab", (1, 0, True)),
+        (True, False, "aab", (0, 1, True)),
+        (False, False, "aab", (0, 0, False)),
+        (False, False, "bab", (0, 0, True)),
+    ],
+    ids=["finding", "warning", "only slow", "depends on pauses"],
 )
-def test_a_field_that_differs_between_schedules_is_masked_only_after_a_finding(
-    real_time, repeats, results
+def test_a_field_that_differs_between_schedules_is_masked_unless_a_run_was_only_slow(
+    real_time, repeats, values, results
 ):
-    first, reference, other = (writing(data(by=by)) for by in "aab")
+    first, reference, other = (writing(data(by=by)) for by in values)
     test = OperatorTest(never_run(), steps="wait 1s")
     test.operator.real_time = real_time
     baseline, tally = Baseline.__new__(Baseline), Tally(reference, Mask())
     pairs = [(other if repeats else reference, reference)]
     vars(baseline).update(test=test, tally=tally, _runs=[first], _long_pairs=lambda _: iter(pairs))
     baseline._compare([reference, other])
-    assert (len(tally.findings), len(tally.warnings)) == results
-    assert bool(tally.mask.compare(other, reference)) != repeats
+    is_masked = not tally.mask.compare(other, reference)
+    assert (len(tally.findings), len(tally.warnings), is_masked) == results
 
 
 def test_a_warning_about_one_field_does_not_stand_for_a_finding_about_another():
@@ -134,7 +141,7 @@ def test_a_warning_about_one_field_does_not_stand_for_a_finding_about_another():
     assert [is_doubted(each, findings[0]) for each in findings] == [True, False, False]
 
 
-def test_a_leak_that_only_a_generated_scenario_shows_is_a_warning():
+def test_a_leak_that_only_a_generated_scenario_shows_is_a_note():
     record = writing(data())
     record.incidents.append(
         Incident(IncidentType.CLEAN_UP_AWAITED, remaining=(CONFIG,), position=2)
@@ -142,7 +149,8 @@ def test_a_leak_that_only_a_generated_scenario_shows_is_a_warning():
     tally = Tally(writing(data()), Mask())
     probe = Probe(Scenario("change", []), Expectations(None, Mask(), 1).judge(record))
     Judge(Mock(tally=tally)).add_probe(probe)
-    assert [(each.symptom.key, each.scenario) for each in tally.warnings] == [(CONFIG, "change")]
+    (leak,) = tally.observations
+    assert (leak.symptom.key, leak.scenario, tally.warnings) == (CONFIG, "change", [])
 
 
 @pytest.mark.system

@@ -12,7 +12,7 @@ import pytest
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.client.remote import connect
-from kube_actors.operators import OperatorTest, Program, search, search_scenarios
+from kube_actors.operators import OperatorTest, Program, Verdict, search, search_scenarios
 from tests.operators.widgets import CRD, widget
 
 pytestmark = [pytest.mark.system, pytest.mark.usefixtures("no_workloads")]
@@ -45,6 +45,10 @@ async def children(client: Client) -> list[Object]:
     return (await client.list("configmaps", "default", label_selector="child"))["items"]
 
 
+def noted(verdict: Verdict) -> list[tuple[str, str]]:
+    return [(each.invariant, each.scenario) for each in verdict.observations]
+
+
 async def random_shards(client: Client, item: Object) -> None:
     if not await children(client):
         for _ in range(random.randint(1, 30)):
@@ -52,38 +56,44 @@ async def random_shards(client: Client, item: Object) -> None:
 
 
 @pytest.mark.parametrize("schedules", [1, 5])
-def test_a_number_of_objects_that_varies_on_purpose_is_only_a_warning(schedules):
-    verdict = search(
-        polling(random_shards, steps=widget(size=1), schedules=schedules), explore=True
-    )
-    assert verdict.runs > 0
-    assert verdict.findings == []
-    assert [(each.invariant, each.symptom.key.name) for each in verdict.warnings] == [
-        ("race", "shard-*")
-    ]
-
-
-@pytest.mark.parametrize("option", [{"without": "race"}, {"ignore": "configmaps(count)"}])
-def test_an_option_removes_the_warning_about_a_varying_number_of_objects(option):
-    test = polling(random_shards, steps=widget(size=1), **option)
+def test_a_number_of_objects_that_varies_on_purpose_is_only_a_note(schedules):
+    test = polling(random_shards, steps=widget(size=1), schedules=schedules)
     verdict = search(test, explore=True, strict=True)
     assert verdict.runs > 0
     assert verdict.findings == []
+    (note,) = (line for line in verdict.advice if "number of configmaps default/shard-*" in line)
+    assert note in verdict.for_campaign().notes
 
 
-def test_a_number_of_objects_that_varies_only_in_a_generated_scenario_is_a_warning():
+@pytest.mark.parametrize("option", [{"without": "race"}, {"ignore": "configmaps(count)"}])
+def test_an_option_removes_the_note_about_a_varying_number_of_objects(option):
+    test = polling(random_shards, steps=widget(size=1), **option)
+    verdict = search(test, explore=True, strict=True)
+    assert verdict.runs > 0
+    assert (verdict.findings, verdict.observations) == ([], [])
+
+
+def test_an_ignored_number_of_objects_leaves_their_fields_to_compare():
     async def reconcile(client: Client, item: Object) -> None:
-        await client.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "one"}})
+        await client.apply(child(item, {}, name="one"))
+
+    test = polling(reconcile, steps=widget(size=1), ignore="configmaps(count)")
+    assert search(test, explore=True, budget=1, strict=True).passed
+
+
+def test_a_number_of_objects_that_varies_only_in_a_generated_scenario_is_a_note():
+    async def reconcile(client: Client, item: Object) -> None:
+        await client.apply(child(item, {}, name="one") | {"kind": "Secret"})
         if item["spec"]["size"] == 4:
             await random_shards(client, item)
 
     test = polling(reconcile, example=widget(size=3))
-    verdict = search_scenarios(test, scenarios="change:spec.size=4")
+    verdict = search_scenarios(test, scenarios="change:spec.size=4", strict=True)
     assert verdict.findings == []
-    assert ("race", "change:spec.size=4") in [(w.invariant, w.scenario) for w in verdict.warnings]
+    assert noted(verdict) == [("race", "change:spec.size=4")]
 
 
-def test_a_field_that_measures_the_time_between_two_steps_is_masked_without_a_warning():
+def test_a_field_that_measures_the_time_between_two_steps_is_masked_without_a_note():
     async def reconcile(client: Client, item: Object) -> None:
         data = {"since": str(time.time())}
         for existing in await children(client):
@@ -94,7 +104,7 @@ def test_a_field_that_measures_the_time_between_two_steps_is_masked_without_a_wa
 
     test = polling(reconcile, steps=[widget(size=1), widget(size=2)], schedules=3)
     verdict = search(test, explore=True, strict=True)
-    assert verdict.findings == []
+    assert (verdict.findings, verdict.observations) == ([], [])
     assert "configmaps default/one .data.waited" in verdict.mask.learned
 
 
@@ -109,17 +119,27 @@ def test_a_one_shot_operator_that_ignores_updates_gets_only_warnings(cancels):
 
     test = polling(reconcile, example=widget(size=3))
     scenarios = "remove:spec.colour" if cancels else "change:*"
-    verdict = search_scenarios(test, scenarios=scenarios)
-    assert verdict.findings == []
-    assert [each.invariant for each in verdict.warnings] == ["path-independence"]
+    (warning,) = search_scenarios(test, scenarios=scenarios, strict=True).findings
+    assert (warning.invariant, warning.symptom.is_warning) == ("path-independence", True)
 
 
-def test_an_object_that_is_kept_for_each_version_of_the_spec_is_only_a_warning():
+def test_a_backup_that_is_kept_only_in_a_generated_scenario_is_only_a_note():
     async def reconcile(client: Client, item: Object) -> None:
-        name = "backup-" + "abcdefgh"[item["spec"]["size"]]
-        await client.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}})
+        await client.apply(child(item, {}, name="one"))
+        if item["spec"]["size"] != 3:
+            await client.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "old"}})
 
     test = polling(reconcile, example=widget(size=3))
-    verdict = search_scenarios(test, scenarios="change:spec.size=4")
+    verdict = search_scenarios(test, scenarios="change:spec.size=4", strict=True)
     assert verdict.findings == []
-    assert "no-leak" in [each.invariant for each in verdict.warnings]
+    assert noted(verdict) == [("no-leak", "change:spec.size=4")]
+
+
+def test_a_revision_that_is_kept_for_each_version_of_the_spec_passes_a_strict_test():
+    async def reconcile(client: Client, item: Object) -> None:
+        metadata = child(item, {}, name="one-" + "abcdefgh"[item["spec"]["size"]])["metadata"]
+        revision = {"apiVersion": "apps/v1", "kind": "ControllerRevision", "revision": 1}
+        await client.apply(revision | {"metadata": metadata, "data": item["spec"]})
+
+    test = polling(reconcile, example=widget(size=3), without="no-leak")
+    assert search_scenarios(test, scenarios="change:spec.size=4", strict=True).findings == []

@@ -28,7 +28,7 @@ from kube_actors.operators.judge.copies import Copies, diverged_copies, find_cop
 from kube_actors.operators.judge.final_states import Comparison
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.passwords import lost_values
-from kube_actors.operators.judge.patterns import is_count_ignored, is_ignored, is_insisted_on
+from kube_actors.operators.judge.patterns import is_ignored, is_insisted_on
 from kube_actors.operators.judge.repeats import Lists
 from kube_actors.operators.judge.rollouts import missed_rollouts
 from kube_actors.operators.judge.view import RULES, View, is_compared
@@ -71,8 +71,8 @@ class Mask:
         copies: The fields that share a generated value. The value is masked, but the fields must
             agree.
         lists: How the history lists (lists that only grow) outside ``status`` vary without faults.
-        reported: Fields, in the form of ``learned``, that a finding shows to be in a race. No
-            fault is blamed for these fields.
+        reported: Fields, in the form of ``learned``, that are reported to be in a race. No fault
+            is blamed for these fields.
         alternatives: Fields, each with the ``repr`` of another final value that a run without
             faults has reached. No fault is blamed for that value, but for any other.
         varying_lines: For each text field in ``learned``, the parts of its text that stay constant,
@@ -347,8 +347,7 @@ def exempted_differences(
 def is_checked(mask: Mask, change: Change, objects: State) -> bool:
     """Check whether a change of an object alters any field that the mask does not hide."""
     alias = mask.names.aliases(objects, [change.key])[change.key]
-    is_hidden = f"{alias} {COUNT}" in mask.learned | mask.reported
-    return not (is_hidden or is_count_ignored(alias, mask.ignored)) and mask.matters(change)
+    return f"{alias} {COUNT}" not in mask.learned | mask.reported and mask.matters(change)
 
 
 def _generated_keys(variations: Mapping[tuple[Key, str], list[str]]) -> list[tuple[Key, str]]:

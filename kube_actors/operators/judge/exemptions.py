@@ -21,7 +21,7 @@ VARIES: Final = Exemption(
 )
 REPORTED: Final = Exemption(
     "reported",
-    "The field is in a race that is a finding, or has the same final value as in another run "
+    "The field is in a reported race, or has the same final value as in another run "
     "without faults, such as one that creates the final spec directly.",
 )
 HISTORY: Final = Exemption(

@@ -66,8 +66,7 @@ class Comparison:
             for key, obj in record.end.items():
                 alias = view.aliases[key]
                 is_reported = REPORTED in rules and f"{alias} {COUNT}" in self._mask.reported
-                is_ignored = IGNORED in rules and is_count_ignored(key, self._mask.ignored)
-                if is_reported or is_ignored or not is_compared(key, self._resources):
+                if is_reported or not is_compared(key, self._resources):
                     continue
                 if not self._count_varies(alias, rules):
                     by_alias[alias].append(view.fields(key, obj))
@@ -89,6 +88,8 @@ class Comparison:
                 continue  # The other run may have ended before its orphans were collected.
             owner_kind = (actual[key] or expected[key])[0].get(".metadata.ownerReferences[0].kind")
             if len(actual[key]) != len(expected[key]):
+                if IGNORED in rules and is_count_ignored(key, self._mask.ignored):
+                    continue
                 differences = [Difference(key, COUNT, len(actual[key]), len(expected[key]))]
             else:
                 differences = list(self.of_alias(key, states, 0, 1, rules))

@@ -92,7 +92,11 @@ def judge_path_dependence(
     symptom = update_differs(*compare_paths(fault_free, direct, mask))
     tolerant = with_direct_values(symptom, fault_free, direct, mask)
     exempted = list(exempted_paths(fault_free, direct, mask))
-    return symptom, exempted, tolerant.with_alternatives(each[:3] for each in agreed)
+    values = [each[:3] for each in agreed]
+    # An operator that keeps an object for each step has fewer objects for each step that it misses.
+    counts = (each for each in agreed if each.path == COUNT)
+    values += [(d.key, COUNT, count) for d in counts for count in range(d.actual, d.expected)]
+    return symptom, exempted, tolerant.with_alternatives(values)
 
 
 def with_direct_values(
@@ -172,8 +176,7 @@ def _classify(
         extra = path == COUNT and actual > expected
         in_both = None not in (actual, expected)
         if key.resource in _REVISIONS:
-            is_spec = key.resource == "replicasets" and path.startswith(".spec.")
-            yield difference, HISTORY, path == COUNT or is_spec
+            yield difference, HISTORY, False
         elif consumed or is_stuck:
             yield difference, OTHER_INPUT, True
         elif is_bookkeeping(path, actual, expected):
@@ -183,12 +186,10 @@ def _classify(
         elif path.startswith(".status."):
             is_doubtful = is_custom(key) and in_both and not path.startswith(".status.conditions")
             yield difference, BY_DESIGN, is_doubtful
-        elif _is_time_or_counter(difference, changed):
+        elif _is_time_or_counter(difference, changed) or (extra and key.resource in _LASTING):
             yield difference, HISTORY, False
-        elif extra and key.resource in _LASTING:
-            yield difference, HISTORY, True
         elif extra and key.resource in mask.leaks:
-            yield difference, OUTLIVES, True
+            yield difference, OUTLIVES, False
         else:
             yield difference, BY_DESIGN if key.resource in _LASTING else None, True
 

@@ -18,7 +18,7 @@ def is_ignored(key: Key, path: str, patterns: Collection[str]) -> bool:
 
 
 def is_count_ignored(key: Key, patterns: Collection[str]) -> bool:
-    """Check whether a pattern such as ``jobs(count)`` leaves out the objects of a resource."""
+    """Check whether a pattern such as ``jobs(count)`` ignores how many objects exist."""
     return is_ignored(key, COUNT, [pattern for pattern in patterns if pattern.endswith(COUNT)])
 
 

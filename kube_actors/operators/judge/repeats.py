@@ -15,7 +15,7 @@ from attrs import frozen
 from kube_actors.api import Object
 from kube_actors.operators.judge.histories import Histories, entries_in, find_histories, is_log
 from kube_actors.operators.judge.names import Names
-from kube_actors.operators.judge.patterns import is_count_ignored, is_ignored
+from kube_actors.operators.judge.patterns import is_ignored
 from kube_actors.operators.record import (
     COUNT,
     Change,
@@ -145,7 +145,7 @@ class _Ledgers:
         found = [
             (key, path, value)
             for key, obj in objects
-            if key.resource in self._resources and not is_count_ignored(key, self._ignored)
+            if key.resource in self._resources
             for path, value in self._lists(key, obj, "")
             if not any(is_ignored(key, leaf, self._ignored) for leaf, _ in fields_of(value, path))
         ]

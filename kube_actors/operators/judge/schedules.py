@@ -16,6 +16,7 @@ from kube_actors.operators.judge.exemptions import VARIES
 from kube_actors.operators.judge.goal import unfinished_work
 from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.passwords import replaced_passwords
+from kube_actors.operators.judge.patterns import is_count_ignored
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import COUNT, WARNINGS, Key, Record, is_custom, key_of, written
@@ -71,7 +72,7 @@ def race_of_pace(
     """Return a symptom if quick and slow steps end differently, even after a long wait.
 
     The symptom is a finding if quick steps leave an object that the operator deletes after slow
-    steps. Any other difference is a warning, since a timer may span two steps on purpose.
+    steps. Any other difference is not, since a timer may span two steps on purpose.
     """
     differences = [each for each in mask.compare(quick, slow) if each[:2] in paced]
     aliases = mask.names.aliases(slow.objects)
@@ -84,12 +85,11 @@ def race_of_pace(
 
 
 def varying_counts(known: Mask, mask: Mask, runs: Sequence[Record]) -> Iterator[Symptom]:
-    """Yield a warning for each number of objects that ``mask`` hides, and ``known`` does not."""
+    """Yield a symptom for each number of objects that ``mask`` hides, and ``known`` does not."""
     if counts := {field for field in mask.learned - known.learned if field.endswith(COUNT)}:
         for (key, path), values in evolve(mask, learned=known.learned).variations(runs).items():
-            if f"{key} {path}" in counts:
-                symptom = Symptom("race", SymptomType.VARYING_COUNT, key=key, names=tuple(values))
-                yield symptom.as_warning()
+            if f"{key} {path}" in counts and not is_count_ignored(key, mask.ignored):
+                yield Symptom("race", SymptomType.VARYING_COUNT, key=key, names=tuple(values))
 
 
 def race_between(record: Record, expected: Record, mask: Mask, racy: Variations) -> Symptom | None:

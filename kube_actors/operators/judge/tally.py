@@ -14,6 +14,7 @@ from kube_actors.operators.judge.failures import Failure
 from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.paths import ORACLE
 from kube_actors.operators.judge.patterns import matched_patterns, unmatched_patterns
+from kube_actors.operators.judge.symptoms import SymptomType
 from kube_actors.operators.judge.work import has_done_main_job
 from kube_actors.operators.plan import InjectionPoint, OperatorTest
 from kube_actors.operators.record import INVARIANTS, Record
@@ -50,6 +51,8 @@ class Tally(Generic[_F]):
         lasted_s: The total cluster time of the runs with faults.
         lines: The lines of the operator's file that never ran, if coverage.py counts them.
         warnings: What may be a bug or may be intended, and does not fail the test.
+        observations: What is probably intended. The report shows each observation as a note, which
+            does not fail even a strict test.
         results: The outcome of each run with faults.
         slow: For each run that recovered only when repeated with a longer wait, the seconds to its
             recovery.
@@ -83,6 +86,7 @@ class Tally(Generic[_F]):
     lasted_s: float = 0.0
     lines: str = ""
     warnings: list[_F] = field(factory=list, kw_only=True)
+    observations: list[Failure] = field(factory=list, kw_only=True, repr=False)
     results: list[RunResult] = field(factory=list, kw_only=True)
     slow: list[float] = field(factory=list, kw_only=True)
     notes: list[str] = field(factory=list, kw_only=True)
@@ -106,6 +110,13 @@ class Tally(Generic[_F]):
         self.lasted_s += record.lasted_s
         self.match_patterns(record)
         self.doubt_images(record)
+
+    def observe(self, observation: Failure) -> None:
+        """Add an observation unless its ID is known. Each masked number of objects is added."""
+        is_count = observation.symptom.kind is SymptomType.VARYING_COUNT
+        known = [each.symptom.key for each in self.observations if each.id == observation.id]
+        if not known or (is_count and observation.symptom.key not in known):
+            self.observations.append(observation)
 
     def match_patterns(self, record: Record) -> None:
         """Add the ``ignore`` patterns that match something in this run to ``matched_patterns``."""

@@ -6,8 +6,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from glob import escape
 
 from kube_actors.campaign import Limit
-from kube_actors.operators.judge import Cause, Mask, updates
+from kube_actors.operators.judge import Cause, Failure, Mask, updates
 from kube_actors.operators.record import COUNT, Timing, truncated
+from kube_actors.operators.report.wording import describe
 
 
 class Advice(str):
@@ -123,6 +124,12 @@ def learned(mask: Mask) -> str:
     override = f"if a field must not vary, say so as in --ignore '!{fields[0]}'"
     listed = abbreviate(fields, ", ")
     return Advice(f"these fields vary without faults, so they are masked: {listed} ({override})")
+
+
+def observed(observation: Failure) -> str:
+    """Return a note on behaviour that is probably intended."""
+    scenario = f" (scenario {observation.scenario})" if observation.scenario else ""
+    return Advice(f"note: {observation.invariant}{scenario}: {describe(observation.symptom)}")
 
 
 def unmatched(pattern: str, similar: str) -> str:

@@ -152,6 +152,7 @@ class Verdict(Tally[WordedFailure]):
             else "",
             f"{slow}, after up to {max(self.slow):.0f} s" if self.slow else "",
             notes.learned(self.mask),
+            *map(notes.observed, self.observations),
             _describe_scratch_files(self.fault_free),
             notes.Advice(self.lines),
             *self.notes,

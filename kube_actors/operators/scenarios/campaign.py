@@ -244,6 +244,8 @@ class _Campaign:
         tally.missed = result.missed
         tally.results = result.results
         tally.exempted.update(result.exemptions)
+        for observation in result.observations:
+            tally.observe(evolve(observation, scenario=scenario.name))
         tally.gap = result.gap
         tally.scenarios = 1, tally.scenarios[1]
         tally.scenario_points = len(result.covered), len(result.possible)

@@ -47,12 +47,12 @@ class Judge:
         if probe.record:
             tally.doubt_images(probe.record)
             if name != OWN and "no-leak" in probe.record.symptoms:
-                add_finding(tally.warnings, Failure("no-leak", (), probe.record, scenario=name))
+                tally.observe(Failure("no-leak", (), probe.record, scenario=name))
         if probe.finding:
             reference = probe.finding.reference or tally.fault_free
             add_finding(tally.findings, evolve(probe.finding, scenario=name, reference=reference))
-        for warning in probe.varying_counts:
-            add_finding(tally.warnings, evolve(warning, scenario=name))
+        for count in probe.varying_counts:
+            tally.observe(evolve(count, scenario=name))
         if probe.warning:
             self._doubted[name] = probe.warning
             add_finding(tally.warnings, evolve(probe.warning, scenario=name))
@@ -106,8 +106,12 @@ class Judge:
         self._tally.slow += result.slow
         self._tally.exempted.update(result.exemptions)
         for warning in result.warnings:
-            if warning.faults or warning.invariant in (ORACLE, "race"):
+            if warning.faults:
                 add_finding(self._tally.warnings, evolve(warning, scenario=name))
+            elif warning.invariant == "race" or (warning.invariant == ORACLE and not doubted):
+                self._tally.observe(evolve(warning, scenario=name))
+        for observation in result.observations:
+            self._tally.observe(evolve(observation, scenario=name))
         return findings
 
     def _scenario_baseline(self, test: OperatorTest) -> Baseline:

@@ -61,7 +61,7 @@ class Probe:
         measured: The name of the invariant that the scenario was able to check, or "".
         obstacle: Why the scenario could not be compared with a run that creates the final objects
             directly.
-        varying_counts: The warnings about numbers of objects that only ``mask`` hides.
+        varying_counts: The observations about numbers of objects that only ``mask`` hides.
     """
 
     scenario: Scenario

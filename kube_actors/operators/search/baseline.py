@@ -3,8 +3,8 @@
 The first run waits generously, to measure how long the operator takes. The other runs use that
 timing, and vary the order of requests and watch events (the schedule). A field that ends with a new
 value in almost every run is volatile, and is masked. A field that ends with one of a few values
-shows a race. Once that is a finding, the field is masked too, so that no fault is blamed for it.
-The number of objects is masked only with a warning.
+shows a race, which is reported and then masked too, so that no fault is blamed for it. The number
+of objects is masked only with a note.
 """
 
 import re
@@ -253,14 +253,14 @@ class Baseline:
             return
         mask = tally.mask.learn_volatile([self._runs[0], quick, slow])
         if symptom := schedules.race_of_pace(quick, slow, mask, fields):
-            known = tally.warnings if symptom.is_warning else tally.findings
-            known.append(Failure.of(symptom, quick, reference=slow))
+            add = tally.findings.append if symptom.is_finding else tally.observe
+            add(Failure.of(symptom, quick, reference=slow))
 
     def _set_mask(self, mask: Mask, runs: Sequence[JudgedRecord]) -> None:
-        """Adopt a mask learned from ``runs``, and warn of each number of objects that it hides."""
+        """Adopt a mask learned from ``runs``, and note each number of objects that it hides."""
         if "race" not in self.test.without:
             for symptom in schedules.varying_counts(self.tally.mask, mask, runs):
-                add_finding(self.tally.warnings, Failure.of(symptom, runs[0]))
+                self.tally.observe(Failure.of(symptom, runs[0]))
         self.tally.mask = mask
 
     def _warn(self, symptom: Symptom | None, record: JudgedRecord) -> None:
@@ -451,11 +451,14 @@ class Baseline:
             tally.mask = tally.mask.hide(racy)
         elif racy and self._report_race(racy):
             tally.mask = tally.mask.with_reported(racy)
+        elif timed := [field for field, (slow, quick, *_) in racy.items() if slow != quick]:
+            # These fields change with the length of the pauses, so a fault's delay may change them.
+            self._set_mask(tally.mask.hide(timed), self._runs)
 
     def _report_race(self, racy: schedules.Variations) -> bool:
         """Rerun with a longer wait the fault-free runs that disagree on the ``racy`` fields.
 
-        Returns whether a race was reported as a finding.
+        Returns whether a race was reported.
         """
         values = racy[min(racy, key=lambda field: (field_rank(field[1]), field[1] != COUNT))]
         # Run 0 is the first, which waits longer. Run 1 is the reference.
@@ -479,7 +482,7 @@ class Baseline:
                 symptom, record, repeats=bool(repeated), divergence=divergence, reference=expected
             )
         )
-        return bool(repeated)
+        return True
 
     def _long_pairs(self, seeds: Sequence[int]) -> Iterator[tuple[JudgedRecord, JudgedRecord]]:
         """Rerun each seed with a long wait, and yield each rerun paired with a reference run.

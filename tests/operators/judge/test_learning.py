@@ -64,11 +64,11 @@ def with_parts(count):
 
 
 @pytest.mark.parametrize("counts", [(0, 1), (0, 1, 1, 1), (1, 1, 0, 1), (0, 1, 2, 3, 4, 5)])
-def test_a_varying_number_of_objects_is_a_race_or_is_masked_with_a_warning(counts):
+def test_a_varying_number_of_objects_is_a_race_or_is_masked_with_a_note(counts):
     runs = [with_parts(count) for count in counts]
     mask, racy = schedules.learn_variations(Mask(), runs)
-    warned = [each.names for each in schedules.varying_counts(Mask(), mask, runs)]
-    assert warned == ([] if racy else [tuple(map(str, counts))])
+    noted = [each.names for each in schedules.varying_counts(Mask(), mask, runs)]
+    assert noted == ([] if racy else [tuple(map(str, counts))])
     assert bool(schedules.paced_variations(Mask(), runs)) != bool(racy)
     differences = [each[1:] for each in mask.compare(with_parts(1), with_parts(0))]
     assert differences == ([(COUNT, 1, 0)] if racy else [])

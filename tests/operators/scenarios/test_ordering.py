@@ -62,13 +62,8 @@ def ready(status: str) -> dict[str, Any]:
     ("resource", "changed", "direct", "expected"),
     [
         ("services", {}, None, (1, 0)),
-        ("controllerrevisions", {}, None, (0, 1)),
-        ("controllerrevisions", {"revision": 3}, {"revision": 1}, (0, 0)),
-        ("replicasets", annotated(revision="3"), annotated(revision="1"), (0, 0)),
-        ("replicasets", {"spec": {"replicas": 1}}, {"spec": {"replicas": 2}}, (0, 1)),
-        ("replicasets", None, {}, (0, 1)),
-        ("jobs", None, {}, (0, 1)),
-        ("persistentvolumeclaims", {}, None, (0, 1)),
+        ("controllerrevisions", {}, None, (0, 0)),
+        ("persistentvolumeclaims", {}, None, (0, 0)),
         ("persistentvolumeclaims", {"spec": {"size": 2}}, {"spec": {"size": 1}}, (0, 1)),
         ("services", annotated(team="a"), annotated(), (1, 0)),
         ("services", annotated(restartedAt="2030-01-01T00:00:00Z"), annotated(), (0, 0)),
@@ -85,7 +80,7 @@ def ready(status: str) -> dict[str, Any]:
         ("widgets", {"status": {"updates": 1, "last": "x"}}, {"status": {"updates": 0}}, (0, 1)),
     ],
 )
-def test_path_independence_only_warns_of_leftovers_such_as_revisions_and_claims(
+def test_path_independence_ignores_leftovers_such_as_controller_revisions_and_claims(
     resource: str, changed: Any, direct: Any, expected: Any
 ) -> None:
     key = Key("example.com" if resource == "widgets" else "", resource, "default", "a")
