@@ -33,6 +33,7 @@ from kube_actors.operators.report import Verdict, notes
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.scenarios.drift import drift_scenarios
 from kube_actors.operators.scenarios.generation import (
+    FOREGROUND,
     MID_RECONCILE,
     OWN,
     Scenario,
@@ -243,6 +244,8 @@ class _Campaign:
         tally.missed = result.missed
         tally.results = result.results
         tally.exempted.update(result.exemptions)
+        for observation in result.observations:
+            tally.observe(evolve(observation, scenario=scenario.name))
         tally.gap = result.gap
         tally.scenarios = 1, tally.scenarios[1]
         tally.scenario_points = len(result.covered), len(result.possible)
@@ -400,9 +403,9 @@ class _Campaign:
         On the first call for a scenario, its injection points are queued too.
         """
         test = variant(self._test, scenario.steps)
-        mask = evolve(mask, leaks=self._tally.mask.leaks | record.leaks)
+        mask = mask.learn_volatile([record]).learn_leaks([record])
         is_new = scenario.name not in self._judge.references
-        self._judge.references[scenario.name] = Attempt(test, record, mask.learn_volatile([record]))
+        self._judge.references[scenario.name] = Attempt(test, record, mask)
         if is_new:
             points, _ = find_points(record, len(test.steps), test.faults)
             # In real time, the second creation may be that of another object in the next run.
@@ -442,7 +445,7 @@ def _belongs_to_scenario(point: InjectionPoint, scenario: Scenario) -> bool:
     overtaken = point.fault == "api-delay" and (point.step, point.span) == (last - 1, 1)
     if scenario.name == MID_RECONCILE:
         return overtaken
-    if scenario.name == "delete" and overtaken:
+    if scenario.name in ("delete", FOREGROUND) and overtaken:
         return False
     if scenario.name.startswith(OWN):
         return True
