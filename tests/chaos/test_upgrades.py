@@ -52,6 +52,7 @@ def test_limits_apply_during_the_upgrade_and_its_replay_fails_too(upgrade):
     assert done.exit_code == 1, done.output
     assert "FAILED max-outage of web under upgrade\n" in done.output
     assert "Recreate" in done.output.partition("verdict:")[2]
+    assert "rollback: recovered" in done.output  # Its outage is the same as the upgrade's.
     schedule = {"format": 1, "faults": [{"at_s": 1, "fault": "upgrade"}]}
     Path("faults.json").write_text(json.dumps(schedule))
     assert upgrade(new, new, "--schedule faults.json --max-outage 2s").exit_code == 0
@@ -77,6 +78,13 @@ def test_a_failed_rollback_is_reported_but_does_not_fail_the_command(upgrade):
     assert done.exit_code == 0, done.output
     assert "rollback" in done.output.partition("verdict:")[2]
     assert "immutable" in done.output.partition("verdict:")[2]
+
+
+def test_an_old_version_that_does_not_start_is_named_and_replayed(upgrade):
+    done = upgrade(web(1, pod={"nodeSelector": {"no": "node"}}), web(2))
+    assert (done.exit_code, "upgrade: FAILED" in done.output) == (1, True), done.output
+    assert "the version of --upgrade-from did not start" in done.output
+    assert '"fault": "upgrade"' in done.output.partition("replay:")[2]
 
 
 def test_a_renamed_port_is_no_outage(upgrade):

@@ -11,7 +11,7 @@ from kube_actors.chaos.judge import (
     RunVerdict,
     is_upgrade_untested,
 )
-from kube_actors.chaos.plan import DEFAULT_CLASS, UPGRADE, Plan, defined_workloads
+from kube_actors.chaos.plan import DEFAULT_CLASS, Plan, defined_workloads, has_upgrade
 from kube_actors.chaos.record import (
     HookFails,
     LeftOutTest,
@@ -143,7 +143,7 @@ def _on_the_run(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[str
 
 def _on_the_upgrade(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[str]:
     stop = record.stop
-    if stop and stop.phase == "start" and plan.upgrade_from and record.group == UPGRADE:
+    if stop and stop.phase == "start" and plan.upgrade_from and has_upgrade(record.schedule):
         yield "the version of --upgrade-from did not start, so the upgrade was not tested"
     if stop and isinstance(stop.problem, HookFails) and is_upgrade_untested(plan, record):
         yield f"the chart's upgrade to itself was not tested: {stop.problem.message}"

@@ -7,7 +7,6 @@ from itertools import groupby
 from typing import Final, assert_never
 
 from kube_actors.chaos.judge import (
-    DATA_CHECKS,
     BrokenOldPods,
     CutShort,
     FailedJob,
@@ -315,19 +314,22 @@ def describe_test(test: FailingTest) -> str:
 
 
 def describe_rollback(record: Record, verdict: RunVerdict) -> str:
-    """Say how the rollback after a run's upgrade went wrong, or return "" if it did not."""
+    """Say how the rollback after a run's upgrade went wrong, or return "" if it did not.
+
+    What the upgrade has shown already, such as the outage of a single replica, is left out.
+    """
     if not (record.rollback and verdict.rollback):
         return ""
-    known = {finding.invariant for finding in verdict.findings if finding.invariant in DATA_CHECKS}
-    found = (v for v in violations(record.rollback, verdict.rollback) if v.invariant not in known)
-    if violation := next(found, None):
-        return f"{violation.object or violation.invariant}: {violation.text}"
-    hurt = ((name, each) for name, each in record.rollback.traffic.items() if each.failed)
-    return "; ".join(
-        f"{name}: {traffic.failed:,} of {traffic.sent:,} requests {reason}"
-        for name, traffic in hurt
-        for reason, _ in traffic.reasons.most_common(1)
-    )
+    known = {(finding.invariant, finding.object) for finding in verdict.findings}
+    for violation in violations(record.rollback, verdict.rollback):
+        if (violation.invariant, violation.object) not in known:
+            return f"{violation.object or violation.invariant}: {violation.text}"
+    errors = []
+    for name, traffic in record.rollback.traffic.items():
+        for reason, count in traffic.reasons.most_common(1):
+            if count > 2 * record.traffic[name].reasons[reason]:
+                errors.append(f"{name}: {count:,} of {traffic.sent:,} requests {reason}")
+    return "; ".join(errors)
 
 
 def describe_rejection(rejection: Rejection) -> str:

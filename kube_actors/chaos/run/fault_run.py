@@ -15,6 +15,7 @@ from kube_actors.chaos.plan import (
     Objects,
     combination,
     has_members,
+    has_upgrade,
     rollout_steps_left,
     with_members,
 )
@@ -64,7 +65,9 @@ class FaultRun:
     ) -> None:
         self._installation, self._plan = installation, installation.plan
         self.experiment = experiment
-        self.schedule = Schedule()
+        planned = (experiment.schedule if experiment else self._plan.schedule) or Schedule()
+        # An upgrade decides which version is installed, so even a failed start's replay needs it.
+        self.schedule = planned if has_upgrade(planned) else Schedule()
         self.state = state = RunState(installation)
         self.load = Load(state)
         self.upgrader = Upgrader(state, is_upgraded=experiment is ROLLBACK)
