@@ -327,7 +327,8 @@ def describe_rollback(record: Record, verdict: RunVerdict) -> str:
     errors = []
     for name, traffic in record.rollback.traffic.items():
         for reason, count in traffic.reasons.most_common(1):
-            if count > 2 * record.traffic[name].reasons[reason]:
+            upgrade, is_status = record.traffic[name], reason.startswith("got status")
+            if count > 2 * (upgrade.reasons[reason] if is_status else upgrade.failed):
                 errors.append(f"{name}: {count:,} of {traffic.sent:,} requests {reason}")
     return "; ".join(errors)
 
