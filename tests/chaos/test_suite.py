@@ -32,6 +32,9 @@ def test_login(): get("/login")
 def test_never(): assert "<b>" == "broken"
 def test_once(): pathlib.Path("user").touch(exist_ok=False)
 def test_skipped(): pytest.skip()
+def test_optional():
+    try: get("/login")
+    except OSError: pytest.skip()
 """
 
 
@@ -48,11 +51,13 @@ def run_suite(directory, selection, broken_s):
 
 
 @pytest.mark.system("kubectl")
-@pytest.mark.parametrize(("broken_s", "code"), [(9999, 1), (40, 0)])
-def test_a_test_that_keeps_failing_fails_the_recovery_under_its_name(tmp_path, broken_s, code):
-    found, output = run_suite(tmp_path, "home or login", broken_s)
+@pytest.mark.parametrize(
+    ("name", "broken_s", "code"), [("login", 9999, 1), ("optional", 9999, 1), ("login", 90, 0)]
+)
+def test_a_test_that_keeps_failing_fails_the_recovery(tmp_path, name, broken_s, code):
+    found, output = run_suite(tmp_path, f"home or {name}", broken_s)
     assert found == code, output
-    assert ("FAILED recovery of test test_smoke.py::test_login" in output) == bool(code), output
+    assert (f"FAILED recovery of test test_smoke.py::test_{name}" in output) == bool(code), output
 
 
 @pytest.mark.system("kubectl")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kube_actors.chaos.plan import Page, Plan, Visit, with_lasting_pages
+from kube_actors.chaos.plan import Page, Plan, Visit, for_both_versions
 from kube_actors.chaos.record import read_record
 from tests.chaos.test_charts import hook
 from tests.chaos.test_verdict import PROBE, SLEEP, SLOW, app, chaos_run
@@ -97,8 +97,24 @@ def test_a_renamed_port_is_no_outage(upgrade):
 def test_the_load_leaves_out_the_probes_that_the_new_version_lacks():
     probe = {"readinessProbe": {"httpGet": {"port": 80, "path": "ready"}}}
     visit = Visit(tuple(map(Page, ("/", "/health", "/ready"))))
-    lasting = with_lasting_pages(visit, Plan(app("web", container=probe)))
+    lasting = for_both_versions(visit, Plan(app("web", container=probe)), None)
     assert [page.path for page in lasting.pages] == ["/", "/ready"]
+
+
+@pytest.mark.parametrize(("fresh", "is_lost"), [(401, False), (200, True)])
+def test_a_page_may_answer_as_in_a_new_installation_of_the_new_version(fresh, is_lost):
+    old, new = (Visit((Page("/", (), frozenset({s}), usual_path="/"),)) for s in (200, fresh))
+    (page,) = for_both_versions(old, Plan([]), new).pages
+    assert page.is_lost(401, "/") == is_lost
+
+
+def test_a_service_that_loses_its_old_pods_before_the_new_ones_are_ready_fails(upgrade):
+    new = web(2)
+    new[0]["spec"]["template"]["metadata"]["labels"] = {"app": "web", "version": "2"}
+    new[1]["spec"]["selector"] = {"version": "2"}
+    other = [app("other", container={"image": f"other:{n}", **SLEEP}) for n in (1, 2)]
+    done = upgrade([*web(1), *other[0]], [*new, *other[1]])
+    assert (done.exit_code, "FAILED upgrade of web" in done.output) == (1, True), done.output
 
 
 @pytest.mark.parametrize(
@@ -176,7 +192,7 @@ def shop(column, password="secret"):
 @pytest.mark.parametrize(
     ("change", "code", "text"),
     [
-        ("rename name to title", 1, "the upgrade broke the old version before any pod"),
+        ("rename name to title", 1, "the upgrade broke the old version before its pods"),
         ("add if not exists title text", 0, "upgrade with a crash of migrate-*: recovered"),
     ],
 )

@@ -5,7 +5,7 @@ one test. This package knows nothing of clusters: the caller gives each run its 
 """
 
 from kube_actors.campaign.suite.cases import Failure, Line, Outcome, SuiteError, TestCase
-from kube_actors.campaign.suite.listing import Execute, as_one_run, build, list_tests
+from kube_actors.campaign.suite.listing import Execute, as_one_run, build, list_tests, passes
 from kube_actors.campaign.suite.process import TestProcess
 
 __all__ = [
@@ -19,4 +19,5 @@ __all__ = [
     "as_one_run",
     "build",
     "list_tests",
+    "passes",
 ]

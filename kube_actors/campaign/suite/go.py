@@ -214,6 +214,15 @@ def spec_failure(report: bytes, began_at: float) -> Failure | None:
     return min(failures, key=lambda failure: failure.at_s, default=None)
 
 
+def passes(outcome: Outcome) -> dict[str, bool]:
+    """Return for each test or spec that has passed or was skipped whether it has passed."""
+    lines = (re.match(r" *--- (PASS|SKIP): (\S+)", text) for text in outcome.texts)
+    found = {match[2]: match[1] == "PASS" for match in lines if match}
+    for spec in (json.loads(outcome.report)[0]["SpecReports"] if outcome.report else None) or ():
+        found[" ".join(_path(spec))] = spec["State"] == "passed"
+    return found
+
+
 def function_failure(output: Sequence[Line], directory: str) -> Failure | None:
     """Return the panic or the failed assertion in the output of ``-test.v``.
 

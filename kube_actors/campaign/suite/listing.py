@@ -1,5 +1,6 @@
 """Turns a user's test command into its tests."""
 
+import json
 import os
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -33,6 +34,13 @@ def as_one_run(program: TestCase) -> TestCase:
     if program.framework == "pytest":
         return pytest.as_one_run(program)
     return program if program.framework == "command" else go.as_one_run(program)
+
+
+def passes(test: TestCase, outcome: Outcome) -> dict[str, bool]:
+    """Return for each test of a run without failures whether it has passed, or was skipped."""
+    if test.framework == "pytest":
+        return dict(json.loads(outcome.report or b"{}"))
+    return {} if test.framework == "command" else go.passes(outcome)
 
 
 def list_tests(programs: Sequence[TestCase], execute: Execute) -> list[TestCase]:

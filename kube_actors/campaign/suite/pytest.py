@@ -68,6 +68,7 @@ def list_tests(suite: TestCase, execute: Callable[[TestCase], Outcome]) -> list[
 def failure(report: bytes, began_at: float) -> Failure | None:
     """Return the failure in the plugin's report. ``began_at`` is the run's Unix time."""
     with suppress(ValueError):
-        message, failed_at, path, line, test = json.loads(report)
-        return Failure.at_line(message, failed_at - began_at, path, line, test)
+        match json.loads(report):
+            case [message, failed_at, path, line, test]:
+                return Failure.at_line(message, failed_at - began_at, path, line, test)
     return None

@@ -17,7 +17,7 @@ CHECKS: Final[Mapping[str, str]] = {
     ),
     "upgrade": (
         "Helm or `apply` succeeds. With `--upgrade-from`, and unless you set a limit on requests, "
-        "the old pods give no run of server errors before any pod is replaced."
+        "no Service goes down before its pods are replaced."
     ),
     "lost-writes": "With `--client` or `--requests`, every pod has every acknowledged write.",
     "duplicate-writes": "No pod has an acknowledged write more than once.",

@@ -90,10 +90,10 @@ from kube_actors.chaos.plan.upgrades import (
     crashed_upgrade,
     defined_names,
     dropped_names,
+    for_both_versions,
     has_upgrade,
     shares_objects,
     stale_workloads,
-    with_lasting_pages,
 )
 from kube_actors.chaos.plan.visits import (
     Page,
@@ -134,7 +134,7 @@ __all__ = [
     "has_upgrade",
     "shares_objects",
     "stale_workloads",
-    "with_lasting_pages",
+    "for_both_versions",
     "CORRUPTION",
     "DAMAGING",
     "claims_of",

@@ -4,6 +4,7 @@ from collections.abc import Collection
 from random import Random
 from typing import Final, NamedTuple
 
+from kube_actors.chaos.plan.visits import Visit
 from kube_actors.faults import CATALOGUE, Schedule
 
 _JITTER_S: Final = 2.0
@@ -15,7 +16,8 @@ class Experiment(NamedTuple):
     Experiments of the same ``group`` differ only in which nodes they hit. ``is_preparation`` is
     True if availability is not judged, but only the data and the recovery. That is so if the faults
     leave too few pods for any system to stay available, or if they only move pods. ``title`` is an
-    optional readable name. The run lasts at least ``hold_s`` before its recovery begins.
+    optional readable name. The run lasts at least ``hold_s`` before its recovery begins. For an
+    upgrade, ``fresh_visits`` say how each Service of the new version answers if newly installed.
     """
 
     group: str
@@ -23,6 +25,7 @@ class Experiment(NamedTuple):
     is_preparation: bool = False
     title: str = ""
     hold_s: float = 0.0
+    fresh_visits: tuple[tuple[str, Visit], ...] = ()
 
 
 def is_wanted(name: str, wanted: Collection[str]) -> bool:

@@ -9,7 +9,7 @@ from kube_actors.api import Object
 from kube_actors.chaos.plan.application import Application, Objects, can_roll, name_of
 from kube_actors.chaos.plan.experiment import Experiment, is_wanted
 from kube_actors.chaos.plan.plan import Chart, Plan
-from kube_actors.chaos.plan.visits import Visit
+from kube_actors.chaos.plan.visits import Page, Visit
 from kube_actors.client import objects_of
 from kube_actors.faults import Entry, Rollback, Schedule, Upgrade
 
@@ -74,12 +74,27 @@ def shares_objects(chart: Chart, plan: Plan) -> bool:
     return not own.isdisjoint(defined_names(others, plan.namespace))
 
 
-def with_lasting_pages(visit: Visit, new: Plan) -> Visit:
-    """Return a visit without the paths of probes and Ingresses that the new version lacks."""
+def for_both_versions(visit: Visit, new: Plan, fresh: Visit | None) -> Visit:
+    """Adapt a visit of the old version, so that the new version can pass too.
+
+    The paths of probes and Ingresses that the new version lacks are left out. A page may also be
+    answered as in ``fresh``, the visit of a new installation of the new version.
+    """
     texts = _values_at(objects_of(new.manifests), ("path",))
     paths = {"/", *(f"/{text.removeprefix('/')}" for text in texts if isinstance(text, str))}
+    fresh_pages = {page.path: page for page in fresh.pages} if fresh else {}
+
+    def widened(page: Page) -> Page:
+        other = fresh_pages.get(page.path, page)
+        return page._replace(
+            usual_statuses=page.usual_statuses | {s for s in other.usual_statuses if s < 500},
+            usual_path=page.usual_path if page.usual_path == other.usual_path else "",
+            has_body=page.has_body and other.has_body,
+            timeout_s=max(page.timeout_s, other.timeout_s),
+        )
+
     kept = (page for page in visit.pages if page.path in paths or page.grpc_service is not None)
-    return evolve(visit, pages=tuple(kept))
+    return evolve(visit, pages=tuple(map(widened, kept)))
 
 
 def changed_secrets(before: Objects, after: Objects) -> dict[str, list[str]]:

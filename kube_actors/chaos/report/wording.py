@@ -196,8 +196,8 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             return _joined(text, why, *_cannot_start(record, verdict))
         case BrokenOldPods(reason, failed_count):
             return (
-                f"the upgrade broke the old version before any pod was replaced: {failed_count:,} "
-                f"requests {reason}; the data must suit both versions during the rollout"
+                f"the upgrade broke the old version before its pods were replaced: "
+                f"{failed_count:,} requests {reason}; keep the old pods working until then"
             )
         case Holdup(drain, duration_s, refusal):
             return f"it held up {drain} for {seconds(duration_s)}. {refusal}".strip()

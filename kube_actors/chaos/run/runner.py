@@ -86,7 +86,8 @@ class ChaosRun(ClusterRun[Record]):
         if monitor := self.cluster.monitor:
             monitor.subscribe(lambda found: self.run.state.stop_for(found, found.object))
         self._stop_when_cancelled()
-        await self._unless_stopped(start_application(self.installation))
+        fresh_visits = dict(self._first_experiment.fresh_visits if self._first_experiment else ())
+        await self._unless_stopped(start_application(self.installation, fresh_visits))
         self._restart_client_clock()
         if self._series:
             self._series.begin()

@@ -1,5 +1,6 @@
 """Starts a plan's application, and learns how it behaves without faults."""
 
+from collections.abc import Mapping
 from functools import partial
 from random import Random
 from typing import Final
@@ -14,9 +15,10 @@ from kube_actors.chaos.plan import (
     Chart,
     ClientFile,
     Requests,
+    Visit,
     dropped_names,
+    for_both_versions,
     retrying_jobs,
-    with_lasting_pages,
 )
 from kube_actors.chaos.record import NoDisks, Notice, RequestsFail, UnreadWorkload
 from kube_actors.chaos.run.clients import (
@@ -57,8 +59,10 @@ _ATTEMPT_S: Final = 30.0
 """A Job whose next attempt runs for this long is left to run beside the faults."""
 
 
-async def start_application(installation: Installation) -> None:
+async def start_application(installation: Installation, fresh_visits: Mapping[str, Visit]) -> None:
     """Apply the manifests, wait until they are ready, and choose the targets of the load.
+
+    ``fresh_visits`` are those of the run's ``Experiment``.
 
     Raises:
         RunStopped: The application does not become healthy.
@@ -90,8 +94,9 @@ async def start_application(installation: Installation) -> None:
     if plan is not setup.upgraded:  # The load must not ask for what the new version drops.
         left_out |= dropped_names(plan, setup.upgraded)
         known = installation.record.visits.items()
-        installation.learn(visits={n: with_lasting_pages(v, setup.upgraded) for n, v in known})
-    objects, visits = installation.objects(), installation.record.visits
+        visits = {n: for_both_versions(v, setup.upgraded, fresh_visits.get(n)) for n, v in known}
+        installation.learn(visits=visits)
+    objects, visits = installation.objects(), dict(installation.record.visits)
     installation.targets.aim(
         app, plan.probes, objects, left_out=left_out, partial=uneven, visits=visits
     )

@@ -7,7 +7,14 @@ import anyio
 import anyio.from_thread
 
 from kube_actors.actor.loop import run_in_thread
-from kube_actors.campaign.suite import Outcome, TestCase, TestProcess, as_one_run, list_tests
+from kube_actors.campaign.suite import (
+    Outcome,
+    TestCase,
+    TestProcess,
+    as_one_run,
+    list_tests,
+    passes,
+)
 from kube_actors.chaos.record import FailingTest, LeftOutTest
 from kube_actors.chaos.run.health import RunStopped
 from kube_actors.cluster import Cluster
@@ -32,8 +39,8 @@ class Suite:
 
     def __init__(self, cluster: Cluster, programs: Sequence[TestCase]) -> None:
         self._cluster, self._programs = cluster, programs
-        self._passing: list[tuple[TestCase, float]] = []
-        """The tests or whole programs that passed before the faults, with their time limits."""
+        self._passing: list[tuple[TestCase, Outcome]] = []
+        """The tests or whole programs that passed before the faults, with their last runs."""
 
     @property
     def has_tests(self) -> bool:
@@ -61,18 +68,27 @@ class Suite:
             outcome = await self._run(test, _FIRST_LIMIT_S)
             if failing := _failing_test(test, outcome):
                 return LeftOutTest(failing, has_passed)
-        self._passing.append((test, 3 * outcome.duration_s + _SLACK_S))
+        self._passing.append((test, outcome))
         return None
 
     async def await_passes(self, timeout_s: float) -> None:
         """Run each test until it passes. Raises RunStopped if a test fails after ``timeout_s``."""
-        for test, limit_s in self._passing:
+        for test, before in self._passing:
             deadline_s, pause_s = anyio.current_time() + timeout_s, _FIRST_PAUSE_S
-            while failing := _failing_test(test, await self._run(test, limit_s)):
+            while failing := await self._run_again(test, before):
                 if anyio.current_time() >= deadline_s:
                     raise RunStopped(failing, f"test {failing.name}", timeout_s)
                 await anyio.sleep_until(min(anyio.current_time() + pause_s, deadline_s))
                 pause_s *= 2
+
+    async def _run_again(self, test: TestCase, before: Outcome) -> FailingTest | None:
+        outcome = await self._run(test, 3 * before.duration_s + _SLACK_S)
+        if outcome.failure:
+            return _failing_test(test, outcome)
+        # A test may skip itself if it cannot reach the application.
+        earlier, now = passes(test, before), passes(test, outcome)
+        skipped = (name for name in now if earlier.get(name) and not now[name])
+        return next((FailingTest(name, "the test is skipped") for name in skipped), None)
 
     async def _run(self, test: TestCase, limit_s: float) -> Outcome:
         cluster = self._cluster

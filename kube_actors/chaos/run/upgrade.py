@@ -118,13 +118,18 @@ class Upgrader:
     async def _upgrade_chart(self, chart: Chart) -> None:
         helm, is_to_itself = self._installation.helm, self._old is self._new
         latest = {each.release: each for each in self._new.charts}[chart.release]
-        if chart is latest and (is_to_itself or not _is_in(chart, self._old)):
+        if chart is latest and not self._is_untouched(chart):
             takes_over = shares_objects(chart, self._new)
             await helm.upgrade(chart, waits=not is_to_itself, takes_over=takes_over)
 
     async def _roll_back_chart(self, chart: Chart) -> None:
-        if not _is_in(chart, self._new):
+        if not self._is_untouched(chart):
             await self._installation.helm.roll_back(chart)
+
+    def _is_untouched(self, chart: Chart) -> bool:
+        """Check whether both versions share a chart, and differ in another chart."""
+        old, new = ({each.path for each in plan.charts} for plan in (self._old, self._new))
+        return old != new and chart.path in old & new
 
     def _objects_changed(self, plurals: set[str]) -> None:
         objects = self._installation.objects()
@@ -174,8 +179,3 @@ def _uid(obj: Object) -> str:
 
 def _is_hook(obj: Object) -> bool:
     return HOOK in (obj["metadata"].get("annotations") or ())
-
-
-def _is_in(chart: Chart, plan: Plan) -> bool:
-    """Check whether another version of the application has the very same chart."""
-    return any(each.path == chart.path for each in plan.charts)

@@ -85,7 +85,8 @@ def run_sweep(
     def announced(experiments: list[Experiment]) -> Round[Experiment]:
         sizes.append(len(experiments))
         planned(sum(sizes))
-        return Round(experiments, jobs)
+        visits = tuple(done[0].visits.items())
+        return Round([each._replace(fresh_visits=visits) for each in experiments], jobs)
 
     done: list[Result] = []
     sizes, remaining = [1], rounds()

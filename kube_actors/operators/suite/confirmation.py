@@ -83,11 +83,14 @@ def examine(
 
     def is_same(run: Run) -> bool:
         has_fault = bool(run.hit) == bool(failed.hit)
-        return has_fault and symptom in judge.symptoms_of(run, baselines, without)
+        # With an object too many, chance decides which of the test's assertions fails first.
+        has_same_damage = surplus and run.outcome.failure and judge.surplus(run, baselines)
+        is_alike = symptom.invariant == "suite" and bool(has_same_damage)
+        return has_fault and (is_alike or symptom in judge.symptoms_of(run, baselines, without))
 
+    surplus = judge.surplus(failed, baselines) if failed.hit else []
     if not is_same(failed):
         return judge.NOT_CONFIRMED
-    surplus = judge.surplus(failed, baselines) if failed.hit else []
     unusual = judge.unusual_values(failed, baselines) if failed.hit else []
     if symptom.invariant == "suite" and failed.hit and not surplus:
         if judge.fails_with_watch(failed):

@@ -9,7 +9,7 @@ from attrs import Factory, define
 
 from kube_actors.operators.suite.kinds import Kind
 from kube_actors.operators.suite.points import Candidate, Promise
-from kube_actors.operators.suite.record import FAULTS, Point
+from kube_actors.operators.suite.record import FAULTS, WATCH_FAULTS, Point
 
 _WEIGHTS: Final = dict(zip(Promise, (1, 2, 4, 6, 8), strict=True))
 """After its first fault, a kind gets further faults in inverse proportion to this."""
@@ -118,7 +118,7 @@ class Schedule:
                 turn(name, candidate),
                 candidate.promise,
                 by_fault[kind, fault],
-                FAULTS.index(fault),
+                (WATCH_FAULTS if fault in WATCH_FAULTS else FAULTS).index(fault),
                 candidate.is_repaired,
                 by_test[kind, name],
                 profile.cost_s * (1 if profile.tried else 2),  # A second fault-free run is due.

@@ -133,7 +133,8 @@ def test_a_count_is_excused_only_if_the_operator_finished_its_work():
 
 def test_an_object_too_many_needs_no_more_time():
     failed = run(*CALLS, call(4, CREATE), call(4, CHILD), plan=FAULT, fails_at=12)
-    bug = decide(failed, patient=lambda plan: run(*CALLS, plan=plan, fails_at=12))
+    elsewhere = run(*CALLS, call(4, CREATE), plan=FAULT, fails_at=12, line=2)
+    bug = decide(failed, patient=lambda plan: run(*CALLS, plan=plan, fails_at=12), rerun=elsewhere)
     assert (bug.is_warning, bug.differences) == (False, ("`create jobs` succeeded 2 times, not 1",))
 
 

@@ -16,7 +16,8 @@ _REPORT = os.environ.pop("KUBE_ACTORS_SUITE_REPORT", "")
 _TEST, _FILE = (os.environ.pop(f"KUBE_ACTORS_SUITE_{name}", "") for name in ("TEST", "FILE"))
 _ALL = "*"
 _failures: list[object] = []
-_passes: list[object] = []
+_has_passed: dict[str, bool] = {}
+"""For each test that has passed or was skipped, whether it has passed."""
 
 
 def _write(value: object) -> None:
@@ -66,15 +67,17 @@ def pytest_exception_interact(node: Any, call: Any) -> None:
 
 
 def pytest_sessionfinish(session: Any) -> None:
-    """Fail a test that was skipped, or that a plugin has run again after a failure."""
-    if _TEST and not (_failures or _passes):
+    """Fail a run without a pass, or with a rerun after a failure; else write the results."""
+    if _TEST and not (_failures or any(_has_passed.values())):
         _failures.append(session)
         _write(["the test is skipped, or is expected to fail", time.time(), "", 0, ""])
     if _failures:
         session.exitstatus = 1
+    elif _TEST:
+        _write(_has_passed)
 
 
 def pytest_runtest_logreport(report: Any) -> None:
-    """Note each test that has passed."""
-    if report.when == "call" and report.passed:
-        _passes.append(report)
+    """Note each test that has passed or was skipped."""
+    if report.skipped or (report.when == "call" and report.passed):
+        _has_passed[report.nodeid] = report.passed
