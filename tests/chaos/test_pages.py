@@ -15,6 +15,7 @@ from kube_actors.chaos.run.workloads.slow_visits import SlowVisits
 pytestmark = [pytest.mark.anyio, pytest.mark.virtual_time]
 BACKEND = Backend("pod/default/web-0", "uid", "node/a", "10.0.0.7", 80, "main", None, REAL)
 HEALTH = {"httpGet": {"port": 80, "path": "/health"}}
+REJECTION = "400 No\r\nContent-Type: text/html\r\n\r\n"
 LOOP = "302 Found\r\nLocation: /\r\n"
 
 
@@ -65,7 +66,7 @@ class Site:
         ({"/": f"{LOOP}\r\n"}, HEALTH, "were redirected in a loop for /"),
         ({"/": "200 OK\r\nContent-Length: 9\r\n\r\n"}, HEALTH, "got an incomplete response for /"),
         ({"/": 404}, {}, ""),
-        ({"/": "400 No\r\nContent-Type: text/html\r\n\r\n"}, HEALTH, "got status 400 for /"),
+        ({"/": "400 No\r\nContent-Type: text/html\r\n\r\n"}, HEALTH, ""),
         ({"/": "400 No\r\nContent-Type: application/json\r\n\r\n"}, HEALTH, ""),
         ({"/": "400 No\r\nSec-WebSocket-Version: 13\r\n\r\n"}, HEALTH, ""),
         ({"/": 404, "/shop": 503}, HEALTH, "got status 503 for /shop"),
@@ -87,7 +88,7 @@ async def test_a_site_is_unusable_only_if_no_visitor_can_have_got_a_page(respons
 
 @pytest.mark.parametrize(("host", "failure"), [("", ""), ("shop.test", "got status 400 for /")])
 async def test_a_site_may_reject_the_name_of_its_service_but_not_that_of_its_ingress(host, failure):
-    site = Site(lambda _, headers: 200 if headers["Host"] == "10.0.0.7:80" else 400)
+    site = Site(lambda _, headers: 200 if headers["Host"] == "10.0.0.7:80" else REJECTION)
     visit = await site.visit(host=host)
     assert (visit.failure, visit.pages[1].usual_statuses) == (failure, {200})
 

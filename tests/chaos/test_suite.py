@@ -3,9 +3,15 @@
 import json
 import shlex
 import sys
+from contextlib import nullcontext
+from itertools import chain, cycle
 
+import anyio
 import pytest
 
+from kube_actors.campaign.suite import Failure, Outcome, TestCase
+from kube_actors.chaos.run.health import RunStopped
+from kube_actors.chaos.run.suite import Suite
 from tests.chaos.test_upgrades import run_command
 from tests.chaos.test_verdict import app
 
@@ -38,15 +44,29 @@ def test_optional():
 """
 
 
-def run_suite(directory, selection, broken_s):
+def write_app(path, broken_s):
     server = {"image": "python", "command": ["python", "-Sc", SERVER, str(broken_s)]}
     server["volumeMounts"] = [{"name": "state", "mountPath": "/state"}]
     objects = app("web", container=server, pod={"volumes": [{"name": "state", "emptyDir": {}}]})
-    (directory / "web.yaml").write_text("\n---\n".join(map(json.dumps, objects)))
+    path.write_text("\n---\n".join(map(json.dumps, objects)))
+
+
+def run_suite(directory, selection, broken_s):
+    write_app(directory / "web.yaml", broken_s)
     (directory / "test_smoke.py").write_text(TESTS)
     pytest_words = f"PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 {shlex.quote(sys.executable)} -m pytest"
     suite = f"{pytest_words} -k {shlex.quote(selection)}"
-    options = "-f", "web.yaml", "--suite", suite, "--fault", "container-exit", "--sweep-only"
+    options = (
+        "-f",
+        "web.yaml",
+        "-n",
+        "shop",
+        "--suite",
+        suite,
+        "--fault",
+        "container-exit",
+        "--sweep-only",
+    )
     return run_command(directory, *options)
 
 
@@ -73,3 +93,38 @@ def test_tests_that_cannot_pass_twice_are_left_out_and_the_others_still_count(tm
 def test_a_suite_without_a_passing_test_is_an_error(tmp_path, selection):
     code, output = run_suite(tmp_path, selection, 0)
     assert (code, "no test keeps passing before any fault" in output) == (2, True), output
+
+
+class ScriptedSuite(Suite):
+    """A command whose runs pass at a "+" and fail at a "-"; the ``later`` results repeat."""
+
+    def __init__(self, first, later):
+        super().__init__(None, [TestCase("smoke", "command", (), "")], "")
+        self._results = chain(first, cycle(later))
+
+    async def _run(self, test, limit_s):
+        await anyio.sleep(1)
+        return Outcome(0, 1) if next(self._results) == "+" else Outcome(1, 1, Failure("no", 1))
+
+
+@pytest.mark.anyio
+@pytest.mark.virtual_time
+async def test_a_test_that_passes_only_now_and_then_has_not_recovered():
+    lucky, late = ScriptedSuite("++", "--+++"), ScriptedSuite("++--", "+")
+    assert await lucky.choose_tests() == await late.choose_tests() == []
+    await late.await_passes(60, is_upgraded=False)
+    with pytest.raises(RunStopped):
+        await lucky.await_passes(60, is_upgraded=False)
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("failing_on_new", [(), ("smoke",)])
+async def test_a_test_of_the_new_version_must_pass_after_the_upgrade_only(
+    failing_on_new, monkeypatch
+):
+    monkeypatch.setattr(anyio, "sleep", lambda _: anyio.lowlevel.checkpoint())
+    suite = ScriptedSuite("", "-")
+    await suite.choose_tests(failing_on_new)
+    await suite.await_passes(0, is_upgraded=False)
+    with nullcontext() if failing_on_new else pytest.raises(RunStopped):
+        await suite.await_passes(0, is_upgraded=True)

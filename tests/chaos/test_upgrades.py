@@ -48,7 +48,7 @@ def test_a_rolling_upgrade_is_tried_with_a_rollback_and_with_a_crash(upgrade):
 
 def test_limits_apply_during_the_upgrade_and_its_replay_fails_too(upgrade):
     new = web(2, strategy={"type": "Recreate"})
-    done = upgrade(web(1, strategy={"type": "Recreate"}), new, "--fault upgrade --max-outage 2s")
+    done = upgrade(web(1), new, "--fault upgrade --max-outage 2s")
     assert done.exit_code == 1, done.output
     assert "FAILED max-outage of web under upgrade\n" in done.output
     assert "Recreate" in done.output.partition("verdict:")[2]
@@ -85,6 +85,13 @@ def test_an_old_version_that_does_not_start_is_named_and_replayed(upgrade):
     assert (done.exit_code, "upgrade: FAILED" in done.output) == (1, True), done.output
     assert "the version of --upgrade-from did not start" in done.output
     assert '"fault": "upgrade"' in done.output.partition("replay:")[2]
+
+
+def test_a_renamed_service_is_not_measured_and_so_fails_a_limit(upgrade):
+    new = web(2)
+    new[1]["metadata"] = {"name": "shop"}
+    done = upgrade(web(1), new, "--fault upgrade --max-errors 0")
+    assert (done.exit_code, "puts another Service" in done.output) == (1, True), done.output
 
 
 def test_a_renamed_port_is_no_outage(upgrade):
@@ -224,7 +231,8 @@ def test_the_default_sweep_finds_a_password_that_each_upgrade_generates_again(tm
     ],
 )
 def test_a_charts_upgrade_to_itself_may_be_refused_but_not_fail(tmp_path, template, code, text):
-    write_chart(tmp_path / "chart", [*app("web"), template])
+    sleeper = app("worker", container={"image": "busybox", "command": ["sleep", "9999"]})[0]
+    write_chart(tmp_path / "chart", [sleeper, template])
     found, output = run_command(tmp_path, "-f", "chart", "--fault", "operation", "--time", "1s")
     assert (found, text in output) == (code, True), output
 
@@ -241,6 +249,17 @@ def test_pods_that_need_a_post_install_hook_would_deadlock_under_wait(tmp_path, 
     write_chart(tmp_path / "chart", [worker, migration])
     code, output = run_command(tmp_path, "-f", "chart", "--fault", "upgrade")
     assert (code, "`helm install --wait` deadlocks" in output) == (0, waits), output
+
+
+@pytest.mark.system("helm")
+def test_an_upgrade_that_only_lacks_a_node_is_not_a_failure(tmp_path):
+    term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {}}
+    apart = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    for version, name in enumerate(("old", "new"), 1):
+        objects = app("web", container={"image": f"web:{version}"}, pod={"affinity": apart})
+        write_chart(tmp_path / name, objects, version)
+    code, output = run_command(tmp_path, "-f", "new", "--upgrade-from", "old", "--fault=upgrade")
+    assert (code, "raise --nodes" in output) == (0, True), output
 
 
 @pytest.mark.system("helm")

@@ -109,7 +109,7 @@ UNREACHABLE_POD: Final = Exemption(
 UNTESTED_UPGRADE: Final = Exemption(
     "untested-upgrade",
     "You did not ask for an upgrade, and the chart's templates refused its upgrade to itself, or "
-    "this machine cannot run one of its hooks.",
+    "a hook failed that this machine cannot run, or that may need a scripted pod.",
 )
 
 EXEMPTIONS: Final = (

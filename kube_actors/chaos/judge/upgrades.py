@@ -29,12 +29,14 @@ _REFUSAL: Final = "execution error at"
 def is_upgrade_untested(plan: Plan, record: Record) -> bool:
     """Check whether an upgrade that the user did not ask for has failed for a harmless reason.
 
-    The chart may refuse an upgrade without certain values, or the machine may not run a hook.
+    The chart may refuse an upgrade without certain values, the machine may not run a hook, or a
+    hook may need a pod that is only scripted.
     """
     stop = record.stop
     if not (stop and isinstance(stop.problem, HookFails)) or stop.phase == "start":
         return False
     is_harmless = _REFUSAL in stop.problem.message or unstartable(record) is not None
+    is_harmless |= bool(stop.problem.pods and record.scripted)
     return is_harmless and not asks_for_upgrade(plan)
 
 

@@ -51,8 +51,11 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     audit, of_writes = judge_writes(plan, record)
     reads, of_reads = judge_reads(plan, record)
     of_rollouts = judge_rollouts(record)
+    is_of_helm = record.stop and isinstance(record.stop.problem, HookFails)
+    # Helm has then waited in vain only because the test cluster is too small.
+    lacks_room = is_of_helm and {type(each) for each in of_rollouts} == {Exempted}
     seen = [
-        *_stop(plan, record),
+        *(() if lacks_room else _stop(plan, record)),
         *judge_refused_starts(record),
         *_violated_properties(record),
         *of_history,

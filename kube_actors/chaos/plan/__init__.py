@@ -32,7 +32,7 @@ from kube_actors.chaos.plan.application import (
 from kube_actors.chaos.plan.chaos_mesh import read_faults
 from kube_actors.chaos.plan.client_file import check_model, read_client
 from kube_actors.chaos.plan.disk_faults import CORRUPTION, DAMAGING, named_disk_faults
-from kube_actors.chaos.plan.experiment import Experiment, is_wanted
+from kube_actors.chaos.plan.experiment import Experiment, FreshInstall, is_wanted
 from kube_actors.chaos.plan.experiments import (
     combination,
     kill_duration_s,
@@ -92,6 +92,7 @@ from kube_actors.chaos.plan.upgrades import (
     dropped_names,
     for_both_versions,
     has_upgrade,
+    replaced_services,
     shares_objects,
     stale_workloads,
 )
@@ -121,6 +122,8 @@ from kube_actors.chaos.plan.workloads import (
 )
 
 __all__ = [
+    "replaced_services",
+    "FreshInstall",
     "Version",
     "ROLLBACK",
     "ROLLOUTS",

@@ -10,14 +10,24 @@ from kube_actors.faults import CATALOGUE, Schedule
 _JITTER_S: Final = 2.0
 
 
+class FreshInstall(NamedTuple):
+    """How the new version behaves if it is installed from nothing, and not by an upgrade.
+
+    ``visits`` has each Service's responses, and ``failing_tests`` the tests that are left out.
+    """
+
+    visits: tuple[tuple[str, Visit], ...] = ()
+    failing_tests: frozenset[str] = frozenset()
+
+
 class Experiment(NamedTuple):
     """The faults of one run in the sweep, which tries each single fault in a run of its own.
 
     Experiments of the same ``group`` differ only in which nodes they hit. ``is_preparation`` is
     True if availability is not judged, but only the data and the recovery. That is so if the faults
     leave too few pods for any system to stay available, or if they only move pods. ``title`` is an
-    optional readable name. The run lasts at least ``hold_s`` before its recovery begins. For an
-    upgrade, ``fresh_visits`` say how each Service of the new version answers if newly installed.
+    optional readable name. The run lasts at least ``hold_s`` before its recovery begins. Only an
+    upgrade needs ``fresh``.
     """
 
     group: str
@@ -25,7 +35,7 @@ class Experiment(NamedTuple):
     is_preparation: bool = False
     title: str = ""
     hold_s: float = 0.0
-    fresh_visits: tuple[tuple[str, Visit], ...] = ()
+    fresh: FreshInstall | None = None
 
 
 def is_wanted(name: str, wanted: Collection[str]) -> bool:

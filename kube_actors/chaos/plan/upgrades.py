@@ -66,6 +66,21 @@ def dropped_names(old: Plan, new: Plan) -> set[str]:
     return before - after
 
 
+def replaced_services(app: Application, old: Plan, new: Plan) -> list[str]:
+    """Return the Services of ``app`` whose pods the new version puts behind other Services."""
+    dropped, added = dropped_names(old, new), dropped_names(new, old)
+    if not any(name.startswith("service/") for name in added):
+        return []
+    served = {
+        each for name, behind in app.services.items() if name not in dropped for each in behind
+    }
+    return [
+        name
+        for name, behind in app.services.items()
+        if name in dropped and set(behind) - dropped - served
+    ]
+
+
 def shares_objects(chart: Chart, plan: Plan) -> bool:
     """Check whether another source of the plan also defines one of a chart's objects."""
     objects = objects_of(plan.manifests)

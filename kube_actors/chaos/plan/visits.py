@@ -37,7 +37,8 @@ class Page(NamedTuple):
         is_slow: True if its latency before the faults called for more than the default timeout.
         has_body: True if no response had an empty body before the faults.
         grpc_service: If set, the request is a gRPC health check of this service, and no GET.
-        is_of_api: True if its responses are for a program, which may have to send another request.
+        wants_other_request: True if its status 400 may only mean that the load has sent the wrong
+            request: an API or a WebSocket server answers, or the site's host name is unknown.
     """
 
     path: str
@@ -52,7 +53,7 @@ class Page(NamedTuple):
     is_slow: bool = False
     has_body: bool = False
     grpc_service: str | None = None
-    is_of_api: bool = False
+    wants_other_request: bool = False
 
     @property
     def has_worked(self) -> bool:
@@ -125,7 +126,7 @@ def why_unusable(pages: Sequence[Page], failures: Mapping[str, str], public: Seq
         status = min(page.usual_statuses)
         if page.has_worked and page.path in ("/", *public):
             return ""
-        is_rejected = status == _BAD_REQUEST and not page.is_of_api
+        is_rejected = status == _BAD_REQUEST and not page.wants_other_request
         if is_rejected or (status >= 500 and status != _NOT_IMPLEMENTED):
             failures[page.path] = f"got status {status}"
     paths = public or ["/"]

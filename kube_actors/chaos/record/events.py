@@ -275,6 +275,12 @@ class HookFails:
     pods: tuple[Object, ...]
     command: str = "helm install"
 
+    @property
+    def has_waited_for_pods(self) -> bool:
+        """True if Helm's ``--wait`` has timed out, and no hook has failed."""
+        is_timeout = "deadline exceeded" in self.message or "timed out waiting" in self.message
+        return is_timeout and not self.pods
+
 
 @frozen
 class FailingTest:

@@ -218,7 +218,8 @@ def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
                 _failed_hook(problem, record), *() if pods else _cannot_start(record, verdict)
             )
         case FailingTest():
-            return f"it passed before, and after {stop.waited_s:g} s still {describe_test(problem)}"
+            failure = describe_test(problem)
+            return f"it passes without the faults, but after {stop.waited_s:g} s still {failure}"
         case NotReady(ready, desired, pod):
             text = f"{ready} of {desired} replicas are ready"
             text = f"{pod.name} is {describe_state(pod)}: {text}" if pod else text

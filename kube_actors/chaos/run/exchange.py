@@ -39,7 +39,7 @@ class Exchange:
         location: The response's ``Location`` header, or "".
         sets_cookie: True if the response has a ``Set-Cookie`` header.
         is_empty: True until a byte of the body has been received.
-        is_of_api: True if the response asks for a WebSocket, or has a type other than HTML.
+        media_type: The response's ``Content-Type``; "websocket" if any header has that word.
         body: As much of the response's body as ``fetch`` has received.
     """
 
@@ -54,7 +54,7 @@ class Exchange:
         self._keeps_body = False
         self.status = 0
         self.location = ""
-        self.sets_cookie, self.is_empty, self.is_of_api = False, True, False
+        self.sets_cookie, self.is_empty, self.media_type = False, True, ""
         self.body = bytearray()
 
     async def check(
@@ -88,8 +88,8 @@ class Exchange:
             head = await self._head()
             self.location = _header(head, "location")
             self.sets_cookie = bool(_header(head, "set-cookie"))
-            media_type = _header(head, "content-type") or "html"
-            self.is_of_api = "html" not in media_type or "websocket" in head.lower()
+            is_websocket = "websocket" in head.lower()
+            self.media_type = "websocket" if is_websocket else _header(head, "content-type")
             if not (_is_chunked(head) or _header(head, "content-length")):
                 # The body ends with the connection, which a shell script may end with a reset.
                 if not is_shallow and self.status // 100 == 2:

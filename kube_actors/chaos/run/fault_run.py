@@ -19,7 +19,7 @@ from kube_actors.chaos.plan import (
     rollout_steps_left,
     with_members,
 )
-from kube_actors.chaos.record import CheckFails, Hit, Injection, Record, Withheld
+from kube_actors.chaos.record import CheckFails, Hit, HookFails, Injection, Record, Withheld
 from kube_actors.chaos.run.clients import ReadsLeft
 from kube_actors.chaos.run.health import changed_object
 from kube_actors.chaos.run.installation import Installation
@@ -208,7 +208,9 @@ class FaultRun:
             record = evolve(record, group=self.experiment.group, title=self.experiment.title)
         if recovery := self._recovery:
             rolling = rollout_steps_left(objects)
-            unfinished = tuple(name for name in recovery.unfinished if name in rolling)
+            problem = state.stop and state.stop.problem
+            has_timed_out = isinstance(problem, HookFails) and problem.has_waited_for_pods
+            unfinished = tuple(n for n in rolling if has_timed_out or n in recovery.unfinished)
             record = evolve(record, unfinished=unfinished, lost_pods=recovery.lost_pods(objects))
         for workload in reversed(self._workloads):
             record = workload.add_to(record)

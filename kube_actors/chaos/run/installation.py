@@ -44,7 +44,7 @@ class Installation:
         self.containers = Containers(cluster.faults.machines, host.tasks, self.logs)
         self.survey = Survey(cluster, self.objects)
         self.helm = Helm(cluster, self.plan.recover_s, self.plan.namespace)
-        self.suite = Suite(cluster, self.plan.suite)
+        self.suite = Suite(cluster, self.plan.suite, self.plan.namespace)
         self.client: DataClient | None = None
 
     def objects(self) -> Objects:

@@ -87,7 +87,8 @@ class Recovery:
         await self._await_probation()
         # Without a majority, or without a pod that nothing replaces, the tests cannot pass.
         if names and not (self._run.lacks_majority or self.lost_pods(self._objects())):
-            await self._run.installation.suite.await_passes(self._plan.recover_s)
+            suite = self._run.installation.suite
+            await suite.await_passes(self._plan.recover_s, is_upgraded=UPGRADE in names)
 
     async def _await_damaged(self) -> None:
         """Wait until each pod with a damaged disk is ready, or has repeatedly failed to start."""

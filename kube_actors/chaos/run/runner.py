@@ -9,7 +9,14 @@ import anyio
 from attrs import evolve
 
 from kube_actors.campaign.runner import ClusterLog, ClusterRun
-from kube_actors.chaos.plan import ROLLBACK, Application, Experiment, Plan, has_upgrade
+from kube_actors.chaos.plan import (
+    ROLLBACK,
+    Application,
+    Experiment,
+    FreshInstall,
+    Plan,
+    has_upgrade,
+)
 from kube_actors.chaos.record import Notice, Record
 from kube_actors.chaos.run.clients import ReadsLeft
 from kube_actors.chaos.run.cluster_setup import ClusterSetup
@@ -35,6 +42,7 @@ class ChaosRun(ClusterRun[Record]):
     further runs follow on the same installation, and ``execute`` returns the last run's record.
     A run that upgrades the application is followed by a rollback, whose record is a part of that
     run's record. ``reads_left_s`` says for how much longer to read the data back after the faults.
+    ``fresh`` is by default that of ``experiment``.
 
     Attributes:
         installation: What lasts as long as the cluster.
@@ -51,11 +59,13 @@ class ChaosRun(ClusterRun[Record]):
         reads_left_s: ReadsLeft,
         experiment: Experiment | None = None,
         series: Series | None = None,
+        fresh: FreshInstall | None = None,
     ) -> None:
         super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
         self._reads_left_s, self._first_experiment, self._series = reads_left_s, experiment, series
         schedule = experiment.schedule if experiment else plan.schedule
         self._setup = ClusterSetup(plan, seed, upgrades=has_upgrade(schedule))
+        self._fresh = fresh or (experiment and experiment.fresh) or FreshInstall()
         self._before_rollback: Record | None = None
 
     def execute(self) -> Record:
@@ -86,8 +96,7 @@ class ChaosRun(ClusterRun[Record]):
         if monitor := self.cluster.monitor:
             monitor.subscribe(lambda found: self.run.state.stop_for(found, found.object))
         self._stop_when_cancelled()
-        fresh_visits = dict(self._first_experiment.fresh_visits if self._first_experiment else ())
-        await self._unless_stopped(start_application(self.installation, fresh_visits))
+        await self._unless_stopped(start_application(self.installation, self._fresh))
         self._restart_client_clock()
         if self._series:
             self._series.begin()

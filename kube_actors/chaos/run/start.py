@@ -1,6 +1,5 @@
 """Starts a plan's application, and learns how it behaves without faults."""
 
-from collections.abc import Mapping
 from functools import partial
 from random import Random
 from typing import Final
@@ -14,13 +13,14 @@ from kube_actors.chaos.plan import (
     Application,
     Chart,
     ClientFile,
+    FreshInstall,
     Requests,
-    Visit,
     dropped_names,
     for_both_versions,
+    replaced_services,
     retrying_jobs,
 )
-from kube_actors.chaos.record import NoDisks, Notice, RequestsFail, UnreadWorkload
+from kube_actors.chaos.record import NoDisks, Notice, RequestsFail, Silence, UnreadWorkload
 from kube_actors.chaos.run.clients import (
     ClientPool,
     DataClient,
@@ -59,10 +59,10 @@ _ATTEMPT_S: Final = 30.0
 """A Job whose next attempt runs for this long is left to run beside the faults."""
 
 
-async def start_application(installation: Installation, fresh_visits: Mapping[str, Visit]) -> None:
+async def start_application(installation: Installation, fresh: FreshInstall) -> None:
     """Apply the manifests, wait until they are ready, and choose the targets of the load.
 
-    ``fresh_visits`` are those of the run's ``Experiment``.
+    ``fresh`` is used only if the installed version is to be upgraded.
 
     Raises:
         RunStopped: The application does not become healthy.
@@ -90,13 +90,11 @@ async def start_application(installation: Installation, fresh_visits: Mapping[st
     await installation.find_primaries()
     if installation.client:
         await _load_with_writes(installation, installation.client)
-    await _begin_tests(installation)
-    if plan is not setup.upgraded:  # The load must not ask for what the new version drops.
-        left_out |= dropped_names(plan, setup.upgraded)
-        known = installation.record.visits.items()
-        visits = {n: for_both_versions(v, setup.upgraded, fresh_visits.get(n)) for n, v in known}
-        installation.learn(visits=visits)
-    objects, visits = installation.objects(), dict(installation.record.visits)
+    if plan is setup.upgraded:
+        await _begin_tests(installation)
+    else:
+        left_out |= await _prepare_upgrade(installation, fresh)
+    objects, visits = installation.objects(), installation.record.visits
     installation.targets.aim(
         app, plan.probes, objects, left_out=left_out, partial=uneven, visits=visits
     )
@@ -213,18 +211,33 @@ async def _await_services(installation: Installation) -> tuple[set[str], set[str
 
 async def _begin_tests(installation: Installation) -> None:
     """Find the tests of ``--suite`` that pass. Raises ValueError if no test does."""
-    plan, setup, suite = installation.plan, installation.setup, installation.suite
-    left_out = await suite.choose_tests()
-    setup.notes += left_out
-    installation.learn(has_tests=suite.has_tests)
-    # The tests belong to the new version, so the version before an upgrade may fail all of them.
-    if left_out and not suite.has_tests and plan is setup.upgraded:
+    left_out = await installation.suite.choose_tests()
+    installation.setup.notes += left_out
+    installation.learn(has_tests=installation.suite.has_tests)
+    if left_out and not installation.suite.has_tests:
         first = left_out[0]
         how = "fails at its second run" if first.has_passed else "fails"
         raise ValueError(
             f"--suite: no test keeps passing before any fault; `{first.test.name}` {how}: "
             f"{first.test.message}. Try the command under `kube-actors run`"
         )
+
+
+async def _prepare_upgrade(installation: Installation, fresh: FreshInstall) -> set[str]:
+    """Make the load and the tests suit both versions. Returns what the load must leave out."""
+    old, new, known = installation.plan, installation.setup.upgraded, installation.record
+    await installation.suite.choose_tests(failing_on_new_version=fresh.failing_tests)
+    replaced = replaced_services(known.application, old, new)
+    reason = "could not follow the upgrade, which puts another Service in its place"
+    visits = {
+        n: for_both_versions(v, new, dict(fresh.visits).get(n)) for n, v in known.visits.items()
+    }
+    installation.learn(
+        has_tests=installation.suite.has_tests,
+        visits=visits,
+        silences={**known.silences, **dict.fromkeys(replaced, Silence(reason, 0, 0, False))},
+    )
+    return dropped_names(old, new)
 
 
 async def _begin_writes(installation: Installation) -> None:

@@ -1,7 +1,8 @@
 """Runs the user's own tests (``--suite``) against the application, before and after the faults."""
 
-from collections.abc import Sequence
-from typing import Final
+from collections.abc import Collection, Mapping, Sequence
+from copy import deepcopy
+from typing import Final, NamedTuple
 
 import anyio
 import anyio.from_thread
@@ -29,6 +30,16 @@ _FIRST_LIMIT_S: Final = 3600.0
 _SLACK_S: Final = 120.0
 _FIRST_PAUSE_S: Final = 5.0
 """The pause before a failed test is tried again. It doubles with each attempt."""
+_PASSES_AFTER_FAILURE: Final = 6
+"""A test that has failed must pass this often in a row, since it may just miss a broken pod."""
+
+
+class _Required(NamedTuple):
+    """A test or a whole program that must pass. ``earlier`` is ``passes`` before the faults."""
+
+    test: TestCase
+    limit_s: float
+    earlier: Mapping[str, bool]
 
 
 class Suite:
@@ -37,70 +48,105 @@ class Suite:
     A process for each test is slow, so a program whose tests all pass is always run as a whole.
     """
 
-    def __init__(self, cluster: Cluster, programs: Sequence[TestCase]) -> None:
-        self._cluster, self._programs = cluster, programs
-        self._passing: list[tuple[TestCase, Outcome]] = []
-        """The tests or whole programs that passed before the faults, with their last runs."""
+    def __init__(self, cluster: Cluster, programs: Sequence[TestCase], namespace: str) -> None:
+        self._cluster, self._programs, self._namespace = cluster, programs, namespace
+        self._passing: list[_Required] = []
+        self._after_upgrade: list[_Required] = []
+        """The tests that fail on the installed version, but pass on the new version."""
 
     @property
     def has_tests(self) -> bool:
-        """True if some test has passed before the faults."""
-        return bool(self._passing)
+        """True if some test must pass after the faults."""
+        return bool(self._passing or self._after_upgrade)
 
-    async def choose_tests(self) -> list[LeftOutTest]:
-        """Keep the tests that pass twice in a row, and return the others. Raises SuiteError."""
+    async def choose_tests(
+        self, failing_on_new_version: Collection[str] | None = None
+    ) -> list[LeftOutTest]:
+        """Keep the tests that pass twice in a row, and return the others. Raises SuiteError.
+
+        Before an upgrade, give the names of the tests that need not pass after the upgrade.
+        """
 
         def execute(test: TestCase) -> Outcome:
             return anyio.from_thread.run(self._run, test, _FIRST_LIMIT_S)
 
         left_out: list[LeftOutTest] = []
         for program in self._programs:
-            if not (of_whole := await self._try_out(as_one_run(program))):
+            if not await self._try_out(whole := as_one_run(program)):
                 continue
             await anyio.sleep(_FIRST_PAUSE_S)  # The application may still be warming up.
-            tests = await run_in_thread(list_tests, [program], execute)
-            results = [await self._try_out(test) for test in tests] if tests else [of_whole]
-            left_out += filter(None, results)
+            tests = await run_in_thread(list_tests, [program], execute) or [whole]
+            failing = await self._try_out_each(tests)
+            left_out += failing.values()
+            if failing_on_new_version is not None:
+                later = _for_new_version(tests, failing, failing_on_new_version)
+                later = later if failing_on_new_version else [whole]
+                self._after_upgrade += (_Required(test, _FIRST_LIMIT_S, {}) for test in later)
         return left_out
+
+    async def _try_out_each(self, tests: Sequence[TestCase]) -> dict[str, LeftOutTest]:
+        """Try tests alone, or else with their container, and return the failures by name."""
+        failing, containers = {}, dict[str, LeftOutTest | None]()
+        for test in tests:
+            if not (left_out := await self._try_out(test)):
+                continue
+            container = None if left_out.has_passed else test.container
+            if container and container.name not in containers:
+                containers[container.name] = await self._try_out(container)
+            if not container or containers[container.name]:
+                failing[test.name] = left_out
+        return failing
 
     async def _try_out(self, test: TestCase) -> LeftOutTest | None:
         for has_passed in (False, True):
             outcome = await self._run(test, _FIRST_LIMIT_S)
-            if failing := _failing_test(test, outcome):
+            if failure := outcome.failure:
+                failing = FailingTest(test.name, failure.message, failure.location)
                 return LeftOutTest(failing, has_passed)
-        self._passing.append((test, outcome))
+        limit_s = 3 * outcome.duration_s + _SLACK_S
+        self._passing.append(_Required(test, limit_s, passes(test, outcome)))
         return None
 
-    async def await_passes(self, timeout_s: float) -> None:
+    async def await_passes(self, timeout_s: float, *, is_upgraded: bool) -> None:
         """Run each test until it passes. Raises RunStopped if a test fails after ``timeout_s``."""
-        for test, before in self._passing:
-            deadline_s, pause_s = anyio.current_time() + timeout_s, _FIRST_PAUSE_S
-            while failing := await self._run_again(test, before):
+        for required in (*self._passing, *(self._after_upgrade if is_upgraded else ())):
+            deadline_s, pause_s, attempts = anyio.current_time() + timeout_s, _FIRST_PAUSE_S, 1
+            while failing := await self._first_failure(required, attempts):
                 if anyio.current_time() >= deadline_s:
                     raise RunStopped(failing, f"test {failing.name}", timeout_s)
                 await anyio.sleep_until(min(anyio.current_time() + pause_s, deadline_s))
-                pause_s *= 2
+                pause_s, attempts = 2 * pause_s, _PASSES_AFTER_FAILURE
 
-    async def _run_again(self, test: TestCase, before: Outcome) -> FailingTest | None:
-        outcome = await self._run(test, 3 * before.duration_s + _SLACK_S)
-        if outcome.failure:
-            return _failing_test(test, outcome)
-        # A test may skip itself if it cannot reach the application.
-        earlier, now = passes(test, before), passes(test, outcome)
-        skipped = (name for name in now if earlier.get(name) and not now[name])
-        return next((FailingTest(name, "the test is skipped") for name in skipped), None)
+    async def _first_failure(self, required: _Required, attempts: int) -> FailingTest | None:
+        test, limit_s, earlier = required
+        for _ in range(attempts):
+            outcome = await self._run(test, limit_s)
+            if failure := outcome.failure:
+                return FailingTest(failure.test or test.name, failure.message, failure.location)
+            # A test may skip itself if it cannot reach the application.
+            for name, has_passed in passes(test, outcome).items():
+                if earlier.get(name) and not has_passed:
+                    return FailingTest(name, "the test is skipped")
+        return None
 
     async def _run(self, test: TestCase, limit_s: float) -> Outcome:
         cluster = self._cluster
         with temporary_kubeconfig() as kubeconfig:
-            write_temporary_kubeconfig(kubeconfig, cluster.kubeconfig)
+            content = deepcopy(cluster.kubeconfig)
+            for each in content["contexts"]:
+                each["context"]["namespace"] = self._namespace
+            write_temporary_kubeconfig(kubeconfig, content)
             environment = command_environment(kubeconfig, cluster.kubeconfig)
             environment |= {k: text for k, text in test.variables.items() if k != "KUBECONFIG"}
             process = TestProcess(test, kubeconfig.parent)
             return await process.run(environment, limit_s, cluster.wiring.fabric)
 
 
-def _failing_test(test: TestCase, outcome: Outcome) -> FailingTest | None:
-    if not (failure := outcome.failure):
-        return None
-    return FailingTest(failure.test or test.name, failure.message, failure.location)
+def _for_new_version(
+    tests: Sequence[TestCase], failing_on_old: Collection[str], failing_on_new: Collection[str]
+) -> list[TestCase]:
+    """Return the tests that only the new version passes, with their containers where those pass."""
+    spoilt = {t.container.name for t in tests if t.container and t.name in failing_on_new}
+    later = (t for t in tests if t.name in failing_on_old and t.name not in failing_on_new)
+    chosen = (t.container if t.container and t.container.name not in spoilt else t for t in later)
+    return list({test.name: test for test in chosen}.values())

@@ -1,8 +1,10 @@
 """Carries out the faults ``upgrade`` and ``rollback``, as the user would."""
 
+import re
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
+from typing import Final
 
 import anyio
 from attrs import evolve
@@ -11,6 +13,7 @@ from kube_actors.api import Object, StatusError, UnknownKind
 from kube_actors.chaos.plan import (
     HOOK,
     READY,
+    Application,
     Chart,
     Plan,
     changed_secrets,
@@ -24,6 +27,7 @@ from kube_actors.chaos.run.helm import HelmFailed
 from kube_actors.chaos.run.manifests import install
 from kube_actors.chaos.run.placement import name_prefix
 from kube_actors.chaos.run.run_state import RunState
+from kube_actors.client import Client, objects_of
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import (
     ContainerExit,
@@ -33,6 +37,9 @@ from kube_actors.faults import (
     UnsupportedFault,
     Upgrade,
 )
+
+_FIRST_REVISION: Final = re.compile(r"(?<![0-9])1(?![0-9])")
+"""``helm template`` renders each version as revision 1, which may be a part of a Job's name."""
 
 
 class Upgrader:
@@ -110,8 +117,10 @@ class Upgrader:
             await installation.cluster.faults.inject(RolloutRestart(stale)).ended()
 
     async def _deploy(self, plan: Plan, helm: Callable[[Chart], Awaitable[None]]) -> None:
+        client = self._installation.cluster.client
         try:
-            await install(plan, self._installation.cluster.client, helm)
+            await _clear_the_way(plan, client)
+            await install(plan, client, helm)
         except (StatusError, UnknownKind) as error:
             raise HelmFailed(HookFails(str(error), (), "kubectl apply"), "the manifests") from None
 
@@ -168,9 +177,35 @@ class Upgrader:
         self._handle.warn(f"the crash affected nothing: {pod} had ended")
 
     def add_to(self, record: Record) -> Record:
-        """Return ``record`` with what the upgrade has started and changed."""
+        """Return ``record`` with what the upgrade has started and changed.
+
+        Its workloads get their new specs, since the new strategy and probes explain an outage.
+        """
+        if self._handle and self._old is not self._new:
+            app, current = record.application, Application.of(record.objects).workloads
+            workloads = {
+                name: evolve(workload, object=current.get(name, workload).object)
+                for name, workload in app.workloads.items()
+            }
+            record = evolve(record, application=evolve(app, workloads=workloads))
         new_pods = tuple(self._new_pods.values())
         return evolve(record, new_pods=new_pods, changed_secrets=self._changed_secrets)
+
+
+async def _clear_the_way(plan: Plan, client: Client) -> None:
+    """Remove what would make a server-side apply fail where kubectl or Helm would succeed."""
+    of_charts = {index for chart in plan.charts for index in chart.span}
+    for index, obj in enumerate(objects_of(plan.manifests)):
+        metadata, spec = obj.get("metadata") or {}, obj.get("spec") or {}
+        name, namespace = metadata.get("name"), metadata.get("namespace") or plan.namespace
+        if not name or (index in of_charts and plan.installed_charts):
+            continue
+        with suppress(StatusError):  # The object may be new.
+            if obj["kind"] == "Deployment" and spec.get("strategy") == {"type": "Recreate"}:
+                strategy = {"type": "Recreate", "rollingUpdate": None}
+                await client.patch("deployments", name, {"spec": {"strategy": strategy}}, namespace)
+            elif obj["kind"] == "Job" and index in of_charts and _FIRST_REVISION.search(name):
+                await client.delete("jobs", name, namespace)
 
 
 def _uid(obj: Object) -> str:

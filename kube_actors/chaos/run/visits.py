@@ -56,7 +56,7 @@ class Answer(NamedTuple):
     status: int
     path: str
     is_empty: bool = False
-    is_of_api: bool = False
+    wants_other_request: bool = False
 
 
 class Visitor:
@@ -223,7 +223,7 @@ class Visitor:
             usual_statuses=frozenset(answer.status for answer in good),
             usual_path=good[0].path.partition("?")[0] if good else "",
             has_body=not (page.is_shallow or any(answer.is_empty for answer in good)),
-            is_of_api=any(answer.is_of_api for answer in good),
+            wants_other_request=any(answer.wants_other_request for answer in good),
             timeout_s=max(timeout_s, page.timeout_s),
             is_slow=timeout_s > REQUEST_S,
         )
@@ -235,6 +235,7 @@ class Visitor:
             return await self._check_health(backend, page)
         ip, port = (backend.ip, backend.port) if backend else self._address
         service, paths, has_cookie = self._name.rpartition("/")[2], [page.path], False
+        knows_host = any(name.lower() == "host" for name, _ in page.headers)
         page = page._replace(headers=request_headers(page, service, with_port(ip, port)))
         host = _HOST_NAME.fullmatch(page.headers[0][1])
         while True:
@@ -257,9 +258,9 @@ class Visitor:
                 reason = f"{_LOOP} that sets a cookie" if has_cookie else _LOOP
                 return Answer(reason, request.status, paths[0])
             if path is None or path in paths or len(paths) > _REDIRECTS_MAX:
-                return Answer(
-                    reason, request.status, page.path, request.is_empty, request.is_of_api
-                )
+                is_page = knows_host and "html" in request.media_type
+                wants_other = bool(request.media_type) and not is_page
+                return Answer(reason, request.status, page.path, request.is_empty, wants_other)
             paths.append(path)
             page = page._replace(path=path, must_succeed=False)
 

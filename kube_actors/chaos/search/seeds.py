@@ -9,14 +9,15 @@ from attrs import evolve
 
 from kube_actors.campaign import keep_result, minimize, repeat
 from kube_actors.chaos.judge import judge_run, reads_left_s
-from kube_actors.chaos.plan import Experiment, Plan
-from kube_actors.chaos.record import Record
+from kube_actors.chaos.plan import Experiment, FreshInstall, Plan, has_upgrade
+from kube_actors.chaos.record import LeftOutTest, Record
 from kube_actors.chaos.report import Result, result_of
 from kube_actors.chaos.run import ChaosRun
 from kube_actors.faults import Entry, Schedule
 
 _SHRINK_RUNS_MAX: Final = 20
 _REPEATS: Final = 2
+BASELINE: Final = Experiment("baseline", Schedule())
 
 
 class Interrupted(KeyboardInterrupt):
@@ -48,8 +49,21 @@ def run_once(plan: Plan, seed: int) -> Result:
 
 
 def new_run(plan: Plan, seed: int, experiment: Experiment | None = None) -> ChaosRun:
-    """Create a ``ChaosRun`` whose reads after the faults go on until they are conclusive."""
-    return ChaosRun(plan, seed, reads_left_s, experiment)
+    """Create a ``ChaosRun`` whose reads after the faults go on until they are conclusive.
+
+    An upgrade of real pods outside the sweep first needs a run on the new version, without faults.
+    """
+    schedule = experiment.schedule if experiment else plan.schedule
+    fresh = experiment.fresh if experiment else None
+    if plan.upgrade_from and plan.real_time and has_upgrade(schedule) and fresh is None:
+        fresh = fresh_install_of(new_run(plan, seed, BASELINE).execute())
+    return ChaosRun(plan, seed, reads_left_s, experiment, fresh=fresh)
+
+
+def fresh_install_of(record: Record) -> FreshInstall:
+    """Return what an upgrade needs to know from a run without faults."""
+    failing = (note.test.name for note in record.notes if isinstance(note, LeftOutTest))
+    return FreshInstall(tuple(record.visits.items()), frozenset(failing))
 
 
 def conclude(plan: Plan, record: Record, *, may_miss: bool = False) -> Result:

@@ -3,20 +3,24 @@
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator
 from contextlib import closing
 from functools import partial
-from typing import Final
 
 from kube_actors.campaign import Budget, Round, StatefulPool, run_rounds
 from kube_actors.campaign.runner import Forks
 from kube_actors.chaos.plan import Experiment, Plan, has_upgrade, sweep
 from kube_actors.chaos.report import Result
 from kube_actors.chaos.search.moves import MOVED, kills_after_moves, more_rollouts, moves_pods
-from kube_actors.chaos.search.seeds import conclude, new_run, repeated, run_seed
+from kube_actors.chaos.search.seeds import (
+    BASELINE,
+    conclude,
+    fresh_install_of,
+    new_run,
+    repeated,
+    run_seed,
+)
 from kube_actors.chaos.search.series import serve_series
 from kube_actors.chaos.search.upgrades import crashed_upgrades
-from kube_actors.faults import Schedule
 
 Runs = Generator[Result, None, None]
-_BASELINE: Final = Experiment("baseline", Schedule())
 
 
 def run_seeds(
@@ -63,7 +67,7 @@ def run_sweep(
         return repeated(plan, result, partial(boot, experiment))
 
     def rounds() -> Iterator[Round[Experiment]]:
-        yield Round([_BASELINE])
+        yield Round([BASELINE])
         baseline = done[0]
         if not baseline.verdict.passed:
             return
@@ -85,12 +89,12 @@ def run_sweep(
     def announced(experiments: list[Experiment]) -> Round[Experiment]:
         sizes.append(len(experiments))
         planned(sum(sizes))
-        visits = tuple(done[0].visits.items())
-        return Round([each._replace(fresh_visits=visits) for each in experiments], jobs)
+        fresh = fresh_install_of(done[0].record)
+        return Round([each._replace(fresh=fresh) for each in experiments], jobs)
 
     done: list[Result] = []
     sizes, remaining = [1], rounds()
-    forks = Forks(partial(new_run, plan, seed, _BASELINE), () if has_processes else (0,))
+    forks = Forks(partial(new_run, plan, seed, BASELINE), () if has_processes else (0,))
     with (
         forks,
         closing(StatefulPool(partial(serve_series, plan, seed), jobs)) as pool,
