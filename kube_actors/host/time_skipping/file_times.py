@@ -14,7 +14,7 @@ from kube_actors.host.time_skipping import ptrace
 from kube_actors.host.time_skipping.processes import SECOND, Process, packed
 from kube_actors.host.time_skipping.syscalls import Syscall
 
-_RESULTS: Final[dict[int, int]] = {
+STATS: Final[dict[int, int]] = {
     Syscall.STAT: 1,
     Syscall.FSTAT: 1,
     Syscall.LSTAT: 1,
@@ -22,7 +22,8 @@ _RESULTS: Final[dict[int, int]] = {
     Syscall.STATX: 4,
 }
 """For each ``stat`` system call, the index of the argument that points to its result."""
-STATS: Final = tuple(_RESULTS)
+RESULT_SIZE: Final = 128
+"""The first bytes of a ``stat`` or ``statx`` result, which include all of its timestamps."""
 _STAT_TIMES, _STATX_TIMES = range(72, 120, 16), range(64, 128, 16)
 _STAMP: Final = struct.Struct("<qI4x")
 _COARSE_CLOCK: Final = 5
@@ -78,15 +79,16 @@ class FileTimes:
         while len(self._named) > _NAMED_MAX:
             del self._named[next(iter(self._named))]
 
-    def correct(self, process: Process, registers: ptrace.Registers) -> None:
-        """Add skipped idle time to the file timestamps in a ``stat`` result. Raises OSError."""
-        call = registers.words[ptrace.ORIG_RAX]
-        if call not in _RESULTS or registers.words[ptrace.RAX]:
-            return
-        offsets = _STATX_TIMES if call == Syscall.STATX else _STAT_TIMES
-        address = registers.arguments[_RESULTS[call]] + offsets.start
-        stamps = _STAMP.iter_unpack(process.clocks.read(address, offsets.stop - offsets.start))
-        for index, (seconds, rest_ns) in enumerate(stamps):
+    def correct(self, process: Process, call: int, address: int, result: bytes) -> None:
+        """Add skipped idle time to the file timestamps in a ``stat`` result. Raises OSError.
+
+        ``result`` is a copy of the process's memory at ``address``.
+        """
+        for offset in _STATX_TIMES if call == Syscall.STATX else _STAT_TIMES:
+            seconds, rest_ns = _STAMP.unpack_from(result, offset)
             stamp_ns = seconds * SECOND + rest_ns
+            # Most files, such as a program's libraries, are older than the first jump.
+            if not self._jumped_ns or stamp_ns < self._jumped_ns[0]:
+                continue
             if (shared_ns := self.shared(stamp_ns)) != stamp_ns:
-                process.clocks.write(address + index * _STAMP.size, packed(shared_ns))
+                process.clocks.write(address + offset, packed(shared_ns))

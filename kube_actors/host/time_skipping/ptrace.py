@@ -72,6 +72,10 @@ class Registers:
         """The six arguments of the system call and the stack pointer, as /proc shows them."""
         return _pick_arguments(_UNSIGNED.unpack(self.words))
 
+    def argument(self, index: int) -> int:
+        """Return a single argument of the system call, which is faster than ``arguments``."""
+        return int(self.words[_ARGUMENTS[index]]) & (1 << 64) - 1
+
     def set_arguments(self, *values: int) -> None:
         """Replace the first arguments of the system call."""
         for index, value in zip(_ARGUMENTS, values, strict=False):

@@ -13,12 +13,11 @@ import time
 from typing import Final
 
 from kube_actors.host.time_skipping import ptrace
-from kube_actors.host.time_skipping.file_times import FileTimes
+from kube_actors.host.time_skipping.file_times import STATS, FileTimes
 from kube_actors.host.time_skipping.processes import Process, field, read_file
 from kube_actors.host.time_skipping.syscalls import Syscall
 
-_RESULTS: Final[dict[int, int]] = {Syscall.FSTAT: 1, Syscall.NEWFSTATAT: 2}
-"""For each ``stat`` system call, the index of the argument that points to its result."""
+_FSTATS: Final = (Syscall.FSTAT, Syscall.NEWFSTATAT)
 _MODE_AND_SIZE: Final = struct.Struct("<24xI20xq")
 _SIZE_AT: Final = 48
 _PATH: Final = re.compile(r"/proc/[0-9]+/stat$")
@@ -40,19 +39,18 @@ class StartTimes:
         self._known: dict[int, int] = {}
         """The corrected start times. They must not change: programs detect PID reuse by them."""
 
-    def correct(self, process: Process, thread: int, registers: ptrace.Registers) -> None:
+    def correct(
+        self, process: Process, thread: int, registers: ptrace.Registers, result: bytes
+    ) -> None:
         """Correct the start time in ``/proc/PID/stat`` when a program calls ``fstat`` on it.
 
         The program's descriptor is replaced by that of a copy, in which the start time includes the
-        skipped idle time. Raises OSError and ThreadEnded.
+        skipped idle time. ``result`` is the call's ``struct stat``. Raises OSError and ThreadEnded.
         """
-        call, arguments = registers.words[ptrace.ORIG_RAX], registers.arguments
-        if call not in _RESULTS or registers.words[ptrace.RAX]:
+        call, (mode, size) = registers.words[ptrace.ORIG_RAX], _MODE_AND_SIZE.unpack_from(result)
+        if size or mode != stat.S_IFREG | 0o444 or call not in _FSTATS:
             return
-        descriptor, result_at = arguments[0] & 0xFFFFFFFF, arguments[_RESULTS[call]]
-        mode, size = _MODE_AND_SIZE.unpack(process.clocks.read(result_at, _MODE_AND_SIZE.size))
-        if size or mode != stat.S_IFREG | 0o444:
-            return
+        descriptor, result_at = registers.argument(0) & 0xFFFFFFFF, registers.argument(STATS[call])
         if text := self._corrected_text(process, descriptor):
             # The size field is 0, so its address serves as the empty name for memfd_create.
             _replace(process, thread, descriptor, text, result_at + _SIZE_AT)

@@ -7,7 +7,7 @@ from contextlib import suppress
 from kube_actors.host.time_skipping import kernel_times, ptrace, readings, seccomp
 from kube_actors.host.time_skipping.cycle_counter import CycleCounters
 from kube_actors.host.time_skipping.descriptors import Descriptors
-from kube_actors.host.time_skipping.file_times import STATS, FileTimes
+from kube_actors.host.time_skipping.file_times import RESULT_SIZE, STATS, FileTimes
 from kube_actors.host.time_skipping.fuse_servers import FileServers
 from kube_actors.host.time_skipping.leak_checks import LeakChecks
 from kube_actors.host.time_skipping.processes import Process, SharedClock, field, read_file
@@ -195,12 +195,15 @@ class Tree:
             thread.stopped(signal.SIGTRAP, is_delivery=False)
             return
         thread.woke()
-        if call in seccomp.SYNCS:
+        if call in STATS:
+            if not registers.words[ptrace.RAX]:
+                address = registers.argument(STATS[call])
+                result = process.clocks.read(address, RESULT_SIZE)
+                self.file_times.correct(process, call, address, result)
+                self._start_times.correct(process, thread.number, registers, result)
+        elif call in seccomp.SYNCS:
             descriptor = registers.arguments[0] & 0xFFFFFFFF if call == Syscall.SYNCFS else None
             self.file_servers.synced(thread.number, descriptor)
-        elif call in STATS:
-            self.file_times.correct(process, registers)
-            self._start_times.correct(process, thread.number, registers)
         elif call != Syscall.RT_SIGTIMEDWAIT:
             kernel_times.correct_result(process, registers, self.file_times)
         elif registers.words[ptrace.RAX] > 0:
@@ -209,6 +212,9 @@ class Tree:
     def _answer(self, thread: Thread, registers: ptrace.Registers) -> int:
         """Handle a system call that seccomp trapped; return the ptrace request to resume with."""
         call, process = registers.words[ptrace.ORIG_RAX], thread.process
+        if call in STATS:  # Most stops are for these calls.
+            thread.woke()
+            return ptrace.SYSCALL if process.is_shifted and self._clock.skipped_ns else ptrace.CONT
         if call in seccomp.POLLS or call in seccomp.RECEIVES or call == Syscall.RT_SIGTIMEDWAIT:
             thread.enters_poll(registers.arguments)
             if call in seccomp.POLLS or not process.is_shifted:
@@ -224,8 +230,6 @@ class Tree:
             return ptrace.CONT
         if not process.is_shifted:
             return ptrace.CONT
-        if call in STATS:
-            return ptrace.SYSCALL if self._clock.skipped_ns else ptrace.CONT
         if call in seccomp.REPORTS or call in seccomp.SYNCS:
             return ptrace.SYSCALL
         if call == Syscall.CONNECT:
