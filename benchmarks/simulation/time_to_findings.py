@@ -1,12 +1,14 @@
 """CPU time until the default ``chaos run`` has printed the three bugs of examples/orders.
 
-    python -m benchmarks.simulation.time_to_findings [--against DIRECTORY | --images | --disks]
+    python -m benchmarks.simulation.time_to_findings [--against DIRECTORY [--fixed]]
+    python -m benchmarks.simulation.time_to_findings --images | --disks
 
 The time is that of the command and of all its processes, pods and tracer included. A bug counts as
 printed with the first finding that only it explains: writes that are lost when PostgreSQL alone is
 hit, writes that are lost when the worker alone is hit, and writes that are applied twice.
 With --against, another checkout makes its default campaign at the same time, so that both meet the
-same load. With --images, the crashes are tried with the example's real images, which must be built,
+same load; with --fixed, both test the fixed application from the same seed.
+With --images, the crashes are tried with the example's real images, which must be built,
 beside its catalogue. With --disks, which needs root, the fixed application's campaign runs on FUSE
 volumes and on loop devices at the same time. It exits with 1 if a bug is not found.
 """
@@ -125,14 +127,31 @@ def compare_disks() -> list[Row]:
     ]
 
 
+def compare_fixed(other: Path) -> list[Row]:
+    """Return the CPU time of the fixed application's campaign here, and in another checkout."""
+    with ThreadPoolExecutor() as pool:
+        ours, theirs = pool.map(partial(campaign, flags=[FIXED, "--seed=0"]), (ROOT, other))
+    if (ours.keys() | theirs.keys()) & BUGS.keys():
+        sys.exit("the fixed application failed")
+    ours_s, theirs_s = ours["whole campaign"], theirs["whole campaign"]
+    return [
+        Row("this checkout", ours_s, "CPU s"),
+        Row("the other checkout", theirs_s, "CPU s"),
+        Row("ratio", ours_s / theirs_s, "×"),
+    ]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--against", type=Path, metavar="DIRECTORY")
+    parser.add_argument("--fixed", action="store_true")
     parser.add_argument("--images", action="store_true")
     parser.add_argument("--disks", action="store_true")
     parser.add_argument("--smoke", action="store_true", help="only the first fault")
     parser.add_argument("--json", action="store_true")
     given = parser.parse_args()
+    if given.fixed and not given.against:
+        parser.error("--fixed needs --against")
     if obstacle := skipping_obstacle():
         sys.exit(f"this machine cannot skip time: {obstacle}")
     if given.smoke:
@@ -144,6 +163,10 @@ def main() -> None:
         return
     if given.disks:
         publish("simulation_time_to_findings", "disks", compare_disks(), as_json=given.json)
+        return
+    if given.fixed:
+        rows = compare_fixed(given.against.absolute())
+        publish("simulation_time_to_findings", "fixed", rows, as_json=given.json)
         return
     checkouts = [ROOT, *([given.against.absolute()] if given.against else [])]
     with ThreadPoolExecutor() as pool:
