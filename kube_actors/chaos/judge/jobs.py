@@ -7,12 +7,12 @@ from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.exemptions import FAILED_JOB
 from kube_actors.chaos.judge.findings import FailedJob, RunFinding
 from kube_actors.chaos.judge.machine_trouble import may_lack_program
-from kube_actors.chaos.plan import Limits, is_setup_job, job_conditions, name_of
+from kube_actors.chaos.plan import Plan, is_setup_job, job_conditions, name_of
 from kube_actors.chaos.record import Exit, Record
 
 
 def judge_jobs(
-    limits: Limits, record: Record, crashes: Sequence[Exit]
+    plan: Plan, record: Record, crashes: Sequence[Exit]
 ) -> Iterator[RunFinding | Exempted]:
     """Judge the Jobs that failed, and the unfinished Jobs in which a container crashed.
 
@@ -24,7 +24,8 @@ def judge_jobs(
     owners = {ref["uid"] for pod in pods for ref in pod["metadata"].get("ownerReferences", ())}
     first_fault_s = min((hit.begin_s for hit in record.hits), default=record.end_s)
     # A fault of an earlier run, or a database that is only simulated, can make any Job fail.
-    is_strict = limits.on_requests and record.series is None and not record.refusals
+    has_scripted_peer = record.refusals or plan.scripts_real_pods
+    is_strict = plan.limits.on_requests and record.series is None and not has_scripted_peer
     for job in record.objects.get("jobs", ()):
         name, conditions = name_of(job), job_conditions(job)
         failed = conditions.get("Failed")

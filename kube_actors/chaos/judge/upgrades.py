@@ -36,7 +36,7 @@ def is_upgrade_untested(plan: Plan, record: Record) -> bool:
     if not (stop and isinstance(stop.problem, HookFails)) or stop.phase == "start":
         return False
     is_harmless = _REFUSAL in stop.problem.message or unstartable(record) is not None
-    is_harmless |= bool(stop.problem.pods and record.scripted)
+    is_harmless |= bool(stop.problem.pods) and plan.scripts_real_pods
     return is_harmless and not asks_for_upgrade(plan)
 
 

@@ -70,7 +70,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     crashes = find_crashes(record)
     if not record.stop:
         seen += (Exempted(BARE_POD, pod) for pod in record.lost_pods)
-        seen += (jobs := list(judge_jobs(plan.limits, record, crashes)))
+        seen += (jobs := list(judge_jobs(plan, record, crashes)))
         stuck = {each.object for each in of_rollouts if isinstance(each, RunFinding)}
         stuck |= {member.pod for member in record.refused_starts}
         over = (crash for crash in crashes if stuck.isdisjoint((crash.workload, crash.pod)))

@@ -14,6 +14,7 @@ from kube_actors.campaign.suite import TestCase
 from kube_actors.chaos.plan.workloads import choose_workload
 from kube_actors.cluster import PodNetworkName
 from kube_actors.faults import Schedule
+from kube_actors.node.images import SCRIPTED_IMAGE
 
 VALUE: Final = "$VALUE"
 """The placeholder in a ``Request`` that is replaced by each write's unique value."""
@@ -253,6 +254,11 @@ class Plan:
     def installed_charts(self) -> Sequence[Chart]:
         """The charts to install with Helm; none on virtual time, where Helm only renders them."""
         return self.charts if self.real_time else ()
+
+    @property
+    def scripts_real_pods(self) -> bool:
+        """True if some image is replaced by a process that gives only empty responses."""
+        return SCRIPTED_IMAGE in self.cluster.get("images", {}).values()
 
     @property
     def write_check(self) -> WriteCheck | None:

@@ -13,6 +13,7 @@ from kube_actors.chaos.plan.plan import Limits
 from kube_actors.chaos.record.events import HookFails, NotReady, Silence, Stop, Unloaded, Withheld
 from kube_actors.chaos.report.summary import exemptions_of
 from kube_actors.chaos.search.seeds import conclude
+from kube_actors.node.images import SCRIPTED_IMAGE
 from tests.chaos.judge.records import (
     NODE,
     PLAN,
@@ -312,6 +313,13 @@ def test_an_exempted_false_alarm_passes_but_a_similar_real_bug_still_fails(
     assert result.violation is None
     assert {each.exemption.name for each in exemptions_of([result])} == {name}
     assert outcome(*bug) == [failure]
+
+
+@pytest.mark.parametrize(("images", "failures"), [({"db": SCRIPTED_IMAGE}, []), ({}, ["upgrade"])])
+def test_a_hook_of_the_default_upgrade_may_need_a_scripted_pod(images, failures):
+    pod = {"metadata": {"name": "a"}, "spec": {"containers": []}, "status": {}}
+    stop = evolve(REFUSED_UPGRADE, problem=HookFails("pre-upgrade hooks failed", (pod,)))
+    assert outcome(evolve(PLAN, cluster={"images": images}), record(stop=stop)) == failures
 
 
 def test_every_exemption_has_a_test_case():
