@@ -44,10 +44,10 @@ class SetUpError(click.ClickException):
     "run",
     cls=SectionedCommand,
     sections={
-        "Usual options": "--filename --upgrade-from --runtime --suite --max-outage --requests "
-        "--client --fault --report",
+        "Usual options": "--filename --upgrade-from --runtime --suite --max-outage --client "
+        "--fault --report",
         "The application": "--namespace --values --set --images",
-        "Load and limits": "--probe --exclude --rate --max-* --always --expect --model",
+        "Load and limits": "--requests --probe --exclude --rate --max-* --always --expect --model",
         "The search": "--sweep* --seed --runs --seeds --time --jobs --schedule --duration "
         "--recover --remedies --shrink --repeats",
         "The cluster and its clock": "--config --masters --nodes --protocol* --pod-network "

@@ -27,7 +27,7 @@ from kube_actors.chaos.judge.machine_trouble import find_starvation, find_troubl
 from kube_actors.chaos.judge.rollouts import judge_rollouts
 from kube_actors.chaos.judge.upgrades import is_upgrade_untested, judge_old_pods
 from kube_actors.chaos.judge.writes import judge_reads, judge_writes
-from kube_actors.chaos.plan import UPGRADE, Limits, Plan
+from kube_actors.chaos.plan import Limits, Plan
 from kube_actors.chaos.record import Holdup, HookFails, NoFirstResponse, Record, Silence
 from kube_actors.invariants import Violation
 
@@ -133,7 +133,7 @@ def _stop(plan: Plan, record: Record) -> Iterator[RunFinding | Exempted]:
     elif isinstance(stop.problem, NoFirstResponse):
         invariant = "unchecked-writes"
     elif isinstance(stop.problem, HookFails) and stop.phase != "start":
-        invariant = UPGRADE
+        invariant = "upgrade"
     elif stop.waited_s is None:
         invariant = "always"
     yield RunFinding(invariant, stop.object, stop.time_s, stop)

@@ -38,6 +38,8 @@ from kube_actors.faults import (
     Upgrade,
 )
 
+_HANDLE_ID: Final = 0
+"""The cluster numbers its own faults from 1."""
 _FIRST_REVISION: Final = re.compile(r"(?<![0-9])1(?![0-9])")
 """``helm template`` renders each version as revision 1, which may be a part of a Job's name."""
 
@@ -76,9 +78,16 @@ class Upgrader:
         self._earlier_pods = {_uid(pod) for pod in installation.objects().get("pods", ())}
         self._run.on_change.append(self._objects_changed)
         workloads = tuple(installation.record.application.workloads)
-        self._handle = installation.cluster.faults.announce_own(fault, workloads)
+        self._handle = FaultHandle(_HANDLE_ID, fault, (workloads,), (), None, self._announce)
+        self._handle.affected = len(workloads)
+        self._announce(self._handle)
         self._run.start_task(partial(self._carry_out, self._handle))
         return self._handle
+
+    def _announce(self, handle: FaultHandle) -> None:
+        """Tell of the fault's begin or end, as the cluster does for the faults that it injects."""
+        for listener in tuple(self._installation.cluster.faults.listeners):
+            listener(handle)
 
     async def wait(self) -> None:
         """Wait until Helm or ``apply`` has ended, if this run has started either."""

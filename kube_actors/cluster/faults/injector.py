@@ -220,14 +220,6 @@ class Injector:
                 handle.warn(f"it can match nothing: {problem}")
         return self._expire(handle, for_s)
 
-    def announce_own(self, fault: Fault, targets: tuple[str, ...]) -> FaultHandle:
-        """Tell the listeners of a fault that the caller carries out, and ends with ``heal``."""
-        ended = partial(self._announce, event="")
-        handle = FaultHandle(next(self._numbers), fault, (targets,), (), None, ended)
-        handle.affected = len(targets)
-        self._announce(handle, "fault-injected")
-        return handle
-
     def _expire(self, handle: FaultHandle, for_s: float | None) -> FaultHandle:
         if for_s is not None:
             handle.for_s = for_s
