@@ -11,7 +11,7 @@ import pytest
 
 from kube_actors.campaign.suite import Failure, Outcome, TestCase
 from kube_actors.chaos.run.health import RunStopped
-from kube_actors.chaos.run.suite import Suite
+from kube_actors.chaos.run.suite import Suite, _missing_pass
 from tests.chaos.test_upgrades import run_command
 from tests.chaos.test_verdict import app
 
@@ -93,6 +93,14 @@ def test_tests_that_cannot_pass_twice_are_left_out_and_the_others_still_count(tm
 def test_a_suite_without_a_passing_test_is_an_error(tmp_path, selection):
     code, output = run_suite(tmp_path, selection, 0)
     assert (code, "no test keeps passing before any fault" in output) == (2, True), output
+
+
+@pytest.mark.parametrize(
+    ("now", "missing"),
+    [({"a.py::t[new]": True}, ""), ({"a.py::t[old]": False}, "a.py::t[old]"), ({}, "a.py::t[old]")],
+)
+def test_a_test_that_is_no_longer_collected_has_not_passed(now, missing):
+    assert _missing_pass({"a.py::t[old]": True, "a.py::never": False}, now) == missing
 
 
 class ScriptedSuite(Suite):

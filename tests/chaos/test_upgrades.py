@@ -87,9 +87,23 @@ def test_an_old_version_that_does_not_start_is_named_and_replayed(upgrade):
     assert '"fault": "upgrade"' in done.output.partition("replay:")[2]
 
 
-def test_a_renamed_service_is_not_measured_and_so_fails_a_limit(upgrade):
+def test_a_job_that_fails_only_in_the_upgrade_fails_the_upgrade(upgrade):
+    job = hook("migrate", "")
+    job["metadata"] = {"name": "migrate"}
+    fails = {f"simulate.kube-actors.dev/{name}": "1" for name in ("run-s", "exit-code")}
+    job["spec"]["template"]["metadata"] = {"annotations": fails}
+    done = upgrade(web(1), [*web(2), job])
+    assert (done.exit_code, "FAILED upgrade of job/migrate" in done.output) == (1, True), (
+        done.output
+    )
+    assert "rollback: recovered" in done.output
+
+
+@pytest.mark.parametrize("renamed", [[1], [0, 1]])
+def test_a_renamed_service_is_not_measured_and_so_fails_a_limit(upgrade, renamed):
     new = web(2)
-    new[1]["metadata"] = {"name": "shop"}
+    for index in renamed:
+        new[index]["metadata"] = {"name": "shop"}
     done = upgrade(web(1), new, "--fault upgrade --max-errors 0")
     assert (done.exit_code, "puts another Service" in done.output) == (1, True), done.output
 

@@ -16,8 +16,8 @@ CHECKS: Final[Mapping[str, str]] = {
         "faults passes again."
     ),
     "upgrade": (
-        "Helm or `apply` succeeds. With `--upgrade-from`, and unless you set a limit on requests, "
-        "no Service goes down before its pods are replaced."
+        "Helm or `apply` succeeds. With `--upgrade-from`, no new Job fails for good and, unless "
+        "you set a limit on requests, no Service goes down before its pods are replaced."
     ),
     "lost-writes": "With `--client` or `--requests`, every pod has every acknowledged write.",
     "duplicate-writes": "No pod has an acknowledged write more than once.",

@@ -60,7 +60,7 @@ class BrokenOldPods:
 
 @frozen
 class FailedJob:
-    """A Job failed before any fault. ``crash`` is the last exit of its pods, if one is known."""
+    """A Job failed at the start or in an upgrade. ``crash`` is its pods' last exit, if known."""
 
     reason: str
     crash: Exit | None

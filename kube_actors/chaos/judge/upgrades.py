@@ -21,7 +21,7 @@ _SERVER_ERROR: Final = "got status 5"
 _LAG_S: Final = 0.2
 """A pod's status may show a change this long after a request has met the change."""
 _BLIP_S: Final = 2.0
-"""A shorter outage without a server error may come from a change of the Service itself."""
+"""A shorter outage may come from a lost connection, or from a change of the Service itself."""
 _REFUSAL: Final = "execution error at"
 """How Helm reports that a template has called ``fail`` or ``required``."""
 
@@ -54,8 +54,10 @@ def judge_old_pods(plan: Plan, record: Record) -> Observations:
     for name, traffic in record.traffic.items() if upgrade.fault.name == UPGRADE else ():
         reasons = [each for each in traffic.outage_reasons if each not in (TIMED_OUT, WAITED)]
         errors = [each for each in reasons if each.startswith(_SERVER_ERROR)]
-        begin_s = traffic.worst[0]
-        if not (errors or (reasons and traffic.outage_s > _BLIP_S)):
+        begin_s, end_s = traffic.worst
+        # In a fast rollout, even broken pods fail only briefly, until they are replaced.
+        lasts_to_rollout = errors and not _was_intact(record, traffic.workloads, begin_s, end_s)
+        if not (lasts_to_rollout or (reasons and traffic.outage_s > _BLIP_S)):
             continue
         is_of_upgrade = upgrade.begin_s <= begin_s and all(begin_s < h.begin_s for h in others)
         if is_of_upgrade and _was_intact(record, traffic.workloads, upgrade.begin_s, begin_s):

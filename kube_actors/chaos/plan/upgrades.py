@@ -67,17 +67,23 @@ def dropped_names(old: Plan, new: Plan) -> set[str]:
 
 
 def replaced_services(app: Application, old: Plan, new: Plan) -> list[str]:
-    """Return the Services of ``app`` whose pods the new version puts behind other Services."""
+    """Return the Services of ``app`` that the new version renames.
+
+    Such a Service is dropped, and a new Service gets its workloads or one of its ports.
+    """
     dropped, added = dropped_names(old, new), dropped_names(new, old)
-    if not any(name.startswith("service/") for name in added):
-        return []
-    served = {
-        each for name, behind in app.services.items() if name not in dropped for each in behind
-    }
+    services = (obj for obj in objects_of(new.manifests) if obj.get("kind") == "Service")
+    new_services = [obj for obj in services if defined_names([obj], new.namespace) <= added]
+    new_ports = set(_values_at(new_services, ("port",)))
+    kept = (behind for name, behind in app.services.items() if name not in dropped)
+    served = {workload for behind in kept for workload in behind}
+
+    def has_successor(name: str) -> bool:
+        orphans, ports = set(app.services[name]) - served, _values_at(app.specs[name], ("port",))
+        return bool(orphans - dropped or (orphans and not new_ports.isdisjoint(ports)))
+
     return [
-        name
-        for name, behind in app.services.items()
-        if name in dropped and set(behind) - dropped - served
+        name for name in app.services if new_services and name in dropped and has_successor(name)
     ]
 
 

@@ -179,7 +179,8 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             text = f"it was not measured: {describe_silence(detail)}; {advice}"
             return _joined(text, _last_logged(finding.object, record) if detail.endpoints else "")
         case FailedJob(reason, crash):
-            text = f"the Job failed before any fault ({reason})"
+            when = "before any fault" if finding.invariant == "start" else "in the upgrade"
+            text = f"the Job failed {when} ({reason})"
             return _joined(text, describe_crash(crash), last_lines(crash)) if crash else text
         case CutShort():
             return "its outage was not measured to the end: it was still down when the run ended"

@@ -11,11 +11,16 @@ from kube_actors.chaos.plan import (
     name_of,
     pods_by_workload,
     replica_counts,
+    retrying_jobs,
     state_of,
 )
 from kube_actors.chaos.record import CheckFails, NotReady, Problem
 
 _STABLE_S: Final = 10.0
+_RETRIES_S: Final = 900.0
+"""The time for a Job to use up the default ``backoffLimit``, whose back-offs add up to 630 s."""
+_ATTEMPT_S: Final = 30.0
+"""A Job whose next attempt runs for this long is left to run beside the faults."""
 
 
 class Unhealthy(NamedTuple):
@@ -45,6 +50,15 @@ async def await_health(
     """
     if found := await settle(diagnose, timeout_s=timeout_s, stable_s=_STABLE_S):
         raise RunStopped(found.problem, found.object or _offender(checks, objects()), timeout_s)
+
+
+async def await_job_retries(objects: Callable[[], Objects]) -> None:
+    """Wait until no Job of the manifests is between a failure and its next attempt."""
+
+    async def backs_off() -> bool:
+        return not all(retrying_jobs(objects()).values())
+
+    await settle(backs_off, timeout_s=_RETRIES_S, stable_s=_ATTEMPT_S)
 
 
 def missing_replicas(

@@ -35,6 +35,7 @@ from kube_actors.chaos.run.health import (
     RunStopped,
     Unhealthy,
     await_health,
+    await_job_retries,
     failed_check,
     missing_replicas,
 )
@@ -53,10 +54,6 @@ from kube_actors.chaos.run.real_pods import (
 from kube_actors.chaos.run.subjects import await_answers, choose_subjects, explore_services
 
 _AUTOSCALER_S: Final = 20.0
-_RETRIES_S: Final = 900.0
-"""The time for a Job to use up the default ``backoffLimit``, whose back-offs add up to 630 s."""
-_ATTEMPT_S: Final = 30.0
-"""A Job whose next attempt runs for this long is left to run beside the faults."""
 
 
 async def start_application(installation: Installation, fresh: FreshInstall) -> None:
@@ -179,12 +176,9 @@ async def _await_ready(installation: Installation) -> None:
         await anyio.sleep(_AUTOSCALER_S)
     await await_health(diagnose, plan.always, objects, plan.recover_s)
 
-    async def backs_off() -> bool:
-        return not all(retrying_jobs(objects()).values())
-
     # Only a Job that has failed for good fails a limit, so wait for the outcome of its retries.
     if plan.limits.on_requests and retrying_jobs(objects()):
-        await settle(backs_off, timeout_s=_RETRIES_S, stable_s=_ATTEMPT_S)
+        await await_job_retries(objects)
 
 
 async def _await_services(installation: Installation) -> tuple[set[str], set[str]]:
@@ -218,7 +212,8 @@ async def _begin_tests(installation: Installation) -> None:
         first = left_out[0]
         how = "fails at its second run" if first.has_passed else "fails"
         raise ValueError(
-            f"--suite: no test keeps passing before any fault; `{first.test.name}` {how}: "
+            f"--suite: no test keeps passing before any fault, on a new installation of -f; "
+            f"`{first.test.name}` {how}: "
             f"{first.test.message}. Try the command under `kube-actors run`"
         )
 

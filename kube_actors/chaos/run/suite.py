@@ -123,10 +123,8 @@ class Suite:
             outcome = await self._run(test, limit_s)
             if failure := outcome.failure:
                 return FailingTest(failure.test or test.name, failure.message, failure.location)
-            # A test may skip itself if it cannot reach the application.
-            for name, has_passed in passes(test, outcome).items():
-                if earlier.get(name) and not has_passed:
-                    return FailingTest(name, "the test is skipped")
+            if name := _missing_pass(earlier, passes(test, outcome)):
+                return FailingTest(name, "the test is skipped")
         return None
 
     async def _run(self, test: TestCase, limit_s: float) -> Outcome:
@@ -140,6 +138,21 @@ class Suite:
             environment |= {k: text for k, text in test.variables.items() if k != "KUBECONFIG"}
             process = TestProcess(test, kubeconfig.parent)
             return await process.run(environment, limit_s, cluster.wiring.fabric)
+
+
+def _missing_pass(earlier: Mapping[str, bool], now: Mapping[str, bool]) -> str:
+    """Name a test that has passed, but is now skipped or not even collected; else return "".
+
+    A test may skip itself if it cannot reach the application. Its parameters and subtests may have
+    other names than before, such as those of pods.
+    """
+
+    def function(name: str) -> str:
+        return name.partition("[")[0] if "::" in name else name.partition("/")[0]
+
+    passing = {function(name) for name in now if now[name]}
+    passed = (name for name in earlier if earlier[name])
+    return next((name for name in passed if not now.get(name, function(name) in passing)), "")
 
 
 def _for_new_version(

@@ -23,6 +23,7 @@ from kube_actors.chaos.plan import (
     state_of,
 )
 from kube_actors.chaos.record import HookFails, NewPod, Record
+from kube_actors.chaos.run.health import await_job_retries
 from kube_actors.chaos.run.helm import HelmFailed
 from kube_actors.chaos.run.manifests import install
 from kube_actors.chaos.run.placement import name_prefix
@@ -124,6 +125,9 @@ class Upgrader:
         # A pod reads a Secret at its start, so a wrong password shows only after a restart.
         if stale := stale_workloads(before, after, self._changed_secrets):
             await installation.cluster.faults.inject(RolloutRestart(stale)).ended()
+        known = {_uid(job) for job in before.get("jobs", ())}
+        if any(_uid(job) not in known and not _is_hook(job) for job in after.get("jobs", ())):
+            await await_job_retries(installation.objects)
 
     async def _deploy(self, plan: Plan, helm: Callable[[Chart], Awaitable[None]]) -> None:
         client = self._installation.cluster.client
@@ -154,9 +158,12 @@ class Upgrader:
         self._installation.helm.observe(objects)
         hooks = {_uid(job) for job in objects.get("jobs", ()) if _is_hook(job)}
         for pod in objects.get("pods", ()) if "pods" in plurals else ():
-            if _uid(pod) not in self._earlier_pods and _uid(pod) not in self._new_pods:
-                owners = {owner["uid"] for owner in pod["metadata"].get("ownerReferences", ())}
-                self._follow_new_pod(pod, is_hook=_is_hook(pod) or bool(owners & hooks))
+            owners = {owner["uid"] for owner in pod["metadata"].get("ownerReferences", ())}
+            is_hook = _is_hook(pod) or bool(owners & hooks)
+            # Once Helm has ended, a hook or a bare pod can only come from the user's tests.
+            is_of_tests = self._ended.is_set() and (is_hook or not owners)
+            if not (is_of_tests or _uid(pod) in self._earlier_pods or _uid(pod) in self._new_pods):
+                self._follow_new_pod(pod, is_hook=is_hook)
 
     def _follow_new_pod(self, pod: Object, *, is_hook: bool) -> None:
         """Note when a new pod begins to run, and when it ends or, unless a hook, becomes ready."""
