@@ -35,7 +35,7 @@ _PASSES_AFTER_FAILURE: Final = 6
 
 
 class _Required(NamedTuple):
-    """A test or a whole program that must pass. ``earlier`` is ``passes`` before the faults."""
+    """A test or a whole program that must pass, and which of its tests passed ``earlier``."""
 
     test: TestCase
     limit_s: float

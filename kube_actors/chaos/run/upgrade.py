@@ -166,7 +166,7 @@ class Upgrader:
                 self._follow_new_pod(pod, is_hook=is_hook)
 
     def _follow_new_pod(self, pod: Object, *, is_hook: bool) -> None:
-        """Note when a new pod begins to run, and when it ends or, unless a hook, becomes ready."""
+        """Time a new pod until it has completed or, as a server, is ready. Aim the crash too."""
         assert self._handle is not None
         fault, status, now_s = self._handle.fault, pod["status"], self._run.now_s
         containers = (
