@@ -170,7 +170,7 @@ def test_a_test_that_passes_only_at_its_second_attempt_has_failed(search, tmp_pa
 def test_an_expected_failure_is_no_pass(search, tmp_path):
     (tmp_path / "test_x.py").write_text("import pytest\ndef test_x():\n    pytest.xfail()\n")
     done = search("--suite", PYTEST.replace("project.py", "test_x.py"))
-    assert (done.code, "the test is expected to fail" in done.output) == (2, True), done.output
+    assert (done.code, "is expected to fail" in done.output) == (2, True), done.output
 
 
 def test_any_other_command_is_one_test(search):
