@@ -29,12 +29,13 @@ def judge_jobs(
     is_first = record.series is None and record.group != ROLLBACK.group
     faults = {hit.fault.name for hit in record.hits}
     is_upgrade = plan.upgrade_from and faults - {"rollout-restart"} == {UPGRADE}
+    is_strict = plan.limits.on_requests or is_upgrade
     for job in record.objects.get("jobs", ()):
         name, conditions = name_of(job), job_conditions(job)
         failed = conditions.get("Failed")
         if "Complete" in conditions or not (failed or job["metadata"]["uid"] in owners):
             continue
-        if failed and is_first and not has_scripted_peer and is_setup_job(job):
+        if failed and is_first and is_strict and not has_scripted_peer and is_setup_job(job):
             time_s = (
                 datetime.fromisoformat(failed["lastTransitionTime"]).timestamp() - record.epoch_s
             )
@@ -43,8 +44,8 @@ def judge_jobs(
             own = [each for each in crashes if not each.is_server and each.name.startswith(prefix)]
             # The timestamp is rounded down to the second.
             is_early = time_s + 1 <= first_fault_s
-            is_strict = plan.limits.on_requests if is_early else is_upgrade
-            if is_strict and not any(map(may_lack_program, own)):
+            counts = plan.limits.on_requests if is_early else is_upgrade
+            if counts and not any(map(may_lack_program, own)):
                 detail = FailedJob(failed.get("reason", ""), own[-1] if own else None)
                 invariant = "start" if is_early else "upgrade"
                 yield RunFinding(invariant, name, 0.0 if is_early else time_s, detail)
