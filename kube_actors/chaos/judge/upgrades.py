@@ -1,4 +1,4 @@
-"""Decides whether an upgrade broke the old pods, and whether its failure is harmless. Pure."""
+"""Finds outages of the old version in an upgrade, and failed upgrades that prove no bug. Pure."""
 
 from collections.abc import Collection
 from typing import Final

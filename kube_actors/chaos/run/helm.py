@@ -31,7 +31,7 @@ _LAG_S: Final = 1.0
 
 
 class HelmFailed(Exception):
-    """Helm has failed with ``problem``. ``subject`` names the hook, or else the release."""
+    """An install, upgrade or rollback failed. ``subject`` names the failed hook or the release."""
 
     def __init__(self, problem: HookFails, subject: str) -> None:
         super().__init__(problem.message)

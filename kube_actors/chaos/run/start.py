@@ -219,7 +219,10 @@ async def _begin_tests(installation: Installation) -> None:
 
 
 async def _prepare_upgrade(installation: Installation, fresh: FreshInstall) -> set[str]:
-    """Make the load and the tests suit both versions. Returns what the load must leave out."""
+    """Choose the pages and the user's tests that must work across an upgrade.
+
+    Returns the names of the objects that the new version drops, which get no requests.
+    """
     old, new, known = installation.plan, installation.setup.upgraded, installation.record
     await installation.suite.choose_tests(failing_on_new_version=fresh.failing_tests)
     replaced = replaced_services(known.application, old, new)

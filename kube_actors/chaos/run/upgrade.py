@@ -46,7 +46,7 @@ _FIRST_REVISION: Final = re.compile(r"(?<![0-9])1(?![0-9])")
 
 
 class Upgrader:
-    """Changes the application's version in the background, at most once in a run.
+    """Carries out a chaos run's upgrade or rollback in a background task, at most once.
 
     ``is_upgraded`` says that an earlier run on the installation has upgraded the application.
     """
