@@ -19,10 +19,10 @@ import re
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from benchmarks.harness.process_tree import AS_SUBREAPER, tree_cpu_s
 from benchmarks.harness.report import Row, publish
 from kube_actors.host import skipping_obstacle
 from kube_actors.host.features import FUSE, LOOP_DEVICES
@@ -45,30 +45,10 @@ BUGS = {
     "early acknowledgement": re.compile(r"/default/worker.*: FAILED\n.*lost-writes", re.DOTALL),
     "repeated insert": re.compile(r": FAILED\n.*applied twice", re.DOTALL),
 }
-# Orphans then stay in the command's tree.
-AS_SUBREAPER = """
-import ctypes, runpy
-ctypes.CDLL(None).prctl(36, 1)
-runpy.run_module("kube_actors", run_name="__main__")
-"""
 WITHOUT_LOOP_DEVICES = """
 from kube_actors.host.features import LOOP_DEVICES, Lack
 LOOP_DEVICES.lack = lambda: Lack("the benchmark hides them", "")
 """
-
-
-def tree_cpu_s(root: int) -> float:
-    """Add up the CPU time of a process, of its descendants, and of those that they have reaped."""
-    parents, ticks = {}, {}
-    for path in Path("/proc").glob("[0-9]*/stat"):
-        with suppress(OSError):
-            fields = path.read_text().rpartition(")")[2].split()
-            parents[int(path.parent.name)] = int(fields[1])
-            ticks[int(path.parent.name)] = sum(map(int, fields[11:15]))
-    tree = {root}
-    while more := {pid for pid, parent in parents.items() if parent in tree} - tree:
-        tree |= more
-    return sum(ticks.get(pid, 0) for pid in tree) / os.sysconf("SC_CLK_TCK")
 
 
 def campaign(checkout: Path, flags: list[str], prelude: str = "") -> dict[str, float]:
