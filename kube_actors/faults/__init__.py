@@ -100,7 +100,7 @@ from kube_actors.faults.catalogue import (
 )
 from kube_actors.faults.effect import Effect
 from kube_actors.faults.evidence import Evidence
-from kube_actors.faults.file_losses import FileLoss, LossKind
+from kube_actors.faults.file_losses import FileLoss, LossAssumption, LossKind
 from kube_actors.faults.generator import Topology, generate, generated_faults
 from kube_actors.faults.links import LinkEnd, covers, link_between
 from kube_actors.faults.operators import Conflict, CrashAfter, CrashBefore, KillOperator, TimeTravel
@@ -190,6 +190,7 @@ __all__ = [
     "DiskCorrupt",
     "DiskFailure",
     "FileLoss",
+    "LossAssumption",
     "LossKind",
     "DiskFull",
     "DiskHold",

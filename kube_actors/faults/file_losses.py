@@ -2,9 +2,12 @@
 
 from typing import Literal
 
+from attrs import field
+
 from kube_actors._base.frozen import frozen
 
 LossKind = Literal["write", "truncation", "creation", "removal", "rename", "flipped bit", "tail"]
+LossAssumption = Literal["", "torn", "reordered", "zeros", "renamed", "failed sync"]
 
 
 @frozen
@@ -19,6 +22,11 @@ class FileLoss:
             ``disk-corrupt`` leaves a "flipped bit", or cuts off a file's "tail".
         offset: The first byte that is affected; 0 for a removal and a rename.
         length: The number of bytes from ``offset`` to the last byte that is affected.
+        assumption: What a lost write assumes of Linux, beyond that unsynced changes can be lost.
+            "torn": only the first sectors of a write were stored. "reordered": a later page was
+            stored, and an earlier one was not. "zeros": the size after an append was stored without
+            the data. "renamed": the file's rename was stored before its data. "failed sync": the
+            pages were dropped when an ``fsync`` failed. Comparisons ignore this attribute.
     """
 
     pod: str
@@ -26,3 +34,4 @@ class FileLoss:
     kind: LossKind
     offset: int = 0
     length: int = 0
+    assumption: LossAssumption = field(default="", eq=False)

@@ -81,8 +81,10 @@ class PodFileFaults(FileFaults):
         if operation.in_memory:
             return False
         error = fault.effect().disk_errno
-        if error in (0, errno.ENOSPC):
-            return method in (_ALLOCATING if error else ("write", "fsync"))
+        if error == errno.ENOSPC:
+            return method in _ALLOCATING and not operation.is_allocated
+        if not error:
+            return method in ("write", "fsync")
         fails_reads = error == errno.EIO and bool(operation.volume)
         return method not in _READING or (method == "read" and fails_reads)
 

@@ -6,12 +6,13 @@ what a guest's Python code has not synced. Whatever else writes to it is durable
 """
 
 from kube_actors.simulation.files.damage import damage_file
+from kube_actors.simulation.files.dirty_file import Undone
 from kube_actors.simulation.files.faults import FileEffect, FileFaults, Operation
 from kube_actors.simulation.files.file_system import FileSystem, Mount
 from kube_actors.simulation.files.host_view import PLACEHOLDER, HostView
-from kube_actors.simulation.files.journal import Undone
 from kube_actors.simulation.files.mapping import Files
 from kube_actors.simulation.files.sources import copy_sources
+from kube_actors.simulation.files.survivors import SURVIVORS
 from kube_actors.simulation.files.volume import Volume, set_mtime
 
 __all__ = [
@@ -23,6 +24,7 @@ __all__ = [
     "Mount",
     "Operation",
     "PLACEHOLDER",
+    "SURVIVORS",
     "Undone",
     "Volume",
     "copy_sources",

@@ -6,7 +6,7 @@ from pathlib import Path
 from random import Random
 from typing import Final
 
-from kube_actors.simulation.files.journal import Undone
+from kube_actors.simulation.files.dirty_file import Undone
 
 _CANDIDATES_MAX: Final = 5
 _CHUNK_BYTES: Final = 1 << 20

@@ -12,6 +12,7 @@ class Operation(NamedTuple):
         size: The bytes that it reads or writes.
         volume: The mount path of the file's volume; empty for the container's own files.
         in_memory: Whether that volume is in memory instead of on a disk.
+        is_allocated: Whether it is a write to blocks that the file already has.
     """
 
     method: str
@@ -19,6 +20,7 @@ class Operation(NamedTuple):
     size: int
     volume: str
     in_memory: bool
+    is_allocated: bool = False
 
 
 class FileEffect(NamedTuple):

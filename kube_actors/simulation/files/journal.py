@@ -1,7 +1,7 @@
 """The undo log of a volume: the changes that a power cut may lose.
 
 The model is a journaling file system with delayed allocation. Changes of names reach the disk in
-order, and so do the writes to one file, but neither waits for the other. Syncing a file commits its
+order, and the pages of files in any order; neither waits for the other. Syncing a file commits its
 data and its name; syncing a directory commits the names in it.
 
 The FUSE server imports this module, and has only the standard library.
@@ -10,13 +10,19 @@ The FUSE server imports this module, and has only the standard library.
 import os
 import stat
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from random import Random
 from typing import Final, NamedTuple
 
-SECTOR_BYTES: Final = 512
+from kube_actors.simulation.files.dirty_file import SECTOR_BYTES, DirtyFile, Undone, Write
+from kube_actors.simulation.files.survivors import (
+    PythonPodSurvivors,
+    Survivors,
+    distinct_survivors,
+)
+
 DIRTY_BYTES_MAX: Final = 64 << 20
 """The size of the log at which everything is written back. An entry counts as one sector more."""
 DIRTY_PATHS_MAX: Final = 1024
@@ -26,30 +32,6 @@ Backup = tuple[int, int, bytes | None]
 """A removed file's mode, mtime in nanoseconds, and content (None if it was not kept)."""
 Metadata = tuple[int, int, Mapping[str, bytes]]
 """A removed file's user, group and extended attributes."""
-Survivors = Callable[[int, Random], int]
-"""Chooses how many of a number of changes, oldest first, have reached the disk."""
-
-
-class Undone(NamedTuple):
-    """What a file has lost; the fields are those of ``faults.FileLoss``."""
-
-    path: str
-    kind: str
-    offset: int = 0
-    length: int = 0
-
-
-class _Write(NamedTuple):
-    """``length`` bytes replaced ``old`` in a file of ``size`` bytes; a truncation has length 0."""
-
-    offset: int
-    length: int
-    old: bytes
-    size: int
-
-    @property
-    def cost(self) -> int:
-        return SECTOR_BYTES + len(self.old)
 
 
 class _NameChange(NamedTuple):
@@ -58,7 +40,7 @@ class _NameChange(NamedTuple):
     path: str
     source: str
     old: Backup | None
-    old_writes: list[_Write]
+    old_writes: DirtyFile | None
     old_metadata: Metadata | None
     twin: str
     """Another name of the ``old`` file."""
@@ -73,11 +55,11 @@ class Journal:
 
     def __init__(self) -> None:
         self._names: deque[_NameChange] = deque()
-        self._writes: dict[str, list[_Write]] = {}
+        self._writes: dict[str, DirtyFile] = {}
         self._links: dict[str, list[str]] = {}
         """All names of each file that has several. Its writes are kept under the first."""
         self._foreign: set[str] = set()
-        self._cost = 0
+        self._cost = self._number = 0
 
     def __bool__(self) -> bool:
         """Return whether anything is unsynced."""
@@ -85,12 +67,15 @@ class Journal:
 
     def write(self, path: str, offset: int, length: int, old: bytes | None, size: int) -> None:
         """Record a write or truncation. Without the ``old`` bytes, it is durable at once."""
+        self._number += 1
+        if (file := self._writes.get(name := self._first_name(path))) is None:
+            file = self._writes[name] = DirtyFile()
+        self._cost -= file.cost
+        file.add(Write(offset, length, old or b"", size, self._number))
+        self._cost += file.cost
         if old is None:
             self.sync(path)
-        else:
-            write = _Write(offset, length, old, size)
-            self._writes.setdefault(self._first_name(path), []).append(write)
-            self._grow(write.cost)
+        self._limit()
 
     def create(self, path: str) -> None:
         """Record a new file, directory or link."""
@@ -112,30 +97,39 @@ class Journal:
         if source in self._links.get(path, ()):  # rename(2) does nothing then.
             return
         twin = self._drop_name(path)
-        change = _NameChange(path, source, old, self._writes.pop(path, []), metadata, twin)
+        change = _NameChange(path, source, old, self._writes.pop(path, None), metadata, twin)
         self._names.append(change)
         if source:
             self._move(source, path)
+            if path in self._writes:
+                self._writes[path].renames += 1
         if old and old[2] is None and not twin:
             self._commit(len(self._names))
-        self._grow(change.cost)
+        self._cost += change.cost
+        self._limit()
 
     def sync(self, path: str) -> None:
         """Make a file or directory durable."""
-        self._cost -= sum(write.cost for write in self._writes.pop(self._first_name(path), ()))
+        self._write_back(self._first_name(path))
         for later, change in enumerate(reversed(self._names)):
             parents = (name.rpartition("/")[0] for name in (change.path, change.source) if name)
             if _is_below(path, change.path) or path == change.source != "" or path in parents:
                 self._commit(len(self._names) - later)
                 break
 
+    def fail_sync(self, path: str) -> None:
+        """Record a failed writeback, after which no sync saves the file's dirty pages."""
+        self._write_back(self._first_name(path), has_failed=True)
+
     def sync_names(self) -> None:
         """Make all changes of names durable, but no writes."""
         self._commit(len(self._names))
 
     def sync_all(self, path: str = "") -> None:
-        """Make everything durable."""
-        self._names, self._writes, self._cost = deque(), {}, 0
+        """Make everything durable, except what a failed sync has dropped."""
+        self.sync_names()
+        for name in list(self._writes):
+            self._write_back(name)
 
     def foreign_write(self, path: str) -> None:
         """Record a write by C code, which counts as synced because its syncs are invisible."""
@@ -157,38 +151,63 @@ class Journal:
                     record = self.foreign_write if stat.S_ISREG(status.st_mode) else self.sync
                     record(path.removeprefix(top))
         if has_changes:
-            self.lose_changes(root, random, _survivors)
+            self._lose(top, PythonPodSurvivors(random))
         return sorted(path[1:] for path in self._foreign)
 
-    def lose_changes(self, root: Path, random: Random, survivors: Survivors) -> list[Undone]:
-        """Undo the unsynced changes to the directory ``root`` that do not survive; return them."""
-        top, undone = os.path.realpath(root), []
-        self._commit(survivors(len(self._names), random))
+    def possible_survivors(self) -> tuple[str, ...]:
+        """Return the names in ``SURVIVORS``, except "random", that now leave different states."""
+        new = set[str]()
+        for change in self._names if self._writes else ():
+            if change.source in new or not (change.source or change.old):
+                new.add(change.path)
+        has_old_file = any(file.writes and path not in new for path, file in self._writes.items())
+        files = self._writes.values()
+        return distinct_survivors(files, has_names=bool(self._names), has_old_file=has_old_file)
+
+    def lose_changes(self, root: Path, random: Random, survivors: str = "random") -> list[Undone]:
+        """Undo the unsynced changes to the directory ``root`` that do not survive; return them.
+
+        ``survivors`` is one of ``SURVIVORS``.
+        """
+        choice = Survivors(survivors, random, self._writes.values())
+        return self._lose(os.path.realpath(root), choice)
+
+    def _lose(self, top: str, survivors: Survivors | PythonPodSurvivors) -> list[Undone]:
+        undone = []
+        self._commit(survivors.names(len(self._names)))
         # An undo fails if C code has built on the change, which makes the earlier ones durable too.
         with suppress(OSError):
             while self._names:
                 undone.append(self._undo(top, self._names.pop()))
-        for path, writes in self._writes.items():
+        for path, file in self._writes.items():
             with suppress(OSError):
-                lost = writes[survivors(len(writes), random) :]
-                size = _inside(top, path).lstat().st_size
-                if lost := _lose_writes(_inside(top, path), lost, random):
-                    undone.append(_summary(path, lost, size))
-        self.sync_all()
+                fate = survivors.fate(file)
+                undone += [loss for loss, _ in file.undo(_inside(top, path), path, fate)]
+        self._forget()
         return undone
 
-    def _grow(self, cost: int) -> None:
-        self._cost += cost
+    def _forget(self) -> None:
+        self._names, self._writes, self._cost = deque(), {}, 0
+
+    def _write_back(self, path: str, *, has_failed: bool = False) -> None:
+        if file := self._writes.pop(path, None):
+            self._cost -= file.cost
+            if rest := file.synced(has_failed=has_failed):
+                self._writes[path] = rest
+                self._cost += rest.cost
+
+    def _limit(self) -> None:
         if self._cost > DIRTY_BYTES_MAX:
-            self.sync_all()
+            self._forget()
         self._commit(len(self._names) - DIRTY_PATHS_MAX)
         if len(self._writes) > DIRTY_PATHS_MAX:
-            self.sync(next(iter(self._writes)))
+            self._cost -= self._writes.pop(oldest := next(iter(self._writes))).cost
+            self.sync(oldest)
 
     def _commit(self, count: int) -> None:
         for _ in range(count):
             change = self._names.popleft()
-            self._cost -= change.cost + sum(write.cost for write in change.old_writes)
+            self._cost -= change.cost + (change.old_writes.cost if change.old_writes else 0)
 
     def _first_name(self, path: str) -> str:
         return self._links.get(path, [path])[0]
@@ -221,6 +240,8 @@ class Journal:
         if change.source:
             path.rename(_inside(top, change.source))
             self._move(change.path, change.source)
+            if (file := self._writes.get(change.source)) and file.renames:
+                file.renames -= 1
             undone = Undone(change.path, "rename")
         elif change.old is None:
             status = path.lstat()
@@ -250,20 +271,6 @@ def _inside(top: str, name: str) -> Path:
     return path
 
 
-def _survivors(count: int, random: Random) -> int:
-    """Choose how many of ``count`` changes reached the disk: often none, sometimes all."""
-    some = random.randrange(count) if count else 0
-    return random.choice((0, some, some, count))
-
-
-def few_survivors(count: int, random: Random) -> int:
-    """Choose as ``Survivors`` for a real program, whose runs take too long to be wasted.
-
-    The last change never survives, so a bug that risks only the last write shows in every cut.
-    """
-    return random.choice((0, random.randrange(count))) if count else 0
-
-
 def _restore(
     path: Path, mode: int, mtime_ns: int, content: bytes | None, metadata: Metadata | None
 ) -> None:
@@ -284,36 +291,3 @@ def _restore(
     if not stat.S_ISLNK(mode):
         path.chmod(stat.S_IMODE(mode))
     os.utime(path, ns=(mtime_ns, mtime_ns), follow_symlinks=False)
-
-
-def _lose_writes(path: Path, lost: list[_Write], random: Random) -> list[_Write]:
-    """Undo a file's latest writes, of which the first may be torn. Return what was undone."""
-    status = path.lstat()
-    if not lost or not stat.S_ISREG(status.st_mode):
-        return []
-    if lost[0].length and random.random() < 0.5:
-        lost[0] = _tear(lost[0], random.randrange(lost[0].length))
-    with path.open("r+b") as file:
-        for write in reversed(lost):
-            file.seek(write.offset)
-            file.write(write.old)
-            file.truncate(write.size)
-    os.utime(path, ns=(status.st_mtime_ns,) * 2)
-    return lost
-
-
-def _summary(path: str, lost: list[_Write], size: int) -> Undone:
-    """Describe the undone writes of a file that had ``size`` bytes before the power cut."""
-    if not (written := [write for write in lost if write.length]):
-        sizes = [size, *(write.size for write in lost)]
-        return Undone(path, "truncation", min(sizes), max(sizes) - min(sizes))
-    start = min(write.offset for write in written)
-    return Undone(path, "write", start, max(w.offset + w.length for w in written) - start)
-
-
-def _tear(write: _Write, kept: int) -> _Write:
-    """Return the rest of a write of which about ``kept`` bytes survive."""
-    if kept < len(write.old):  # A disk overwrites whole sectors.
-        kept = max(0, kept - (write.offset + kept) % SECTOR_BYTES)
-    end = write.offset + kept
-    return _Write(end, write.length - kept, write.old[kept:], max(write.size, end))

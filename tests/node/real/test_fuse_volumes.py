@@ -76,7 +76,7 @@ def test_power_cut_keeps_what_is_synced_and_names_what_it_takes(site: Site):
     handle = inject(site, faults.Kill("node/node-1"))
     assert servers(site) == 0
     site.cluster.chaos("heal")
-    kept = site.says("cat /data/log", MOUNT, VOLUME)
+    kept = site.says("tr -d '\\0' < /data/log", MOUNT, VOLUME)
     assert kept.rstrip("b") == "a"
     assert handle.losses == [
         faults.FileLoss(pod, "/data/log", "write", len(kept), 1001 - len(kept))
@@ -105,6 +105,33 @@ def test_volume_fills_up_and_a_removal_frees_its_space(site: Site):
         "for n in 3 2 1 0; do dd if=/dev/zero of=/data/d bs=5M count=1 seek=$n conv=notrunc; done"
     )
     assert "No space left" in site.exec("db", f"rm /data/*; {backwards}")
+
+
+def test_reserved_space_can_be_written_on_a_full_disk(site: Site):
+    pod = claim(site)
+    site.running("db", SLEEP, MOUNT, VOLUME)
+    write = "dd if=/dev/zero of=/data/log bs=1M seek={} count=1 conv=notrunc,fsync 2>&1"
+    site.exec("db", "cd /data; truncate -s 8M log; fallocate -l 2M log; cat /dev/zero > rest")
+    assert "No space left" not in site.exec("db", write.format(0))
+    assert "No space left" in site.exec("db", write.format(4) + "; rm /data/rest")
+    inject(site, faults.DiskFull(pod))
+    assert "No space left" not in site.exec("db", write.format(1))
+    assert "No space left" in site.exec("db", write.format(6))
+
+
+def test_retried_fsync_succeeds_without_saving_the_data(site: Site):
+    pod = claim(site)
+    site.running("db", SLEEP, MOUNT, VOLUME)
+    write = "echo -n {} | dd of=/data/a conv=notrunc,fsync 2>&1"
+    site.exec("db", write.format("old"))
+    inject(site, faults.IoError(pod, methods="fsync"))
+    assert "Input/output error" in site.exec("db", write.format("new"))
+    site.cluster.chaos("heal")
+    assert "error" not in site.exec("db", write.format("''"))
+    assert site.exec("db", "cat /data/a") == "new"
+    [loss] = inject(site, faults.Kill("node/node-1")).losses
+    site.cluster.chaos("heal")
+    assert (site.says("cat /data/a", MOUNT, VOLUME), loss.assumption) == ("old", "failed sync")
 
 
 def test_each_fault_shows_in_the_pod_until_it_is_healed(site: Site):

@@ -3,11 +3,12 @@
 import os
 from random import Random
 
-from kube_actors.simulation.files.journal import DIRTY_PATHS_MAX, Journal, Undone
+from kube_actors.simulation.files import Undone
+from kube_actors.simulation.files.journal import DIRTY_PATHS_MAX, Journal
 
 
 def lose_all(journal: Journal, root) -> list[Undone]:
-    return journal.lose_changes(root, Random(0), lambda count, random: 0)
+    return journal.lose_changes(root, Random(0), "none")
 
 
 def linked(root) -> Journal:

@@ -6,12 +6,13 @@ namespace of the mount. The server ends when the node closes the connection.
 The node's messages:
     ``("write back",)``: make everything durable.
     ``("sync", path)``: make one file durable.
-    ``("cut power", seed)``: undo unsynced changes, send each ``("lost", *Undone)``, and end.
+    ``("cut power", seed, survivors)``: undo the unsynced changes that do not survive (see
+    ``SURVIVORS``), send each ``("lost", *Undone)``, and end.
     ``("intercept", is_on)``: begin or stop asking about each operation. The server answers
     ``("open files", paths)``, because the kernel may have cached their pages.
     ``("effect", number, errors, attributes, damage)``: go on with the operation of this number.
 
-The server asks with ``("operation", number, thread, method, path, size)``.
+The server asks with ``("operation", number, thread, method, path, size, is_allocated)``.
 """
 
 import marshal

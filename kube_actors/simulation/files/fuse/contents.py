@@ -6,6 +6,7 @@ import os
 import stat
 from typing import Final
 
+from kube_actors.simulation.files.dirty_file import PAGE_BYTES
 from kube_actors.simulation.files.fuse import protocol
 from kube_actors.simulation.files.fuse.protocol import TRANSFER, Request
 from kube_actors.simulation.files.fuse.tree import Node, Tree
@@ -13,7 +14,7 @@ from kube_actors.simulation.files.journal import Journal
 
 SAVED_BYTES_MAX: Final = 16 << 20
 """A truncation or removal of more bytes is durable at once, instead of saving them for an undo."""
-_PAGE_BYTES: Final = 4096
+_WRITEBACK_ERRORS: Final = (errno.EIO, errno.ENOSPC, errno.EDQUOT)
 _NAME_BYTES_MAX: Final = 255
 _KEEP_SIZE, _PUNCH_HOLE, _ZERO_RANGE = 1, 2, 16
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -47,7 +48,7 @@ class Contents:
         old = os.pread(node.descriptor, size, offset) if offset < status.st_size else b""
         # A hole reads as zeros.
         allocates = len(old) < size or old.count(0) == size
-        if allocates:
+        if allocates and not self.is_allocated(node, offset, size):
             self._require_space(node, max(offset + size, status.st_size), size)
         written = os.pwrite(node.descriptor, request.body[TRANSFER.size :], offset)
         self._record(node, offset, written, old[:written], status.st_size)
@@ -65,6 +66,8 @@ class Contents:
             os.ftruncate(node.descriptor, size)
         finally:
             self._tree.close(node)
+        if size < old_size:
+            node.reserved = [range(r.start, min(r.stop, size)) for r in node.reserved]
         if size != old_size:
             self._record(node, size, 0, tail, old_size)
             node.has_new_layout = True
@@ -80,7 +83,8 @@ class Contents:
         if _libc.fallocate64(node.descriptor, mode, ctypes.c_int64(offset), ctypes.c_int64(length)):
             raise OSError(ctypes.get_errno(), "fallocate")
         if old != b"" or (end > size and not mode & _KEEP_SIZE):
-            self._record(node, offset, len(old or b""), old, size)
+            self._record(node, end if old == b"" else offset, len(old or b""), old, size)
+        _reserve(node, offset, end, is_freed=bool(mode & _PUNCH_HOLE))
         node.has_new_layout = True
         self._tree.status(node)
         return b""
@@ -99,12 +103,27 @@ class Contents:
             self._journal.sync(path)
         return b""
 
+    def fail_sync(self, node: Node, error: int) -> None:
+        """Record that a fault has failed a file's ``fsync`` with an error number."""
+        if error in _WRITEBACK_ERRORS and (path := node.path) is not None:
+            self._journal.fail_sync(path)
+
+    def is_allocated(self, node: Node, offset: int, length: int) -> bool:
+        """Check whether a range of an open file can be written on a full disk."""
+        end, size = offset + length, self._tree.status(node).st_size
+        if any(offset in reserved and end <= reserved.stop for reserved in node.reserved):
+            return True
+        # What was reserved before this server started shows only in the number of blocks.
+        return end <= size and (
+            node.used_bytes >= size or os.lseek(node.descriptor, offset, os.SEEK_HOLE) >= end
+        )
+
     def statfs(self, node: Node, request: Request) -> bytes:
         """Report the volume's size and its free space."""
-        total = self._capacity_bytes // _PAGE_BYTES
-        free = max(0, total - self._tree.used_bytes // _PAGE_BYTES)
+        total = self._capacity_bytes // PAGE_BYTES
+        free = max(0, total - self._tree.used_bytes // PAGE_BYTES)
         inodes = (total + len(self._tree.nodes), total)
-        sizes = (_PAGE_BYTES, _NAME_BYTES_MAX, _PAGE_BYTES)
+        sizes = (PAGE_BYTES, _NAME_BYTES_MAX, PAGE_BYTES)
         return protocol.STATFS.pack(total, free, free, *inodes, *sizes)
 
     def _require_space(self, node: Node, size: int, length: int) -> None:
@@ -126,6 +145,15 @@ def drop_privileges(node: Node, status: os.stat_result, request: Request) -> Non
     dropped = stat.S_ISUID if keeps_group else stat.S_ISUID | stat.S_ISGID
     if status.st_mode & dropped and not stat.S_ISDIR(status.st_mode):
         os.chmod(node.target, stat.S_IMODE(status.st_mode) & ~dropped)
+
+
+def _reserve(node: Node, start: int, end: int, *, is_freed: bool) -> None:
+    """Add a range to a file's reserved space, or take it out."""
+    touching = [each for each in node.reserved if each.start <= end and start <= each.stop]
+    first = min([start, *(each.start for each in touching)])
+    stop = max([end, *(each.stop for each in touching)])
+    new = [range(first, start), range(end, stop)] if is_freed else [range(first, stop)]
+    node.reserved = [each for each in node.reserved if each and each not in touching] + new
 
 
 def _saved(node: Node, start: int, end: int) -> bytes | None:

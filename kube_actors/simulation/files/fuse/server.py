@@ -21,7 +21,7 @@ from kube_actors.simulation.files.fuse.contents import Contents
 from kube_actors.simulation.files.fuse.directories import Directories, changed_name
 from kube_actors.simulation.files.fuse.protocol import TRANSFER, Opcode, Request
 from kube_actors.simulation.files.fuse.tree import Node, Tree
-from kube_actors.simulation.files.journal import Journal, few_survivors
+from kube_actors.simulation.files.journal import Journal
 
 _METHODS: Final[dict[int, str]] = {
     **{
@@ -54,7 +54,7 @@ class Server:
         for path, first_path in self._tree.scan():
             self._journal.link(path, first_path)
         self._journal.sync_all()
-        contents = Contents(self._tree, self._journal, capacity_bytes)
+        contents = self._contents = Contents(self._tree, self._journal, capacity_bytes)
         self._attributes = Attributes(self._tree, contents)
         parts = (
             contents,
@@ -105,7 +105,7 @@ class Server:
             self._answer(request, *arguments[1:])
         elif order == "cut power":
             self._disconnect()
-            for undone in self._journal.lose_changes(Path(), Random(arguments[0]), few_survivors):
+            for undone in self._journal.lose_changes(Path(), Random(arguments[0]), *arguments[1:]):
                 self._channel.send("lost", *undone)
         return order not in ("", "cut power")
 
@@ -157,14 +157,16 @@ class Server:
         path = (node and node.path) or ""
         if name := changed_name(request):
             path += f"/{name}"
-        size = 0
+        size, is_allocated = 0, False
         if request.opcode in (Opcode.READ, Opcode.WRITE):
             _, offset, size, _ = TRANSFER.unpack_from(request.body)
             if request.opcode == Opcode.READ and node:  # The kernel asks for whole pages.
                 size = max(0, min(size, self._tree.status(node).st_size - offset))
+            elif node:
+                is_allocated = self._contents.is_allocated(node, offset, size)
         self._held[request.number] = request
-        method = _METHODS[request.opcode]
-        self._channel.send("operation", request.number, request.thread, method, path, size)
+        operation = (_METHODS[request.opcode], path, size, is_allocated)
+        self._channel.send("operation", request.number, request.thread, *operation)
 
     def _answer(
         self,
@@ -179,6 +181,8 @@ class Server:
         try:
             if not error:
                 reply = self._carry_out(request, overrides, damage)
+            elif request.opcode == Opcode.FSYNC:
+                self._contents.fail_sync(self._tree.nodes[request.node], error)
         except OSError as failure:
             error = failure.errno or errno.EIO
         except Exception:

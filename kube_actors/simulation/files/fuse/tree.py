@@ -24,6 +24,7 @@ class Node:
             file, as when it opens a name that a rename has just given to another.
         has_new_layout: Whether its size, blocks or names have changed since it was synced.
         has_new_data: Whether it has been written since it was synced.
+        reserved: The ranges of bytes for which ``fallocate`` has reserved space.
     """
 
     def __init__(self, number: int) -> None:
@@ -32,6 +33,7 @@ class Node:
         self.lookups = self.opens = self.used_bytes = 0
         self.descriptor = self.remnant = -1
         self.has_new_layout = self.has_new_data = False
+        self.reserved: list[range] = []
 
     @property
     def path(self) -> str | None:

@@ -11,9 +11,8 @@ from tests.simulation.files.fuse.operations import OPERATIONS
 pytestmark = [pytest.mark.system, pytest.mark.linux("FUSE and loop devices")]
 
 _JOURNAL = """
-from kube_actors.simulation.files import journal as j
-from kube_actors.simulation.files.fuse import server
-server.few_survivors = lambda count, random: 0
+from kube_actors.simulation.files import dirty_file as d, journal as j
+j.Survivors._few = lambda self, count: 0
 """
 DEFECTS = {
     "fsync keeps no data": ("j.Journal.sync = lambda *_: None", 3, "no allowed moment has these f"),
@@ -24,13 +23,13 @@ DEFECTS = {
         14,
         "has the (uid|gid|extended)",
     ),
-    "a torn write invents bytes": (
-        "j._tear = lambda write, kept: write._replace(old=b'?' * len(write.old))",
+    "a stale page invents bytes": (
+        "part = d.Write.part; d.Write.part = lambda *given: part(*given)._replace(old=b'?' * 9)",
         1,
         "has 63 at",
     ),
     "too little is reported": (
-        "j._summary = lambda path, *_: j.Undone(path, 'write', 0, 1)",
+        "d._summary = lambda path, *_: d.Undone(path, 'write', 0, 1)",
         1,
         "is not reported",
     ),

@@ -34,12 +34,16 @@ class FuseVolume:
 
     In the launcher's namespace the FUSE mount covers that directory, while the server sees the
     stored files. ``users`` is a live view of the containers that mount the volume.
+
+    Attributes:
+        survivors: What the next power cut leaves of the unsynced changes; one of ``SURVIVORS``.
     """
 
     def __init__(
         self, place: Path, size_bytes: int, launcher: Launcher, users: Collection[VolumeUser]
     ) -> None:
         self._place, self._launcher, self._users = place, launcher, users
+        self.survivors = "random"
         ours, theirs = blocking_socket_pair(socket.SOCK_STREAM)
         self._channel = Channel(close_on_fork(ours))
         self._source = f"kube-actors-{os.fstat(ours.fileno()).st_ino}"
@@ -98,7 +102,7 @@ class FuseVolume:
     def cut_power(self, seed: str) -> list[Undone]:
         """End the server, which first undoes a part of the unsynced changes. Returns that part."""
         if self._launcher_life:
-            self._channel.send("cut power", seed)
+            self._channel.send("cut power", seed, self.survivors)
         return self._end_server()
 
     def close(self) -> None:
@@ -161,13 +165,16 @@ class FuseVolume:
         if paths:
             await run_in_thread(drop, abandon_on_cancel=True)
 
-    async def _decide(self, number: int, thread: int, method: str, path: str, size: int) -> None:
+    async def _decide(
+        self, number: int, thread: int, method: str, path: str, size: int, is_allocated: bool
+    ) -> None:
         """Tell the server what the faults do to an operation, once its delays are over."""
         effect = FileEffect([], [], {}, [])
         if self._faults and (user := self._user(thread, path)):
             faults = self._faults.of(user.pod, user.container)
             seen = user.sees(path) or user.mount_path
-            effect = faults.effect(Operation(method, seen, size, user.mount_path, False))
+            operation = Operation(method, seen, size, user.mount_path, False, is_allocated)
+            effect = faults.effect(operation)
             for fault, delay_s in effect.delays_s:
                 with delayed_by_fault(thread):
                     await self._delay(delay_s, _is_over(faults, fault, thread))

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final, NamedTuple, cast
 
-from kube_actors.faults import FileLoss, LossKind
+from kube_actors.faults import FileLoss, LossAssumption, LossKind
 from kube_actors.node.runtimes.protocol import Mount
 from kube_actors.simulation.files import Undone
 
@@ -52,5 +52,6 @@ def loss_of(undone: Undone, users: Iterable[VolumeUser]) -> FileLoss | None:
     for user in users:
         if (path := user.sees(undone.path)) is not None:
             text = os.fsencode(path).decode(errors="replace")
-            return FileLoss(user.pod, text, cast(LossKind, undone.kind), *undone[2:])
+            kind, assumption = cast(LossKind, undone.kind), cast(LossAssumption, undone.assumption)
+            return FileLoss(user.pod, text, kind, undone.offset, undone.length, assumption)
     return None
