@@ -37,6 +37,8 @@ def print_verdict(
         missed = "any random combination of faults had been tried"
         if outcome.cut_stage is Stage.SWEEP:
             missed = "each fault had been tried on its own"
+        elif outcome.cut_stage is Stage.POINTS:
+            missed = "each point on the disk had been tried"
         warnings.append(f"the --time limit was reached before {missed}")
     echo("", *commands.notes(), *chaos.closing_notes(results, rows, warnings, printed_warnings))
     injected, _, checked = chaos.total_evidence(results).lines()

@@ -98,6 +98,7 @@ from kube_actors.faults.catalogue import (
     require_system,
     supported_faults,
 )
+from kube_actors.faults.disk_points import DiskPoint
 from kube_actors.faults.effect import Effect
 from kube_actors.faults.evidence import Evidence
 from kube_actors.faults.file_losses import FileLoss, LossAssumption, LossKind
@@ -152,6 +153,7 @@ from kube_actors.faults.schedule import ENTRIES_MAX, Entry, Schedule, check_dura
 from kube_actors.faults.selectors import Selector, Target, UnknownTarget, parse_selectors, select
 
 __all__ = [
+    "DiskPoint",
     "AddMember",
     "Administer",
     "ApiChaos",

@@ -39,6 +39,13 @@ class ClusterLog:
         if not handle.active:
             injection.end_s = now_s
 
+    def shift(self, by_s: float) -> None:
+        """Add to the times of the faults so far, because the run's clock is about to restart."""
+        for injection in self.injections.values():
+            injection.begin_s += by_s
+            if injection.end_s is not None:
+                injection.end_s += by_s
+
     def add_error(self, line: str) -> None:
         """Keep a component's error message, unless it is known or the log is full."""
         if len(self.errors) < _ERRORS_MAX and line not in self.errors:

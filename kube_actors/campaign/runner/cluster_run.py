@@ -175,7 +175,7 @@ class ClusterRun(ABC, Generic[R]):
         """A hook run before each fault; returns the seconds by which to delay later faults."""
         return 0.0
 
-    def inject(self, entry: Entry) -> FaultHandle:
+    def inject(self, entry: Entry) -> FaultHandle | None:
         """Inject one fault of a schedule. Raises UnknownTarget or UnsupportedFault."""
         return self.cluster.faults.inject(entry.fault, entry.for_s)
 

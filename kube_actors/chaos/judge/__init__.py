@@ -11,7 +11,13 @@ from kube_actors.chaos.judge.dependencies import (
     twins,
     untested_stores,
 )
-from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART, SMALL_CLUSTER
+from kube_actors.chaos.judge.exemptions import (
+    FAILED_JOB,
+    LEFT_OUT,
+    LIMITED_READ,
+    RESTART,
+    SMALL_CLUSTER,
+)
 from kube_actors.chaos.judge.findings import (
     BrokenOldPods,
     CutShort,
@@ -52,6 +58,7 @@ from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
 __all__ = [
+    "LIMITED_READ",
     "is_upgrade_untested",
     "BrokenOldPods",
     "Dependency",

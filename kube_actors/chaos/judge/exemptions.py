@@ -49,6 +49,16 @@ DAMAGED_MEMBER: Final = Exemption(
     "A real pod refused to start after a fault had damaged its disk. If its group then had no "
     "majority, failed requests and reads are excused too.",
 )
+UNFINISHED_SET_UP: Final = Exemption(
+    "unfinished-set-up",
+    "After a power cut in the first start, a minority of a workload's pods did not start, or the "
+    "client's set-up could not be repeated.",
+)
+LIMITED_READ: Final = Exemption(
+    "limited-read",
+    "The ageing wrote more values than a read returns: even before any fault, the reads failed, "
+    "or kept their length while the writes went on. The run counts as not measured.",
+)
 FAILED_JOB: Final = Exemption(
     "failed-job",
     "A Job other than a Helm hook had failed by the end, or its pods were still failing. With a "
@@ -123,6 +133,8 @@ EXEMPTIONS: Final = (
     BARE_POD,
     RECOVERED_CRASH,
     DAMAGED_MEMBER,
+    UNFINISHED_SET_UP,
+    LIMITED_READ,
     FAILED_JOB,
     LAGGING_REPLICA,
     STANDBY_REPLICA,

@@ -5,9 +5,11 @@ from collections.abc import Iterator
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
 from kube_actors.chaos.judge.causes import diagnose
+from kube_actors.chaos.judge.disk_points import excuse_at_points
 from kube_actors.chaos.judge.disks import damaged_pods, judge_refused_starts, spared_by_power_cuts
 from kube_actors.chaos.judge.exemptions import (
     BARE_POD,
+    LIMITED_READ,
     RECOVERED_CRASH,
     UNTESTED_UPGRADE,
 )
@@ -75,6 +77,9 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         stuck |= {member.pod for member in record.refused_starts}
         over = (crash for crash in crashes if stuck.isdisjoint((crash.workload, crash.pod)))
         seen += (Exempted(RECOVERED_CRASH, c.workload) for c in over if c.is_server or not jobs)
+    seen = [excuse_at_points(record, each) for each in seen]
+    if any(isinstance(each, Exempted) and each.exemption is LIMITED_READ for each in seen):
+        audit = None
     findings = tuple(each for each in seen if isinstance(each, RunFinding))
     checks = _checks(plan, record) | {
         "acknowledged writes": audit,

@@ -31,9 +31,25 @@ from kube_actors.chaos.plan.application import (
 )
 from kube_actors.chaos.plan.chaos_mesh import read_faults
 from kube_actors.chaos.plan.client_file import check_model, read_client
+from kube_actors.chaos.plan.crash_points import (
+    AGEING,
+    DISK_POINT,
+    HERE,
+    POINTS_S,
+    WRITING_S,
+    DiskActivity,
+    DiskPhase,
+    OperationKind,
+    PointQueue,
+    Sighting,
+    disk_points_of,
+    first_start_entries,
+    point_faults,
+)
 from kube_actors.chaos.plan.disk_faults import CORRUPTION, DAMAGING, named_disk_faults
 from kube_actors.chaos.plan.experiment import Experiment, FreshInstall, is_wanted
 from kube_actors.chaos.plan.experiments import (
+    SWEEP_ONLY_FAULTS,
     combination,
     kill_duration_s,
     sweep,
@@ -122,6 +138,20 @@ from kube_actors.chaos.plan.workloads import (
 )
 
 __all__ = [
+    "SWEEP_ONLY_FAULTS",
+    "AGEING",
+    "DISK_POINT",
+    "HERE",
+    "POINTS_S",
+    "WRITING_S",
+    "DiskActivity",
+    "DiskPhase",
+    "OperationKind",
+    "PointQueue",
+    "Sighting",
+    "disk_points_of",
+    "first_start_entries",
+    "point_faults",
     "replaced_services",
     "FreshInstall",
     "Version",

@@ -15,6 +15,7 @@ from kube_actors.chaos.plan.application import (
     name_of,
     state_of,
 )
+from kube_actors.chaos.plan.crash_points import DISK_POINT
 from kube_actors.chaos.plan.disk_faults import disk_entries, disk_experiments
 from kube_actors.chaos.plan.experiment import Experiment, is_wanted, jitter
 from kube_actors.chaos.plan.group_faults import group_entries, group_experiments
@@ -25,6 +26,8 @@ from kube_actors.chaos.plan.upgrades import UPGRADE, upgrade_experiments
 from kube_actors.consensus import Node, Protocol, load_protocol
 from kube_actors.faults import CATALOGUE, Entry, Fault, Schedule, Topology, UnsupportedFault
 
+SWEEP_ONLY_FAULTS: Final = frozenset((UPGRADE, DISK_POINT))
+"""The faults that the user may choose, but that random combinations never have."""
 _KILL_S: Final = 420.0
 """How long a killed node stays down: its pods are evicted after 50 + 300 s and start elsewhere."""
 _DRAIN_S: Final = 120.0
@@ -328,9 +331,8 @@ def combination(
     of_disks = list(disk_experiments(plan, app, groups, real_pod_faults, random))
     damage = disk_entries(of_disks, seed, duration_s)
     damaging = {each.schedule.entries[0].fault.name for each in of_disks}
-    _require_known(
-        [word for word in wanted if word != UPGRADE], sorted({*aimed, *general, *damaging})
-    )
+    generated = [word for word in wanted if word not in SWEEP_ONLY_FAULTS]
+    _require_known(generated, sorted({*aimed, *general, *damaging}))
     names = [name for name in aimed if is_wanted(name, wanted)]
     others = [name for name in general if is_wanted(name, wanted)]
     if protocol := _protocol_of(plan):

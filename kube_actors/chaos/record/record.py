@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from attrs import Factory, frozen
 
 from kube_actors.api import Object
-from kube_actors.chaos.plan import Application, Group, Objects, PodState, Visit
+from kube_actors.chaos.plan import Application, DiskActivity, Group, Objects, PodState, Visit
 from kube_actors.chaos.record.events import (
     CpuWait,
     Exit,
@@ -57,6 +57,7 @@ class Record:
         refused_starts: The pods with a damaged disk for which the recovery did not wait.
         unfinished: The workloads whose rollout did not finish.
         holdups: The longest that each workload held up a drain.
+        disk_activity: The operations on the volumes, if the installation has ``disk-point`` steps.
         new_pods: The pods that an upgrade started.
         changed_secrets: For each Secret, the keys to which an upgrade gave other values.
         rollback: The record of the rollback that followed the run's upgrade.
@@ -111,6 +112,7 @@ class Record:
     refused_starts: tuple[RefusedStart, ...] = ()
     unfinished: tuple[str, ...] = ()
     holdups: Mapping[str, Holdup] = Factory(dict)
+    disk_activity: DiskActivity | None = None
 
     new_pods: tuple[NewPod, ...] = ()
     changed_secrets: Mapping[str, Sequence[str]] = Factory(dict)

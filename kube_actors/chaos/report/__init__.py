@@ -4,6 +4,7 @@ A ``Result`` is a view of one run's record and verdict, and ``verdict_of`` sums 
 ``CampaignVerdict``. Nothing here decides whether a run passes, or changes a record.
 """
 
+from kube_actors.chaos.report.disk_points import point_warnings
 from kube_actors.chaos.report.history_page import save_history
 from kube_actors.chaos.report.names import run_title
 from kube_actors.chaos.report.outcome import Outcome, Stage
@@ -34,6 +35,7 @@ from kube_actors.chaos.report.verdict import finding_of, total_evidence, verdict
 from kube_actors.chaos.report.weaknesses import weaknesses_of
 
 __all__ = [
+    "point_warnings",
     "HEAD",
     "crash_key",
     "OUTAGES",

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
-from kube_actors.chaos.judge import RunVerdict
+from kube_actors.chaos.judge import LIMITED_READ, RunVerdict
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.report.phrases import counted
 from kube_actors.faults import FileLoss
@@ -49,6 +49,8 @@ def why_not_measured(verdict: RunVerdict) -> str:
     """Explain why a run could not check for data loss, or return "" if it could."""
     if verdict.is_unread:
         return "the data could not be read while the member with the damaged disk was down"
+    if any(each.exemption == LIMITED_READ for each in verdict.exempted):
+        return "the aged store has more values than a read returns; let the read fetch all pages"
     if not verdict.spared:
         return ""
     volume = f"the volume {verdict.spared[0].volume} of {verdict.spared[0].workload}"

@@ -8,6 +8,7 @@ from kube_actors.chaos.judge import LIMIT_CHECKS, find_dependencies, twins, unte
 from kube_actors.chaos.plan import REQUEST_S, Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.audits import summarize_operations
+from kube_actors.chaos.report.disk_points import ageing_notes
 from kube_actors.chaos.report.failed_checks import failed_checks
 from kube_actors.chaos.report.names import run_title, short_object, with_names
 from kube_actors.chaos.report.phrases import (
@@ -315,7 +316,7 @@ def notes(
     properties = [found for result in results for found in result.properties]
     met = {(found.kind, found.message) for found in properties if not found.missed}
     warnings += (str(found) for found in properties if (found.kind, found.message) not in met)
-    lines = list(_load_lines(results))
+    lines = [*_load_lines(results), *ageing_notes(results)]
     if audits := [result.writes for result in results if result.writes]:
         unread = sum(bool(run.injected and not run.writes) for run in results)
         lines.append(summarize_writes(audits))

@@ -7,7 +7,7 @@ from typing import Final
 from attrs import evolve
 
 from kube_actors.chaos.judge import Gap
-from kube_actors.chaos.plan import Plan, sweep
+from kube_actors.chaos.plan import DISK_POINT, Plan, sweep
 from kube_actors.chaos.report.result import Result
 from kube_actors.faults import CATALOGUE
 
@@ -31,6 +31,7 @@ _GAPS: Final = {
 def unused_faults(wanted: Collection[str], results: Sequence[Result]) -> list[str]:
     """Return a warning for each fault or fault group in ``--fault`` that no run injected."""
     names = {hit.fault.name for result in results for hit in result.hits}
+    names |= {DISK_POINT} & {result.group for result in results}
     used = names | {CATALOGUE[name].group for name in names}
     return [
         _unknown_fault(word) or f"--fault {word}: no run injected this fault"

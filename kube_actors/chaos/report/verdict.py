@@ -10,6 +10,7 @@ from kube_actors.campaign import (
     Share,
     describe_exemptions,
 )
+from kube_actors.chaos.plan import DISK_POINT
 from kube_actors.chaos.report.disks import loss_lines
 from kube_actors.chaos.report.failed_checks import failed_checks
 from kube_actors.chaos.report.names import finding_with_names, run_title, short_object
@@ -102,9 +103,13 @@ def _not_measured(results: Sequence[Result]) -> Iterator[str]:
 
 def _searched(outcome: Outcome) -> Iterator[Share]:
     swept = sum(bool(result.group) for result in outcome.results)
+    at_points = sum(result.group == DISK_POINT for result in outcome.results)
     if total := outcome.planned.get(Stage.SWEEP):
         # The first run of the sweep has no fault.
-        yield Share(swept - 1, total - 1, "single faults")
+        yield Share(swept - at_points - 1, total - 1, "single faults")
+    if (queue := outcome.points) is not None:
+        tried = {point.kind for point in queue.tried}
+        yield Share(len(tried), len(queue.kinds), "kinds of disk operation")
     if Stage.SEEDS in outcome.planned:
         seeds = len(outcome.results) - swept
         yield Share(seeds, outcome.planned[Stage.SEEDS] or seeds, "seeds")

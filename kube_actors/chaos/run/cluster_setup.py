@@ -8,13 +8,14 @@ import anyio
 from attrs import evolve
 
 from kube_actors.campaign.runner import CoalescingLoop
-from kube_actors.chaos.plan import Plan, before_upgrade
+from kube_actors.chaos.plan import Plan, before_upgrade, has_upgrade
 from kube_actors.chaos.record import Note, Notice
 from kube_actors.chaos.run.manifests import all_objects, chart_admission
 from kube_actors.chaos.run.placement import Placement, Rehearsal
 from kube_actors.chaos.run.real_pods import pod_network_of, real_nodes
 from kube_actors.chaos.run.storage import Storage
 from kube_actors.cluster import Cluster, Timings
+from kube_actors.faults import Schedule
 from kube_actors.host import is_skipping, real_time_only, skipped_time
 
 Main = Callable[[], Awaitable[None]]
@@ -26,16 +27,17 @@ class ClusterSetup:
     Create it outside an event loop: for real pods, it rehearses their placement on virtual time.
 
     Attributes:
-        plan: What is installed. For a run that ``upgrades``, that is the earlier version.
+        plan: What is installed. If ``schedule`` has an upgrade, that is the earlier version.
+        first_schedule: The faults of the installation's first run, if they are known.
         upgraded: What an upgrade installs.
         storage: The substitutes for the plan's StorageClasses.
         placement: Steers the first real pods to the nodes that the seed chose.
         notes: What the user should know about the set-up. Every run's record repeats these notes.
     """
 
-    def __init__(self, plan: Plan, seed: int, *, upgrades: bool = False) -> None:
-        self.upgraded = plan
-        self.plan = plan = before_upgrade(plan) if upgrades else plan
+    def __init__(self, plan: Plan, seed: int, schedule: Schedule | None = None) -> None:
+        self.upgraded, self.first_schedule = plan, schedule or Schedule()
+        self.plan = plan = before_upgrade(plan) if has_upgrade(schedule) else plan
         self.notes: list[Note] = []
         self.placement: Placement | None = None
         cluster = Cluster(**self._arguments()) if plan.real_time else None

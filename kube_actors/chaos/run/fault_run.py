@@ -14,6 +14,8 @@ from kube_actors.chaos.plan import (
     Experiment,
     Objects,
     combination,
+    disk_points_of,
+    first_start_entries,
     has_members,
     has_upgrade,
     rollout_steps_left,
@@ -32,6 +34,7 @@ from kube_actors.chaos.run.upgrade import Upgrader
 from kube_actors.chaos.run.workloads import ApiWrites, DataCheck, Load, Workload
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import (
+    DiskPoint,
     Drain,
     Entry,
     Rollback,
@@ -66,8 +69,9 @@ class FaultRun:
         self._installation, self._plan = installation, installation.plan
         self.experiment = experiment
         planned = (experiment.schedule if experiment else self._plan.schedule) or Schedule()
-        # An upgrade decides which version is installed, so even a failed start's replay needs it.
-        self.schedule = planned if has_upgrade(planned) else Schedule()
+        # These faults decide what is installed and how, so even a failed start's replay needs them.
+        is_needed_at_start = has_upgrade(planned) or disk_points_of(planned)
+        self.schedule = planned if is_needed_at_start else Schedule()
         self.state = state = RunState(installation)
         self.load = Load(state)
         self.upgrader = Upgrader(state, is_upgraded=experiment is ROLLBACK)
@@ -80,6 +84,8 @@ class FaultRun:
         self._recovery: Recovery | None = None
         self._withheld: list[Withheld] = []
         self._last_objects: Objects = {}
+        self._is_at_point = False
+        """True between a ``DiskPoint`` and the next fault, which must not be delayed."""
 
     async def begin(self) -> float:
         """At time 0, choose the ``schedule``, and start the observers and the workloads.
@@ -140,14 +146,41 @@ class FaultRun:
 
     async def lead_up_to(self, entry: Entry) -> float:
         """Let the workloads prepare for a fault. Returns the seconds that this took."""
-        began_s = self.state.now_s
-        for workload in self._workloads:
-            await workload.before_fault(entry)
+        began_s, points = self.state.now_s, self._installation.points
+        if self._is_done(entry):
+            return 0.0
+        if points and isinstance(entry.fault, DiskPoint):
+            await points.reach(entry.fault, self._installation.client)
+            points.note(entry.fault, self.state.now_s)
+        elif not self._is_at_point:
+            for workload in self._workloads:
+                await workload.before_fault(entry)
         return self.state.now_s - began_s
 
-    def inject(self, entry: Entry) -> FaultHandle:
-        """Inject one fault. Records and raises UnknownTarget or UnsupportedFault."""
+    def _is_done(self, entry: Entry) -> bool:
+        """Check whether an entry was carried out during the installation."""
+        return any(entry is each for each in first_start_entries(self.schedule))
+
+    def inject(self, entry: Entry) -> FaultHandle | None:
+        """Inject one fault. Records and raises UnknownTarget or UnsupportedFault.
+
+        Returns None for an entry that leaves nothing to inject, such as a ``DiskPoint``.
+        """
+        if self._is_done(entry):
+            return None
+        was_at_point, self._is_at_point = self._is_at_point, isinstance(entry.fault, DiskPoint)
+        if self._is_at_point:
+            return None
+        try:
+            return self._inject(entry)
+        finally:
+            if was_at_point and self._installation.points:
+                self._installation.points.watch("recovery")
+
+    def _inject(self, entry: Entry) -> FaultHandle:
         installation, fault = self._installation, entry.fault
+        if installation.points:
+            fault = installation.points.aimed(fault, installation.objects())
         try:
             if isinstance(fault, Upgrade | Rollback):
                 return self.upgrader.start(fault)

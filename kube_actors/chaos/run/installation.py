@@ -7,12 +7,13 @@ from attrs import evolve
 
 from kube_actors.api import containers_of
 from kube_actors.campaign.runner import ClusterRun
-from kube_actors.chaos.plan import Group, Objects, find_groups, find_links, name_of
+from kube_actors.chaos.plan import Group, Objects, disk_points_of, find_groups, find_links, name_of
 from kube_actors.chaos.record import Notice, Record
 from kube_actors.chaos.run.clients import DataClient
 from kube_actors.chaos.run.cluster_setup import ClusterSetup
 from kube_actors.chaos.run.containers import Containers
 from kube_actors.chaos.run.dialer import Dialer
+from kube_actors.chaos.run.disk_points import DiskPoints
 from kube_actors.chaos.run.helm import Helm
 from kube_actors.chaos.run.logs import Logs
 from kube_actors.chaos.run.real_pods import lacks_of, real_nodes
@@ -32,6 +33,7 @@ class Installation:
         record: The fields with which every run's record begins, such as ``application``.
         targets: The Services and workloads to which the load sends requests.
         client: The client of ``--requests`` or ``--client``, as the current run uses it.
+        points: Watches the volumes, if the first run's schedule has a ``disk-point``.
     """
 
     def __init__(self, host: ClusterRun[Record], setup: ClusterSetup) -> None:
@@ -46,6 +48,8 @@ class Installation:
         self.helm = Helm(cluster, self.plan.recover_s, self.plan.namespace)
         self.suite = Suite(cluster, self.plan.suite, self.plan.namespace)
         self.client: DataClient | None = None
+        has_points = bool(disk_points_of(setup.first_schedule))
+        self.points = DiskPoints(cluster, host.tasks) if has_points else None
 
     def objects(self) -> Objects:
         """Return the cluster's current objects, by plural."""
@@ -104,6 +108,7 @@ class Installation:
             self.record,
             properties=tuple(cluster.properties.results),
             history=cluster.properties.history(),
+            disk_activity=self.points.activity() if self.points else None,
             has_monitor=bool(cluster.monitor),
             refusals=tuple(cluster.scripted_refusals()),
             addresses=services | self.containers.addresses,

@@ -77,16 +77,18 @@ def pod_faults(cluster: Cluster) -> frozenset[str]:
     return frozenset(names)
 
 
-def choose_disks(plan: Plan, nodes: Sequence[NodeSpec]) -> str | NoDisks:
+def choose_disks(
+    plan: Plan, nodes: Sequence[NodeSpec], *, has_points: bool = False
+) -> str | NoDisks:
     """Return the provisioner for volumes that lose unsynced writes, or why none is available.
 
     Without such a provisioner, PVCs get plain directories. The volumes are backed by ext4 or by
-    FUSE. FUSE is slower, so it is used only for disk faults, or to check data where ext4 is not
-    available.
+    FUSE. FUSE is slower, so it is used only for disk faults, for a schedule that ``has_points``,
+    or to check data where ext4 is not available.
     """
     from kube_actors.node.runtimes import disks_unavailable
 
-    has_disk_faults = bool(named_disk_faults(plan))
+    has_disk_faults = has_points or bool(named_disk_faults(plan))
     if not (plan.skip_idle or has_disk_faults):
         return NoDisks("real time")
     if any(node.runtime == "cri" or node.isolation == "none" for node in nodes):

@@ -15,7 +15,6 @@ from kube_actors.chaos.plan import (
     Experiment,
     FreshInstall,
     Plan,
-    has_upgrade,
 )
 from kube_actors.chaos.record import Notice, Record
 from kube_actors.chaos.run.clients import ReadsLeft
@@ -64,7 +63,7 @@ class ChaosRun(ClusterRun[Record]):
         super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
         self._reads_left_s, self._first_experiment, self._series = reads_left_s, experiment, series
         schedule = experiment.schedule if experiment else plan.schedule
-        self._setup = ClusterSetup(plan, seed, upgrades=has_upgrade(schedule))
+        self._setup = ClusterSetup(plan, seed, schedule)
         self._fresh = fresh or (experiment and experiment.fresh) or FreshInstall()
         self._before_rollback: Record | None = None
 
@@ -98,6 +97,7 @@ class ChaosRun(ClusterRun[Record]):
         self._stop_when_cancelled()
         await self._unless_stopped(start_application(self.installation, self._fresh))
         self._restart_client_clock()
+        self.cluster_log.shift(-self.now_s)
         if self._series:
             self._series.begin()
 
@@ -119,7 +119,7 @@ class ChaosRun(ClusterRun[Record]):
         """Let the workloads prepare for a fault. Returns the seconds that this took."""
         return await self.run.lead_up_to(entry)
 
-    def inject(self, entry: Entry) -> FaultHandle:
+    def inject(self, entry: Entry) -> FaultHandle | None:
         """Inject one fault of the schedule. Raises UnknownTarget or UnsupportedFault."""
         return self.run.inject(entry)
 
@@ -159,6 +159,8 @@ class ChaosRun(ClusterRun[Record]):
         installation = self.installation
         self.run.end()
         self.cluster_log = ClusterLog()
+        if installation.points:
+            installation.points.begin_next_run()
         installation.client = installation.client and installation.client.for_next_run()
         self.run = FaultRun(installation, self._reads_left_s, experiment)
         await anyio.sleep(_GAP_S)

@@ -43,7 +43,7 @@ class Series:
 
     def add_to(self, record: Record, log: ClusterLog) -> Record:
         """Return a run's record with the faults of the earlier runs, and without their Events."""
-        entries = [*self._earlier, *self._entries(log, record.end_s)]
+        entries = [*self._earlier, *self._entries(log, record)]
         events = [each for each in record.objects["events"] if _time_s(each) >= self._since_s]
         return evolve(
             record,
@@ -53,17 +53,20 @@ class Series:
 
     def remember(self, record: Record, log: ClusterLog) -> None:
         """Note the faults and the end of a finished run, for the records of the later runs."""
-        self._earlier += self._entries(log, record.end_s)
+        self._earlier += self._entries(log, record)
         self._since_s = record.epoch_s + record.end_s
 
-    def _entries(self, log: ClusterLog, end_s: float) -> list[Entry]:
-        """Return the faults of a run that ended at ``end_s``, as schedule entries.
+    def _entries(self, log: ClusterLog, record: Record) -> list[Entry]:
+        """Return the faults of a run that has just ended, as schedule entries.
 
         Their times count from the start of the first run on this application.
         """
-        entries = []
+        entries, end_s = [], record.end_s
+        points = list(record.disk_activity.reached if record.disk_activity else ())
         for each in log.injections.values():
-            fault, at_s = each.handle.fault, round(each.handle.began_s - self._first_s, 2)
+            fault, at_s = each.handle.fault, max(round(each.handle.began_s - self._first_s, 2), 0)
+            while points and points[0][0] <= each.begin_s:
+                entries.append(Entry(at_s, points.pop(0)[1]))
             for_s = (end_s if each.end_s is None else each.end_s) - each.begin_s
             entries.append(
                 Entry(at_s, fault, max(round(for_s, 2), 0.01) if fault.spec.lasting else None)

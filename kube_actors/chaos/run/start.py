@@ -31,6 +31,7 @@ from kube_actors.chaos.run.clients import (
     Writer,
     open_copies,
 )
+from kube_actors.chaos.run.first_start import FirstStart
 from kube_actors.chaos.run.health import (
     RunStopped,
     Unhealthy,
@@ -71,8 +72,12 @@ async def start_application(installation: Installation, fresh: FreshInstall) -> 
     is_real = bool(real_nodes(cluster))
     no_disks = await _prepare_real_nodes(installation) if is_real else None
     await installation.survey.start()
+    first_start = FirstStart(installation)
     await _install(installation, is_real=is_real)
+    first_start.note_installed()
     await _await_ready(installation)
+    if await first_start.await_restart():
+        await _await_ready(installation)
     left_out, uneven = await _await_services(installation)
     app = Application.of(objects := installation.objects())
     installation.learn(application=app, real_pod_faults=pod_faults(cluster))
@@ -83,6 +88,8 @@ async def start_application(installation: Installation, fresh: FreshInstall) -> 
     if is_real and (plan.skip_idle or app.on_disks):
         await installation.host.tasks.start(write_back, cluster)
     await _begin_writes(installation)
+    if await first_start.await_restart(is_last=True):
+        await _await_ready(installation)
     await installation.survey.finish_start()
     await installation.find_primaries()
     if installation.client:
@@ -106,7 +113,7 @@ async def _prepare_real_nodes(installation: Installation) -> NoDisks | None:
     cluster.faults.seed_volumes(host.seed)  # In real time, the cluster's seed is random.
     cluster.properties.include_all_containers()
     host.tasks.start_soon(cluster.properties.watch)
-    choice = choose_disks(plan, real_nodes(cluster))
+    choice = choose_disks(plan, real_nodes(cluster), has_points=bool(installation.points))
     if isinstance(choice, NoDisks):
         return choice
     installation.setup.storage.provisioner = choice

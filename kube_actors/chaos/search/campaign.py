@@ -8,18 +8,27 @@ from attrs import evolve, frozen
 
 from kube_actors.campaign import Budget, Ending
 from kube_actors.chaos.judge import Gap, unchecked_limit
-from kube_actors.chaos.plan import UPGRADE, Limits, Plan, asks_for_upgrade
+from kube_actors.chaos.plan import (
+    SWEEP_ONLY_FAULTS,
+    UPGRADE,
+    Limits,
+    Plan,
+    PointQueue,
+    asks_for_upgrade,
+)
 from kube_actors.chaos.report import (
     Outcome,
     Result,
     Stage,
     describe_empty_sweep,
     describe_gap,
+    point_warnings,
     unused_faults,
     worst_rows,
 )
 from kube_actors.chaos.search.chart_values import with_chart_values
 from kube_actors.chaos.search.control import mark_unprovoked
+from kube_actors.chaos.search.crash_points import has_points, run_points
 from kube_actors.chaos.search.remedies import try_remedies
 from kube_actors.chaos.search.seeds import Interrupted, confirm
 from kube_actors.chaos.search.sweep import run_seeds, run_sweep
@@ -83,6 +92,11 @@ def require_checked(limits: Limits, results: Sequence[Result]) -> None:
         raise ValueError(describe_gap(gap))
 
 
+def _has_no_random_fault(plan: Plan) -> bool:
+    """Check whether the user has chosen only faults that are never generated at random."""
+    return bool(plan.faults) and set(plan.faults) <= SWEEP_ONLY_FAULTS
+
+
 class Search:
     """Makes the runs of a chaos test, and keeps what it has found so far in ``outcome``."""
 
@@ -106,14 +120,15 @@ class Search:
         plan, options, outcome = self._plan, self._options, self._outcome
         if self._wants_sweep():
             self._sweep()
+            self._try_points()
         elif plan.schedule is None and asks_for_upgrade(plan):
             self._sweep(groups=[UPGRADE])
         is_baseline_broken = not all(result.verdict.passed for result in self._results[:1])
         if options.sweep_only and len(self._results) == 1 and not is_baseline_broken:
             raise ValueError(describe_empty_sweep(plan, self._results[0]))
         if self._budget.reached:
-            outcome.cut_stage = Stage.SWEEP
-        elif not (options.sweep_only or is_baseline_broken or set(plan.faults) == {UPGRADE}):
+            outcome.cut_stage = Stage.POINTS if Stage.POINTS in outcome.planned else Stage.SWEEP
+        elif not (options.sweep_only or is_baseline_broken or _has_no_random_fault(plan)):
             self._try_seeds()
         if any(result.group == UPGRADE for result in self._results) and not options.expired():
             outcome.warnings += deadlock_warnings(plan, options.seeds[0])
@@ -159,6 +174,23 @@ class Search:
             planned=lambda count: self._announce(Stage.SWEEP, count),
         )
         self._collect(runs)
+
+    def _try_points(self) -> None:
+        plan, options, done = self._first_pass, self._options, len(self._results)
+        if self._budget.reached or not (done and has_points(plan, self._results[0])):
+            return
+        if options.expired() and done > 1:
+            return
+
+        def announce(queue: PointQueue) -> None:
+            self._outcome.points = queue
+            self._announce(Stage.POINTS, 1 + queue.taken + len(queue))
+
+        self._announce(Stage.POINTS, 0)
+        seed, jobs = options.seeds[0], options.jobs
+        self._collect(run_points(plan, seed, jobs=jobs, budget=self._budget, planned=announce))
+        if self._outcome.points is not None:
+            self._outcome.warnings += point_warnings(self._outcome.points, self._results)
 
     def _try_seeds(self) -> None:
         options = self._options

@@ -13,6 +13,7 @@ from kube_actors.chaos.plan import (
     Application,
     Experiment,
     Plan,
+    first_start_entries,
     has_upgrade,
     needs_first_placement,
     placement_of,
@@ -75,6 +76,7 @@ class _Series:
         if (
             experiment is None
             or is_damaged(record, verdict)
+            or first_start_entries(experiment.schedule)
             or (
                 self._plan.upgrade_from
                 and any(map(has_upgrade, (record.schedule, experiment.schedule)))

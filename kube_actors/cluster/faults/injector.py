@@ -56,6 +56,7 @@ from kube_actors.faults import (
     require_system,
     select,
 )
+from kube_actors.node.runtimes import VolumeWatch
 from kube_actors.raft import MAJORITY
 from kube_actors.serialization import Duration, checked, seconds_of, warn_caller
 
@@ -122,6 +123,11 @@ class Injector:
         self._check_running()
         self._processes.power_seed = seed
         self._volumes.reseed(seed)
+
+    def watch_volumes(self, watch: VolumeWatch) -> None:
+        """Have real pods' FUSE volumes report their operations. ``chaos run`` calls this."""
+        self._volumes.watch = watch
+        self._volumes.apply()
 
     def connect(self, tasks: TaskGroup, client: Client, leader: Callable[[], int]) -> None:
         """Give the injector an API client and a function that finds the store's leader.

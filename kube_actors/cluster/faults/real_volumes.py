@@ -12,7 +12,7 @@ from kube_actors.api.storage import DISK_PROVISIONER, FUSE_PROVISIONER, NODE_PRO
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine, cached
 from kube_actors.faults import DiskCorrupt, Fault, FileLoss
-from kube_actors.node.runtimes import ProvidesDisks, VolumeFaults
+from kube_actors.node.runtimes import ProvidesDisks, VolumeFaults, VolumeWatch
 
 if TYPE_CHECKING:
     from kube_actors.simulation.files import FileFaults
@@ -64,6 +64,7 @@ class RealVolumes:
 
     Attributes:
         tasks: Runs the tasks that answer the volumes' servers; the injector sets it.
+        watch: What the volumes are to report; call ``apply`` after a change.
     """
 
     def __init__(
@@ -75,6 +76,7 @@ class RealVolumes:
         self._machines, self._active = machines, active
         self._random = Random(f"{seed}/volumes")
         self.tasks: TaskGroup | None = None
+        self.watch: VolumeWatch | None = None
 
     def reseed(self, seed: int) -> None:
         """Restart the random choices of disk and I/O faults from ``seed``."""
@@ -84,7 +86,8 @@ class RealVolumes:
         """Tell the nodes that the faults have changed."""
         for machine in self._machines.values():
             if self.tasks is not None and not machine.is_simulated:
-                machine.volume_faults = VolumeFaults(self._faults_of, self.tasks.start_soon)
+                start_soon = self.tasks.start_soon
+                machine.volume_faults = VolumeFaults(self._faults_of, start_soon, self.watch)
                 runtime: object = machine.runtime
                 if isinstance(runtime, ProvidesDisks):
                     runtime.follow_volume_faults(machine.volume_faults)

@@ -15,6 +15,7 @@ from kube_actors.node.runtimes.capabilities import (
     ProvidesDisks,
     RunsPrograms,
     VolumeFaults,
+    VolumeWatch,
 )
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
@@ -71,6 +72,7 @@ else:
     )
 
 __all__ = [
+    "VolumeWatch",
     "ContainerConfig",
     "ContainerRuntime",
     "ContainerState",

@@ -68,6 +68,25 @@ class HaltsProcesses(Protocol):
         """
 
 
+class VolumeWatch(NamedTuple):
+    """An order to report the kinds of operation on FUSE volumes, and perhaps to stop at one kind.
+
+    Attributes:
+        phase: A name for the time from now on, which each report repeats.
+        operation: The operation at which to stop, or "". This field and the next two are those of
+            the fault ``DiskPoint``.
+        hear: Called with the target name of a volume's pod, and with one of these reports:
+            ``"seen", phase, operation, previous, survivors, count``; ``"reached"``;
+            ``"half full"``; or ``"first writer ended"``.
+    """
+
+    phase: str
+    operation: str
+    previous: str
+    survivors: str
+    hear: Callable[..., None]
+
+
 class VolumeFaults(NamedTuple):
     """The disk and I/O faults of real pods.
 
@@ -78,6 +97,7 @@ class VolumeFaults(NamedTuple):
 
     of: "Callable[[str, str], FileFaults]"
     start_soon: Callable[[Callable[[], Coroutine[Any, Any, None]]], object]
+    watch: VolumeWatch | None = None
 
 
 @runtime_checkable

@@ -19,6 +19,7 @@ from kube_actors.simulation.files.fuse.attributes import CACHE_S, Attributes
 from kube_actors.simulation.files.fuse.channel import Channel
 from kube_actors.simulation.files.fuse.contents import Contents
 from kube_actors.simulation.files.fuse.directories import Directories, changed_name
+from kube_actors.simulation.files.fuse.points import Points
 from kube_actors.simulation.files.fuse.protocol import TRANSFER, Opcode, Request
 from kube_actors.simulation.files.fuse.tree import Node, Tree
 from kube_actors.simulation.files.journal import Journal
@@ -70,6 +71,8 @@ class Server:
         self._handlers[Opcode.INIT] = lambda node, request: protocol.handshake(request)
         self._buffer = memoryview(bytearray(2 * protocol.WRITE_BYTES_MAX))
         self._held: dict[int, Request] = {}
+        self._points = Points(self._tree, self._journal, capacity_bytes, channel.send)
+        self._stopped_requests: list[Request] = []
         self._intercepts = self._is_sync_due = False
 
     def note_sync(self, *_: object) -> None:
@@ -95,8 +98,13 @@ class Server:
 
     def _obey(self, order: str = "", *arguments: Any) -> bool:
         """Carry out a message of the node, and return whether to go on."""
-        if order == "write back":
+        if order == "write back" and not self._points.is_stopped:
             self._journal.sync_all()
+        elif order == "watch":
+            self._points.watch(*arguments)
+            waiting, self._stopped_requests = self._stopped_requests, []
+            for each in waiting:
+                self._admit(each)
         elif order == "sync":
             self._journal.sync(*arguments)
         elif order == "intercept":
@@ -138,6 +146,12 @@ class Server:
         request = Request._make((*protocol.REQUEST_HEADER.unpack_from(self._buffer), body))
         if request.opcode in (Opcode.FORGET, Opcode.BATCH_FORGET):
             self._forget(request)
+        else:
+            self._admit(request)
+
+    def _admit(self, request: Request) -> None:
+        if self._points.must_hold(request):
+            self._stopped_requests.append(request)
         elif self._intercepts and _can_be_hit(request):
             self._ask(request)
         elif request.opcode != Opcode.INTERRUPT:  # As on a disk, a signal interrupts nothing.
@@ -190,6 +204,7 @@ class Server:
             error = errno.EIO
         header = protocol.REPLY_HEADER
         self._send(header.pack(header.size + len(reply), -error, request.number), reply)
+        self._points.answered(request, has_failed=bool(error))
 
     def _carry_out(
         self, request: Request, overrides: Mapping[str, int] | None, damage: _Damage

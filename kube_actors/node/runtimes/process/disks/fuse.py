@@ -19,7 +19,7 @@ from kube_actors.host import (
     real_time_only,
     start_file_server,
 )
-from kube_actors.node.runtimes.capabilities import VolumeFaults
+from kube_actors.node.runtimes.capabilities import VolumeFaults, VolumeWatch
 from kube_actors.node.runtimes.process.disks.users import VolumeUser, container_of
 from kube_actors.node.runtimes.process.sandbox import Launcher
 from kube_actors.simulation.files import FileEffect, FileFaults, Operation, Undone
@@ -58,6 +58,7 @@ class FuseVolume:
         watch_helper(self._server)
         self._launcher_life = 0
         self._faults: VolumeFaults | None = None
+        self._watch: VolumeWatch | None = None
         self._is_answering = False
         self._answering, self._faults_changed = anyio.CancelScope(), anyio.Event()
         self._containers: dict[int, tuple[str, str]] = {}
@@ -137,9 +138,12 @@ class FuseVolume:
         self._faults_changed = anyio.Event()
         if self._faults or had_faults:
             self._channel.send("intercept", self._faults is not None)
-        if self._faults and not self._is_answering:
+        if faults and faults.watch and faults.watch is not self._watch:
+            self._watch, self.survivors = faults.watch, "random"
+            self._channel.send("watch", *self._watch[:-1])
+        if faults and (self._faults or self._watch) and not self._is_answering:
             self._is_answering = True
-            self._faults.start_soon(self._answer_server)
+            faults.start_soon(self._answer_server)
 
     async def _answer_server(self) -> None:
         connection = self._channel.socket
@@ -153,8 +157,17 @@ class FuseVolume:
                             tasks.start_soon(self._decide, *operation)
                         case ("open files", paths):
                             tasks.start_soon(self._drop_cached_pages, paths)
+                        case ("point", *report):
+                            self._pass_on(*report)
                         case _:
                             break
+
+    def _pass_on(self, news: str, *details: object) -> None:
+        """Tell the volume's watcher what the server has reported."""
+        if self._watch and (user := next(iter(self._users), None)):
+            if news == "reached":
+                self.survivors = self._watch.survivors or "random"
+            self._watch.hear(user.pod, news, *details)
 
     async def _drop_cached_pages(self, paths: list[str]) -> None:
         def drop() -> None:

@@ -1,0 +1,44 @@
+"""Excuses the failures that the ageing of a store or a cut in its first start can cause alone."""
+
+from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge.exemptions import LIMITED_READ, UNFINISHED_SET_UP
+from kube_actors.chaos.judge.findings import RunFinding, UnfinishedReads, WrongWrites
+from kube_actors.chaos.record import NoFirstResponse, NotReady, Record, Stop
+
+
+def excuse_at_points(record: Record, seen: RunFinding | Exempted) -> RunFinding | Exempted:
+    """Return an exemption in place of a finding that is no fault of the store; else ``seen``."""
+    if record.disk_activity is None or isinstance(seen, Exempted):
+        return seen
+    has_cut_first_start = any(point.first_start for _, point in record.disk_activity.reached)
+    if has_cut_first_start and _has_lost_only_set_up(seen.detail):
+        return Exempted(UNFINISHED_SET_UP, seen.object)
+    if record.disk_activity.writes and _was_read_limited(record, seen.detail):
+        return Exempted(LIMITED_READ, seen.object)
+    return seen
+
+
+def _has_lost_only_set_up(detail: object) -> bool:
+    """Check whether a minority of members did not start, or the client's set-up did not repeat."""
+    match detail:
+        case Stop(problem=NotReady(ready, desired), phase="start"):
+            return 2 * ready > desired
+        case Stop(problem=NoFirstResponse("set-up"), phase="start"):
+            return True
+    return False
+
+
+def _was_read_limited(record: Record, detail: object) -> bool:
+    """Check whether the reads had outgrown a limit before the run's first fault.
+
+    The last two of those reads then failed, or were as long as the final reads although the writes
+    went on.
+    """
+    first_fault_s = min((hit.begin_s for hit in record.hits), default=record.end_s)
+    reads = record.writes.during if record.writes else ()
+    last = [read.counts for read in reads if read.ended_s < first_fault_s][-2:]
+    if len(last) < 2:
+        return False
+    if isinstance(detail, WrongWrites) and detail.page_size:
+        return all(len(counts or ()) == detail.page_size for counts in last)
+    return isinstance(detail, UnfinishedReads) and last == [None, None]

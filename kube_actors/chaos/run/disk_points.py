@@ -1,0 +1,155 @@
+"""Carries out the ``DiskPoint`` steps of schedules, and records the operations on the volumes."""
+
+import math
+import time
+from typing import Any, Final
+
+import anyio
+from anyio.abc import TaskGroup
+from attrs import evolve
+
+from kube_actors.chaos.plan import (
+    HERE,
+    WRITING_S,
+    DiskActivity,
+    DiskPhase,
+    Objects,
+    OperationKind,
+    Sighting,
+    name_of,
+    state_of,
+)
+from kube_actors.chaos.run.clients import DataClient
+from kube_actors.cluster import Cluster
+from kube_actors.faults import DiskPoint, Fault, Kill, TargetedFault
+from kube_actors.node.runtimes import VolumeWatch
+
+_REPLY_S: Final = 0.05
+"""The time for a stopped volume's store to acknowledge what it has written."""
+_REPLICAS_S: Final = 0.5
+"""The longest wait for the other members of a store to reach the point too."""
+
+
+class DiskPoints:
+    """Watches the FUSE volumes of one installation, and stops them at the points of its runs.
+
+    Attributes:
+        has_separate_set_up: As in ``DiskActivity``.
+        pods: The pods whose volumes have seen an operation.
+    """
+
+    def __init__(self, cluster: Cluster, tasks: TaskGroup) -> None:
+        self._cluster, self._tasks = cluster, tasks
+        self._writes = 0
+        self._is_half_full = False
+        self._stopped_pods: list[str] = []
+        self._here = ""
+        self._has_stopped = anyio.Event()
+        self._sightings: dict[tuple[OperationKind, str], Sighting] = {}
+        self._reached: list[tuple[float, DiskPoint]] = []
+        self._missed: list[DiskPoint] = []
+        self.has_separate_set_up = False
+        self.pods: set[str] = set()
+
+    def watch(self, phase: DiskPhase, point: DiskPoint | None = None) -> None:
+        """Let stopped volumes go on, and count the operations from now on under ``phase``.
+
+        With ``point``, each volume stops when it reaches that point.
+        """
+        self._stopped_pods, self._has_stopped = [], anyio.Event()
+        point = point or DiskPoint()
+        watch = VolumeWatch(phase, point.operation, point.previous, point.survivors, self._hear)
+        self._cluster.faults.watch_volumes(watch)
+
+    def _hear(self, pod: str, news: str, *details: Any) -> None:
+        self.pods.add(pod)
+        if news == "seen":
+            phase, operation, previous, survivors, times = details
+            key = (kind := OperationKind(phase, operation, previous), survivors)
+            known = self._sightings.get(key, Sighting(kind, survivors, times, self._writes))
+            self._sightings[key] = known._replace(times=max(known.times, times))
+        elif news == "reached":
+            self._stopped_pods.append(pod)
+            self._has_stopped.set()
+        elif news == "half full":
+            self._is_half_full = True
+        elif news == "first writer ended":
+            self.has_separate_set_up = True
+
+    async def reach(self, point: DiskPoint, client: DataClient | None) -> None:
+        """Write, and then wait, until a volume has stopped at ``point`` or the limits are reached.
+
+        Call ``note`` afterwards, inject the next fault, and call ``watch`` to go on.
+        """
+        writes = point.writes if point.operation else point.writes - self._writes
+        self._is_half_full = False
+        if writes > 0 and client:
+            self.watch("writes", point)
+            # The writes that a stopped volume holds end only with the fault.
+            async with anyio.create_task_group() as waiting:
+                self._tasks.start_soon(self._write, client, writes, waiting.cancel_scope)
+                await self._has_stopped.wait()
+                waiting.cancel_scope.cancel()
+        if point.wait_s and not self._stopped_pods:
+            is_down = any(isinstance(each.fault, Kill) for each in self._cluster.faults.active)
+            self.watch("recovery" if is_down else "idle", point)
+            with anyio.move_on_after(point.wait_s):
+                await self._has_stopped.wait()
+        if self._stopped_pods and point.survivors:
+            await self._await_replies()
+
+    async def await_stop(self) -> None:
+        """Wait until a volume has stopped at the point that was given to ``watch``."""
+        await self._has_stopped.wait()
+        await anyio.sleep(_REPLY_S)
+
+    async def _write(self, client: DataClient, writes: int, waiting: anyio.CancelScope) -> None:
+        before, deadline_s = self._writes, time.perf_counter() + WRITING_S
+
+        def is_enough(count: int) -> bool:
+            if waiting.cancel_called:
+                return True
+            self._writes = before + count
+            return count >= writes or self._is_half_full or time.perf_counter() > deadline_s
+
+        await client.flood(is_enough)
+        waiting.cancel()
+
+    async def _await_replies(self) -> None:
+        """Wait for replies that are under way, and for replicas that are near the same point."""
+        for _ in range(math.ceil(_REPLICAS_S / _REPLY_S)):
+            await anyio.sleep(_REPLY_S)
+            if self.pods.issubset(self._stopped_pods):
+                return
+
+    def note(self, point: DiskPoint, now_s: float) -> None:
+        """Record whether a volume has stopped at ``point``, and which pod ``here`` is now."""
+        self._here = next(iter(self._stopped_pods), None) or min(self.pods, default="")
+        if self._stopped_pods or not point.operation:
+            self._reached.append((now_s, point))
+        else:
+            self._missed.append(point)
+
+    def aimed(self, fault: Fault, objects: Objects) -> Fault:
+        """Replace a fault's target ``here`` by the pod of the latest point, or by its node."""
+        if not (isinstance(fault, TargetedFault) and HERE in fault.targets and self._here):
+            return fault
+        nodes = {name_of(pod): state_of(pod).node for pod in objects.get("pods", ())}
+        here = nodes.get(self._here, self._here) if isinstance(fault, Kill) else self._here
+        return evolve(fault, targets=[here if each == HERE else each for each in fault.targets])
+
+    def activity(self) -> DiskActivity:
+        """Return what has been seen since the installation began, or since ``begin_next_run``."""
+        return DiskActivity(
+            tuple(self._sightings.values()),
+            tuple(self._reached),
+            tuple(self._missed),
+            self._writes,
+            self._is_half_full,
+            self.has_separate_set_up,
+        )
+
+    def begin_next_run(self) -> None:
+        """Forget what the finished run has seen."""
+        self._sightings, self._reached, self._missed = {}, [], []
+        self.watch("idle")
