@@ -53,6 +53,15 @@ class DataClient(ABC):
     async def overlap(self, *, keeps_lock: bool = False) -> None:
         """Send a burst of concurrent operations. ``keeps_lock`` is set around a fault's start."""
 
+    @abstractmethod
+    async def flood(self, is_enough: Callable[[int], bool]) -> int:
+        """Change data back to back from a few concurrent clients, to give the store's disk work.
+
+        ``is_enough`` gets the number of changes that were acknowledged so far, and ends the flood
+        by returning True. Operations in flight run to their end, and a client pauses briefly after
+        a failure. Returns the final number. Do not cancel this call.
+        """
+
     async def watch(self) -> None:
         """Read in the background until ``read_back``, if the steady load has no reads."""
         return

@@ -124,13 +124,13 @@ class OperationLog:
             return [Request(0, "txn", (("r", key, None),)) for key in sorted(keys)]
         return []
 
-    def retire_registers(self) -> None:
-        """Stop writing to the current registers, so that no later write can hide a lost write.
+    def retire_registers(self, count: int = KEYS - 1) -> None:
+        """Replace the oldest registers by new keys, so that no later write can hide a lost write.
 
-        The clients move to new keys, except for the last register, which stays in use.
+        By default, one register stays in use.
         """
         if self._source.kind.generate is _REGISTERS:
-            self._move_keys(KEYS - 1)
+            self._move_keys(count)
 
     def _move_keys(self, count: int) -> None:
         mix = self._workload.mix

@@ -1,7 +1,7 @@
 """Runs the concurrent clients of a workload such as registers, transactions, locks or a queue."""
 
 from collections import deque
-from collections.abc import Set
+from collections.abc import Callable, Set
 from random import Random
 from typing import Final
 
@@ -15,13 +15,14 @@ from kube_actors.chaos.run.clients.copies import START_S, BrokenClient
 from kube_actors.chaos.run.clients.data_client import DataClient, ReadsLeft
 from kube_actors.chaos.run.clients.operation_log import KEYS, OperationLog
 from kube_actors.chaos.run.clients.pool import UNBOUND, Client, ClientPool, Member
-from kube_actors.chaos.run.clients.writer import LAG_S, POLL_S, WRITE_S, WRITERS
+from kube_actors.chaos.run.clients.writer import FLOOD_PAUSE_S, LAG_S, POLL_S, WRITE_S, WRITERS
 from kube_actors.consensus import Request
 
 _BURST_TURNS: Final = 12
 _BURST_FAILURES: Final = 3
 """A client ends its burst after this many consecutive failures, including refused writes."""
 _TURN_OPERATIONS_MAX: Final = 8
+_FLOOD_WRITES_PER_KEY: Final = 4
 _HOLD_S: Final = 0.02
 """The longest that a lock is normally held, which gives other clients time to contend for it."""
 _DEADLOCK_S: Final = 1.2
@@ -43,7 +44,7 @@ class WorkloadClients(DataClient):
         self._file, self._pool, self._log, self._random = file, pool, log, random
         self._keepers = deque[Client](maxlen=KEYS - 1)
         """The clients that hold a lock throughout the faults. One key stays free for the others."""
-        self._steps = self._bursts = 0
+        self._steps = self._bursts = self._changes = 0
         self._updated = anyio.Event()
         """Wakes the load's requests when the system answers an update of any client."""
         self._key_to_keep: int | None = None
@@ -205,6 +206,51 @@ class WorkloadClients(DataClient):
         await self._answering_members()
         self._log.retire_registers()
 
+    async def flood(self, is_enough: Callable[[int], bool]) -> int:
+        """Send updates from several clients until ``is_enough``; return how many took effect.
+
+        A fault may strike at any moment. So the newest locks are always held, and the registers
+        that were written last before a failure are not written again.
+        """
+        log, pool, before, refusing = self._log, self._pool, self._changes, set[str]()
+
+        async def update_on() -> None:
+            while not (self._is_finishing or is_enough(self._changes - before)):
+                if not (client := self._flooding_client(refusing)):
+                    await anyio.sleep(FLOOD_PAUSE_S)
+                    if refusing >= pool.members_in_use():
+                        refusing.clear()
+                    continue
+                if self._key_to_keep is None:
+                    self._key_to_keep = log.add_lock()
+                with client.in_use():
+                    await self._take_turn(client, until_update=True)
+                if client.rejection:
+                    refusing.add(client.member)
+                    log.retire_registers(KEYS)
+                elif self._changes % _FLOOD_WRITES_PER_KEY == 0:
+                    log.retire_registers(1)
+
+        log.is_disturbed = True
+        self._bursts += 1
+        try:
+            async with anyio.create_task_group() as tasks:
+                for _ in range(WRITERS - 1):
+                    tasks.start_soon(update_on)
+        finally:
+            self._bursts -= 1
+        log.retire_registers(KEYS)
+        return self._changes - before
+
+    def _flooding_client(self, refusing: set[str]) -> Client | None:
+        """Return an idle client. It gives up its lock if no other client can reach the primary."""
+        client = self._pool.free_client(refusing, self._keepers)
+        if client or any(each.idle for each in self._pool.clients):
+            return client
+        if client := self._pool.free_client(refusing, ()):
+            self._keepers.remove(client)
+        return client
+
     async def _answering_members(self) -> set[str]:
         """Send a burst of operations, and return the data store members that answered.
 
@@ -296,6 +342,7 @@ class WorkloadClients(DataClient):
             if answer[0] != "ok":
                 self._rejections[request.function] = Rejection(returned)
         if not (client.rejection or is_read(request)):
+            self._changes += answer[0] == "ok"
             self._updated.set()
             self._updated = anyio.Event()
         error_text = client.rejection.reason if client.rejection else ""

@@ -31,6 +31,8 @@ POLL_S: Final = 5.0
 _READING_SHARE: Final = 0.05
 """The largest share of time for reads during faults, since no time is skipped during a read."""
 LAG_S: Final = 30.0
+FLOOD_PAUSE_S: Final = 0.25
+"""How long a client of a flood waits after a failure."""
 _LEAD_WRITES: Final = 5
 _BURST_WRITES: Final = 15
 _LAST_WRITES: Final = 3
@@ -208,6 +210,27 @@ class Writer(DataClient):
             while self._overlapping < WRITERS - 1:
                 self._overlapping += 1
                 tasks.start_soon(write_some)
+
+    async def flood(self, is_enough: Callable[[int], bool]) -> int:
+        """Run several writers concurrently until ``is_enough``; return the acknowledged writes."""
+        acknowledged = 0
+
+        async def write_on() -> None:
+            nonlocal acknowledged
+            try:
+                while not (self._is_reading_back or is_enough(acknowledged)):
+                    if await self._write(is_urgent=True):
+                        await anyio.sleep(FLOOD_PAUSE_S)
+                    else:
+                        acknowledged += 1
+            finally:
+                self._overlapping -= 1
+
+        async with anyio.create_task_group() as tasks:
+            for _ in range(WRITERS - 1):
+                self._overlapping += 1
+                tasks.start_soon(write_on)
+        return acknowledged
 
     def restart_clock(self) -> None:
         """Shift the times of the recorded writes and reads, as the run's clock restarts from 0."""
