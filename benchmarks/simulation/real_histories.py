@@ -17,8 +17,9 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
+from benchmarks.harness.process_tree import AS_SUBREAPER, tree_cpu_s
 from benchmarks.harness.report import Row, publish
-from benchmarks.simulation.time_to_findings import AS_SUBREAPER, ROOT, tree_cpu_s
+from benchmarks.simulation.time_to_findings import ROOT
 from kube_actors.host import skipping_obstacle
 
 EXAMPLE = ROOT / "examples" / "postgres-isolation"
