@@ -11,8 +11,10 @@ from typing import Final, Literal, NamedTuple
 from attrs import frozen
 
 from kube_actors import faults
+from kube_actors.chaos.plan.application import Application
 from kube_actors.chaos.plan.disk_faults import named_disk_faults
 from kube_actors.chaos.plan.experiment import Experiment, is_wanted
+from kube_actors.chaos.plan.groups import Group
 from kube_actors.chaos.plan.plan import Plan
 from kube_actors.faults import DiskPoint, Entry, Schedule
 
@@ -27,7 +29,7 @@ POINTS_S: Final = 300.0
 _IDLE_S: Final = 310.0
 """The wait after the ageing, for work that a timer starts, such as a checkpoint every 5 minutes."""
 _RECOVERY_S: Final = 60.0
-_LEAD_S, _POWER_CUT_S = 1.0, 5.0
+_LEAD_S = _POWER_CUT_S = 1.0
 _FULL_S, _FAILING_SYNCS_S = 5.0, 0.5
 _AFTERMATH_S: Final = 5.0
 """For how long a store goes on after its disk has failed, before it is stopped."""
@@ -107,13 +109,15 @@ class Point(NamedTuple):
     survivors: str = ""
 
 
-def _power_cut(target: str = "node/*", at_s: float = _LEAD_S) -> Entry:
+def _power_cut(target: str, at_s: float = _LEAD_S) -> Entry:
     return Entry(at_s, faults.Kill(target), _POWER_CUT_S)
 
 
 AGEING: Final = Experiment(
     DISK_POINT,
-    Schedule([Entry(_LEAD_S, DiskPoint(writes=AGEING_WRITES, wait_s=_IDLE_S)), _power_cut()]),
+    Schedule(
+        [Entry(_LEAD_S, DiskPoint(writes=AGEING_WRITES, wait_s=_IDLE_S)), _power_cut("node/*")]
+    ),
     is_preparation=True,
     title="power cut of all nodes after ageing",
 )
@@ -144,14 +148,18 @@ class PointQueue:
 
     Each kind of operation gets one turn before any kind gets a second, and rare kinds come first.
     ``fault_names`` are the result of ``point_faults``, and ``ageing`` is what the run of the
-    experiment ``AGEING`` saw.
+    experiment ``AGEING`` saw. A power cut hits all nodes on which ``app`` has a volume, so that no
+    replica can repair a loss from its memory.
 
     Attributes:
         tried: The points at which a fault was injected.
     """
 
-    def __init__(self, fault_names: Sequence[str], ageing: DiskActivity) -> None:
+    def __init__(self, fault_names: Sequence[str], app: Application, ageing: DiskActivity) -> None:
         self._fault_names, self._ageing = fault_names, ageing
+        sizes = {name: len(app.workloads[name].pods) for name in sorted(app.on_disks)}
+        nodes = (f"nodes of {Group((name,), ()).selector(1, size)}" for name, size in sizes.items())
+        self._power_cut = _power_cut(",".join(nodes))
         during_writes = [each for each in ageing.sightings if each.kind.phase == "writes"]
         self._routine = {each.kind[1:] for each in during_writes if each.times >= _ROUTINE_COUNT}
         self._mature_writes = max((each.writes for each in during_writes), default=0)
@@ -162,7 +170,7 @@ class PointQueue:
         self._missed: set[OperationKind] = set()
         self.tried: list[Point] = []
         aged = Entry(_LEAD_S, DiskPoint(writes=self._mature_writes))
-        self._add(ageing, [aged, _power_cut()])
+        self._add(ageing, [aged, self._power_cut])
 
     def __len__(self) -> int:
         """Return the number of points that are left."""
@@ -254,15 +262,15 @@ class PointQueue:
         if kind.phase == "first start":
             entries = [Entry(_LEAD_S, step), _power_cut(HERE)]
         elif kind.phase == "recovery":
-            entries = [*crash, Entry(_LEAD_S, step), _power_cut()]
+            entries = [*crash, Entry(_LEAD_S, step), self._power_cut]
         else:
             aged = Entry(_LEAD_S, DiskPoint(writes=self._mature_writes))
-            entries = [aged, Entry(_LEAD_S, step), *_faults_at(point)]
+            entries = [aged, Entry(_LEAD_S, step), *(_disk_faults_at(point) or [self._power_cut])]
         return Experiment(DISK_POINT, Schedule(entries), is_preparation=True, title=_title(point))
 
 
-def _faults_at(point: Point) -> list[Entry]:
-    """Return the faults that begin at a point of a running store."""
+def _disk_faults_at(point: Point) -> list[Entry]:
+    """Return a point's disk fault and the stop that follows it; nothing for a power cut."""
     if point.fault == "disk-full":
         restart = Entry(_LEAD_S + _FULL_S + _AFTERMATH_S, faults.PodFailure(HERE), 1.0)
         return [Entry(_LEAD_S, faults.DiskFull(HERE), _FULL_S), restart]
@@ -271,7 +279,7 @@ def _faults_at(point: Point) -> list[Entry]:
         path = "*" if point.kind.pattern.endswith("/") else f"*/{point.kind.pattern.split('/')[-1]}"
         failing = faults.IoError(HERE, methods=("fsync",), path=path)
         return [Entry(_LEAD_S, failing, _FAILING_SYNCS_S), _power_cut(HERE, _LEAD_S + _AFTERMATH_S)]
-    return [_power_cut()]
+    return []
 
 
 def _title(point: Point) -> str:

@@ -71,7 +71,7 @@ def run_points(
                 queue.learn(experiment, activity)
                 failures += not result.verdict.passed
             else:
-                queue = PointQueue(point_faults(plan), activity)
+                queue = PointQueue(point_faults(plan), result.application, activity)
                 # Every point would fail as the plain power cut has, or could not be checked.
                 is_sound = result.verdict.passed and not result.not_measured
                 failures = 0 if is_sound else _FAILURES_MAX
