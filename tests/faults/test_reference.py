@@ -28,7 +28,7 @@ This page lists every fault that kube_actors can inject; `kube-actors chaos list
 | cluster | a `Cluster` in real or virtual time, `kube-actors chaos`, the dashboard, and [`chaos run`](chaos-run.md) |
 | cluster-sim, store-sim, raft-sim | a [simulation](internals/simulation.md) that replays a schedule |
 | lab | a protocol in the [consensus lab](lab.md) |
-| chaos run | only [`chaos run`](upgrades.md) |
+| chaos run | only `chaos run`, for [upgrades](upgrades.md) and [crash points](crash-points.md) |
 | operator-test | an [operator test](operators.md) |
 
 A fault lasts until it is healed, unless it is marked as momentary. Fields without a default are required. A field without a description means the same as in the nearest row above that describes it.
@@ -53,7 +53,7 @@ POD_KINDS = {
 def systems() -> Mapping[str, Collection[str]]:
     return {
         **{system: supported_faults(system) for system in SYSTEMS},
-        "chaos run": ("upgrade", "rollback"),
+        "chaos run": ("upgrade", "rollback", "disk-point"),
         "operator-test": {each.fault.name for each in operators.FAULTS.values()},
     }
 

@@ -4,6 +4,7 @@ The line "add VALUE" is answered with "ok", and "read" with all values on one li
 disk ends the process.
 """
 
+import fcntl
 import os
 import select
 import socket
@@ -15,6 +16,8 @@ import disk
 
 def main() -> None:
     os.chdir("/data")
+    # After a forced deletion, the old pod runs on for a moment.
+    fcntl.flock(os.open(".", os.O_RDONLY), fcntl.LOCK_EX)
     disk.sync()  # The previous process may have been killed between a rename and its sync.
     store = __import__(sys.argv[1]).Store(sys.argv[2])
     listener = socket.create_server(("", 7000))

@@ -32,7 +32,6 @@ from kube_actors.chaos.plan.application import (
 from kube_actors.chaos.plan.chaos_mesh import read_faults
 from kube_actors.chaos.plan.client_file import check_model, read_client
 from kube_actors.chaos.plan.crash_points import (
-    AGEING,
     DISK_POINT,
     HERE,
     POINTS_S,
@@ -42,6 +41,7 @@ from kube_actors.chaos.plan.crash_points import (
     OperationKind,
     PointQueue,
     Sighting,
+    ageing_experiment,
     disk_points_of,
     first_start_entries,
     point_faults,
@@ -139,7 +139,7 @@ from kube_actors.chaos.plan.workloads import (
 
 __all__ = [
     "SWEEP_ONLY_FAULTS",
-    "AGEING",
+    "ageing_experiment",
     "DISK_POINT",
     "HERE",
     "POINTS_S",

@@ -5,7 +5,7 @@ injects a fault there. Any run may show new kinds, above all in the store's reco
 """
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Final, Literal, NamedTuple
 
 from attrs import frozen
@@ -21,7 +21,7 @@ from kube_actors.faults import DiskPoint, Entry, Schedule
 DISK_POINT: Final = "disk-point"
 HERE: Final = "here"
 """In a fault after a ``DiskPoint``, the target for the pod whose volume has stopped."""
-AGEING_WRITES: Final = 20_000
+_AGEING_WRITES: Final = 20_000
 WRITING_S: Final = 30.0
 """The longest real time for which one ``DiskPoint`` sends writes."""
 POINTS_S: Final = 300.0
@@ -113,14 +113,16 @@ def _power_cut(target: str, at_s: float = _LEAD_S) -> Entry:
     return Entry(at_s, faults.Kill(target), _POWER_CUT_S)
 
 
-AGEING: Final = Experiment(
-    DISK_POINT,
-    Schedule(
-        [Entry(_LEAD_S, DiskPoint(writes=AGEING_WRITES, wait_s=_IDLE_S)), _power_cut("node/*")]
-    ),
-    is_preparation=True,
-    title="power cut of all nodes after ageing",
-)
+def ageing_experiment(fault_names: Collection[str]) -> Experiment:
+    """Return the experiment that ages a store, and shows its kinds of operation.
+
+    If the ``fault_names`` of ``point_faults`` have power cuts, a power cut shows the recovery too.
+    """
+    entries, title = [Entry(_LEAD_S, DiskPoint(writes=_AGEING_WRITES, wait_s=_IDLE_S))], "ageing"
+    if "kill" in fault_names:
+        entries.append(_power_cut("node/*"))
+        title += ", then a power cut of all nodes"
+    return Experiment(DISK_POINT, Schedule(entries), is_preparation=True, title=title)
 
 
 def disk_points_of(schedule: Schedule | None) -> list[DiskPoint]:
@@ -148,7 +150,7 @@ class PointQueue:
 
     Each kind of operation gets one turn before any kind gets a second, and rare kinds come first.
     ``fault_names`` are the result of ``point_faults``, and ``ageing`` is what the run of the
-    experiment ``AGEING`` saw. A power cut hits all nodes on which ``app`` has a volume, so that no
+    ``ageing_experiment`` saw. A power cut hits all nodes on which ``app`` has a volume, so that no
     replica can repair a loss from its memory.
 
     Attributes:

@@ -3,7 +3,6 @@
 from collections.abc import Iterator, Sequence
 
 from kube_actors.chaos.plan import (
-    AGEING,
     DISK_POINT,
     DiskActivity,
     OperationKind,
@@ -13,10 +12,14 @@ from kube_actors.chaos.report.phrases import counted
 from kube_actors.chaos.report.result import Result
 
 
+def _ageing_run(results: Sequence[Result]) -> Result | None:
+    return next((run for run in results if run.group == DISK_POINT), None)
+
+
 def ageing_notes(results: Sequence[Result]) -> Iterator[str]:
     """Say how far the store was aged, and which signs of its maintenance the disk showed."""
-    runs = (run for run in results if run.record.title == AGEING.title)
-    if not (activity := next((run.record.disk_activity for run in runs), None)):
+    ageing = _ageing_run(results)
+    if not (activity := ageing and ageing.record.disk_activity):
         return
     signs = _signs(activity)
     shown = [f"{name} ({kind.operation})" for name, kind in signs.items() if kind]
@@ -47,8 +50,8 @@ def _signs(activity: DiskActivity) -> dict[str, OperationKind | None]:
 
 def point_warnings(queue: PointQueue, results: Sequence[Result]) -> Iterator[str]:
     """Say which points were not tried, and why."""
-    ageing = next(run for run in results if run.record.title == AGEING.title)
-    activity = ageing.record.disk_activity
+    ageing = _ageing_run(results)
+    activity = ageing and ageing.record.disk_activity
     if activity and activity.has_separate_set_up:
         yield "the first start got no power cut, since a separate program sets the volume up"
     if missed := sorted(map(str, queue.missed)):
@@ -57,6 +60,6 @@ def point_warnings(queue: PointQueue, results: Sequence[Result]) -> Iterator[str
     if len(queue):
         has_failed = any(run.violation for run in results if run.group == DISK_POINT)
         advice = f"--fault {DISK_POINT} tries all power cuts, however long that takes"
-        if has_failed or ageing.not_measured:
+        if has_failed or (ageing and ageing.not_measured):
             advice = "they need a store that passes the runs above"
         yield f"not tried: {counted(len(queue), 'point')} on the disk; {advice}"

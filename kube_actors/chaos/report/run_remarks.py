@@ -69,6 +69,7 @@ def remarks_on(plan: Plan, record: Record, verdict: RunVerdict) -> tuple[Remark,
         *map(Remark, _on_the_plan(plan, record)),
         *_on_notes(plan, record),
         *map(Remark, _on_the_run(plan, record, verdict)),
+        *map(Remark, _on_the_points(record)),
         *map(Remark, _on_the_upgrade(plan, record, verdict)),
         *(Remark(text, is_detail=True) for text in _on_the_machine(record, verdict)),
     )
@@ -89,6 +90,13 @@ def _on_notes(plan: Plan, record: Record) -> Iterator[Remark]:
         if len(volumes) > 1:
             yield Remark(_spared(f"{len(volumes)} volumes", volumes[0]))
         yield from (Remark(_note(volume, plan), is_detail=len(volumes) > 1) for volume in volumes)
+
+
+def _on_the_points(record: Record) -> Iterator[str]:
+    """Warn of a written schedule's missed points. The sweep has one warning for all its own."""
+    for point in record.disk_activity.missed if record.disk_activity and not record.group else ():
+        previous = f" after {point.previous}" if point.previous else ""
+        yield f"disk-point: {point.operation}{previous} did not occur, so no fault was aimed at it"
 
 
 def _spared(volumes: str, note: SparedVolume) -> str:

@@ -7,6 +7,7 @@ from typing import Final
 import anyio
 from anyio.abc import TaskStatus
 
+from kube_actors.api.storage import FUSE_PROVISIONER
 from kube_actors.campaign import find_unknown_name
 from kube_actors.campaign.runner import settle
 from kube_actors.chaos.plan import (
@@ -81,6 +82,11 @@ async def start_application(installation: Installation, fresh: FreshInstall) -> 
     left_out, uneven = await _await_services(installation)
     app = Application.of(objects := installation.objects())
     installation.learn(application=app, real_pod_faults=pod_faults(cluster))
+    if installation.points and not (is_real and _has_fuse_volume(app)):
+        raise ValueError(
+            "the schedule's disk-point needs real pods with a PersistentVolumeClaim, and FUSE; "
+            "add --skip-idle, and see `kube-actors doctor`"
+        )
     if setup.placement:
         setup.notes += setup.placement.finish(app)
     if is_real:
@@ -103,6 +109,10 @@ async def start_application(installation: Installation, fresh: FreshInstall) -> 
         app, plan.probes, objects, left_out=left_out, partial=uneven, visits=visits
     )
     installation.learn(scripted=installation.scripted_images())
+
+
+def _has_fuse_volume(app: Application) -> bool:
+    return any(FUSE_PROVISIONER in own for own in app.provisioners.values())
 
 
 async def _prepare_real_nodes(installation: Installation) -> NoDisks | None:

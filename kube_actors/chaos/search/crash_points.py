@@ -9,12 +9,12 @@ from typing import Final
 
 from kube_actors.campaign import Budget, Round, StatefulPool, run_rounds
 from kube_actors.chaos.plan import (
-    AGEING,
     DISK_POINT,
     POINTS_S,
     Experiment,
     Plan,
     PointQueue,
+    ageing_experiment,
     point_faults,
 )
 from kube_actors.chaos.report import Result
@@ -55,7 +55,7 @@ def run_points(
             yield queue.take()
 
     def rounds() -> Iterator[Round[Experiment]]:
-        yield Round([AGEING])
+        yield Round([ageing_experiment(point_faults(plan))])
         # The last runs of a round may show new points.
         while has_next():
             yield Round(experiments(), jobs)

@@ -1,0 +1,228 @@
+"""Tests of which points on the disk are tried, in which order, and what the report says."""
+
+from random import Random
+
+import pytest
+from attrs import evolve
+
+from kube_actors import faults
+from kube_actors.chaos.judge import judge_run
+from kube_actors.chaos.plan import (
+    DiskActivity,
+    OperationKind,
+    PointQueue,
+    Sighting,
+    ageing_experiment,
+    disk_points_of,
+    point_faults,
+)
+from kube_actors.chaos.record import NoFirstResponse, NotReady, Rejection, Stop
+from kube_actors.chaos.report.disk_points import ageing_notes, point_warnings
+from kube_actors.chaos.search.seeds import conclude
+from kube_actors.serialization import Malformed
+from tests.chaos.judge.records import PLAN, POD, injected, outcome, reads, record
+from tests.chaos.test_disk_faults import CHECKED, application
+
+APPEND = OperationKind("writes", "append log-*", "fsync")
+SYNC = OperationKind("writes", "fsync log-*", "append")
+RENAME = OperationKind("writes", "rename snapshot.tmp", "fsync")
+REMOVE = OperationKind("writes", "remove log-*", "")
+CREATE = OperationKind("first start", "create format", "")
+REPAIR = OperationKind("recovery", "truncate log-*", "")
+AGED = DiskActivity(
+    (
+        Sighting(CREATE, "none", 1, 0),
+        *(Sighting(APPEND, survivors, 4096, 0) for survivors in ("none", "torn", "all")),
+        Sighting(SYNC, "all", 4096, 0),
+        *(Sighting(RENAME, survivors, 2, 2000) for survivors in ("all", "none", "names")),
+        Sighting(REMOVE, "none", 2, 2000),
+        Sighting(APPEND._replace(phase="recovery"), "none", 8, 5000),
+    ),
+    writes=5000,
+)
+
+
+def queue_of(activity=AGED, names=("kill",)):
+    return PointQueue(names, application(), activity)
+
+
+def reached(experiment, *sightings):
+    return DiskActivity(sightings, tuple((1, p) for p in disk_points_of(experiment.schedule)))
+
+
+def titles(queue):
+    return [queue.take().title.removeprefix("power cut at ") for _ in range(len(queue))]
+
+
+def test_rare_kinds_come_first_and_a_first_start_after_the_aged_stores_kinds():
+    assert titles(queue_of()) == [
+        "rename snapshot.tmp (after fsync), survivors: names",
+        "remove log-*, survivors: none",
+        "append log-* (after fsync), survivors: none",
+        "fsync log-* (after append), survivors: all",
+        "create format in the first start, survivors: none",
+        "rename snapshot.tmp (after fsync), survivors: none",
+        "append log-* (after fsync), survivors: torn",
+        "rename snapshot.tmp (after fsync), survivors: all",
+        "append log-* (after fsync), survivors: all",
+    ]
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_each_kind_has_a_turn_before_any_has_two_and_each_point_has_one(seed):
+    random = Random(seed)
+    sightings = {
+        (OperationKind(phase, f"remove file{random.randrange(9)}", ""), random.choice(names))
+        for names in [("none", "names", "torn", "all")]
+        for phase in random.choices(("writes", "recovery", "first start"), k=30)
+    }
+    seen = tuple(Sighting(*each, 2 ** random.randrange(7), 0) for each in sorted(sightings))
+    order = titles(queue_of(DiskActivity(seen)))
+    kinds = [title.partition(", survivors")[0] for title in order]
+    assert len(set(order)) == len(order) == len(sightings)
+    assert set(kinds[: len(set(kinds))]) == set(kinds)
+
+
+def test_a_new_kind_in_a_recovery_gets_a_second_power_cut_but_never_a_third():
+    queue = queue_of()
+    first = queue.take()
+    queue.learn(first, reached(first, Sighting(REPAIR, "none", 1, 0)))
+    second = queue.take()
+    assert second.schedule.entries[:-2] == first.schedule.entries
+    assert second.schedule.entries[-2].fault.operation == REPAIR.operation
+    left = len(queue)
+    deeper = REPAIR._replace(operation="remove snapshot.tmp")
+    queue.learn(second, reached(second, Sighting(deeper, "none", 1, 0)))
+    assert len(queue) == left
+    assert [point.kind for point in queue.tried] == [RENAME, REPAIR]
+
+
+def test_a_schedule_ages_the_store_so_that_it_replays_alone():
+    ageing, point = disk_points_of(queue_of().take().schedule)
+    assert (ageing.operation, ageing.writes) == ("", 2000)
+    assert (point.operation, point.writes) == (RENAME.operation, 10_000)
+
+
+def test_a_kind_that_did_not_recur_is_not_tried_waits_and_is_named():
+    queue = queue_of()
+    first = queue.take()
+    queue.learn(first, DiskActivity(missed=tuple(disk_points_of(first.schedule)[1:])))
+    assert not queue.tried
+    assert all(title.startswith("rename") for title in titles(queue)[-2:])
+    assert list(point_warnings(queue, [])) == [
+        f"a kind of disk operation did not recur, and so got no fault: {RENAME}"
+    ]
+
+
+def test_a_first_start_with_a_separate_set_up_gets_no_power_cut():
+    assert CREATE in queue_of().kinds
+    assert CREATE not in queue_of(evolve(AGED, has_separate_set_up=True)).kinds
+
+
+@pytest.mark.parametrize(
+    ("wanted", "expected"),
+    [
+        ([], ["kill"]),
+        (["disk-point"], ["kill"]),
+        (["partition"], []),
+        (["disk"], ["disk-full", "io-error"]),
+        (["kill", "io-error"], ["kill", "io-error"]),
+    ],
+)
+def test_only_the_chosen_faults_go_through_the_kinds(wanted, expected):
+    assert point_faults(evolve(CHECKED, faults=wanted)) == expected
+    assert point_faults(evolve(CHECKED, faults=wanted, requests=None)) == []
+    names = {entry.fault.name for entry in ageing_experiment(expected).schedule.entries}
+    assert ("kill" in names) == ("kill" in expected)
+
+
+def test_a_full_disk_and_a_failed_sync_begin_before_the_calls_that_they_can_fail():
+    queue = queue_of(names=("disk-full", "io-error"))
+    found = {each.title: each.schedule for each in (queue.take() for _ in range(len(queue)))}
+    assert found.keys() == {f"full disk at {APPEND}", f"failure at {SYNC}"}
+    assert not any(point.survivors for each in found.values() for point in disk_points_of(each))
+
+
+@pytest.mark.parametrize(
+    ("kinds", "text"),
+    [
+        ((), "it showed no rotation of a log, no snapshot, no compaction"),
+        ((RENAME,), "showed snapshot (rename snapshot.tmp); it showed no rotation of a log, no"),
+        (
+            (OperationKind("writes", "create log-*", ""), REMOVE),
+            "showed rotation of a log (create log-*), compaction (remove log-*); it showed no snap",
+        ),
+    ],
+)
+def test_the_note_on_the_ageing_says_what_the_disk_showed(kinds, text):
+    seen = (Sighting(APPEND, "all", 4096, 0), *(Sighting(kind, "all", 2, 0) for kind in kinds))
+    run = record(group="disk-point", disk_activity=DiskActivity(seen, writes=5000))
+    (note,) = ageing_notes([conclude(PLAN, run)])
+    assert note.startswith("ageing: 5,000 writes; ")
+    assert text in note
+
+
+FIRST_START = DiskActivity(reached=((0, faults.DiskPoint("create format", first_start=True)),))
+
+
+@pytest.mark.parametrize(
+    ("problem", "activity", "expected"),
+    [
+        (NotReady(2, 3, None), FIRST_START, []),
+        (NotReady(1, 3, None), FIRST_START, ["start"]),
+        (NotReady(1, 2, None), FIRST_START, ["start"]),
+        (NotReady(0, 1, None), FIRST_START, ["start"]),
+        (NotReady(2, 3, None), DiskActivity(), ["start"]),
+        (NoFirstResponse("set-up", Rejection("409")), FIRST_START, []),
+        (NoFirstResponse("write", Rejection("500")), FIRST_START, ["unchecked-writes"]),
+    ],
+)
+def test_only_a_minority_may_stay_down_after_a_cut_in_the_first_start(problem, activity, expected):
+    run = record(stop=Stop(problem, POD, "start", 9, 9), disk_activity=activity)
+    assert outcome(PLAN, run) == expected
+
+
+@pytest.mark.parametrize(
+    ("during", "final", "aged_writes", "expected"),
+    [
+        ("a a", "a", 9, []),
+        ("! !", "!", 9, []),
+        ("a a", "a", 0, ["lost-writes"]),
+        ("a ab", "a", 9, ["lost-writes"]),
+        ("ab ab", "a", 9, ["lost-writes"]),
+        ("ab ab", "!", 9, ["unchecked-writes"]),
+    ],
+)
+def test_a_read_that_the_ageing_outgrew_before_any_fault_is_not_measured(
+    during, final, aged_writes, expected
+):
+    history = reads(*[final] * 6, before="a", during=during)
+    run = record(
+        injections=(injected(faults.Kill("node/a"), 8),),
+        writes=evolve(history, acknowledged_s={"a": 1, "b": 60}),
+        disk_activity=DiskActivity(writes=aged_writes),
+    )
+    assert outcome(PLAN, run) == expected
+    if not expected:
+        assert "acknowledged writes" not in judge_run(PLAN, run).checked
+        assert "fetch all pages" in conclude(PLAN, run).not_measured
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"operation": "remove log", "survivors": "some"}, "expected one of none, names"),
+        ({"survivors": "none"}, "operation: it is missing"),
+    ],
+)
+def test_a_wrong_step_is_rejected(fields, message):
+    with pytest.raises(Malformed, match=message):
+        faults.DiskPoint(**fields)
+
+
+def test_a_schedule_can_name_each_class_of_survivors_that_a_volume_reports():
+    from kube_actors.faults.disk_points import SURVIVORS
+    from kube_actors.simulation import files
+
+    assert {"random", *SURVIVORS} == set(files.SURVIVORS)
+    assert len(queue_of(DiskActivity(tuple(Sighting(SYNC, s, 1, 0) for s in SURVIVORS)))) == 8
