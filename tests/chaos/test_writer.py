@@ -249,4 +249,4 @@ async def test_the_oldest_and_newest_writes_of_earlier_runs_are_read_back_again(
     await writer.burst(count)
     (read,) = (await history_of(writer.for_next_run())).rounds[0]
     assert {*written[:20], *written[-20:]} <= set(read.asked)
-    assert len(read.asked) == len(set(read.asked)) <= 60
+    assert len(read.asked) == len(set(read.asked)) <= 65

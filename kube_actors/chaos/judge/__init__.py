@@ -18,6 +18,7 @@ from kube_actors.chaos.judge.findings import (
     FailedJob,
     FewRequests,
     HistoryAudit,
+    InventedValues,
     Limited,
     LongOutage,
     ManyErrors,
@@ -96,6 +97,7 @@ __all__ = [
     "Unstartable",
     "WrongHistory",
     "WrongWrites",
+    "InventedValues",
     "judge_run",
     "reads_left_s",
 ]

@@ -21,6 +21,7 @@ CHECKS: Final[Mapping[str, str]] = {
     ),
     "lost-writes": "With `--client` or `--requests`, every pod has every acknowledged write.",
     "duplicate-writes": "No pod has an acknowledged write more than once.",
+    "invented-values": "No read returns a test value that was never written.",
     "unchecked-writes": (
         "Some write is acknowledged, the final reads succeed, and their results stop changing."
     ),

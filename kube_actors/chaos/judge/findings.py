@@ -84,6 +84,13 @@ class WrongWrites:
 
 
 @frozen
+class InventedValues:
+    """Reads returned ``values`` that were never written."""
+
+    values: tuple[str, ...]
+
+
+@frozen
 class StaleReads:
     """Reads were stale for longer than ``--max-stale``, or saw values that later vanished."""
 
@@ -144,6 +151,7 @@ Detail = (
     | WrongHistory
     | HistoryAudit
     | WrongWrites
+    | InventedValues
     | StaleReads
     | UnfinishedReads
     | LongOutage

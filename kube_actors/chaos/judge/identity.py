@@ -24,6 +24,7 @@ from kube_actors.node.runtimes import Property
 DATA_CHECKS: Final = (
     "lost-writes",
     "duplicate-writes",
+    "invented-values",
     "vanished-reads",
     "linearizability",
     INVALID_HISTORY,

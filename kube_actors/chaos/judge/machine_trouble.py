@@ -13,6 +13,7 @@ from kube_actors.chaos.judge.findings import (
     CutShort,
     FewRequests,
     HistoryAudit,
+    InventedValues,
     Limited,
     LongOutage,
     ManyErrors,
@@ -72,7 +73,7 @@ def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> 
         blind_s = max(_BLIND_S, limits.outage_s or 0)
         stalls = record.stalls if limits.on_requests and not record.is_preparation else ()
         return next((Stall(*stall) for stall in stalls if stall[1] - stall[0] > blind_s), None)
-    of_data = (Property, HistoryAudit, WrongHistory, WrongWrites, StaleReads)
+    of_data = (Property, HistoryAudit, WrongHistory, WrongWrites, InventedValues, StaleReads)
     if any(isinstance(found.detail, of_data) for found in findings):
         return None
     if record.stop and findings[0].invariant in ("start", "recovery", UPGRADE):

@@ -19,6 +19,7 @@ from kube_actors.chaos.judge.exemptions import (
     VANISHED_READ,
 )
 from kube_actors.chaos.judge.findings import (
+    InventedValues,
     Observations,
     RunFinding,
     StaleReads,
@@ -149,6 +150,8 @@ def _judge_answers(
         were_read = sum(write.value in seen for write in total.lost)
         detail = WrongWrites(total, wrong, right, were_read, _page_size(history, last))
         found.append(RunFinding(invariant, service, record.end_s, detail))
+    if invented := _invented_values(history):
+        found.append(RunFinding("invented-values", service, record.end_s, InventedValues(invented)))
     standbys = {read.replica for read in history.rounds[-1] if read.counts is None}
     found += (Exempted(STANDBY_REPLICA, replica) for replica in sorted(standbys))
     # A read that failed has no values, and so is wrong too.
@@ -163,6 +166,16 @@ def _judge_answers(
     repeated = {value for value, count in counts if count > check.occurrences} & unacknowledged
     found += (Exempted(UNACKNOWLEDGED_WRITE, value) for value in sorted(repeated))
     return total, found
+
+
+def _invented_values(history: WriteHistory) -> tuple[str, ...]:
+    """Return the values that a read had, and that look like the test's own but were never sent."""
+    if not history.value_range:
+        return ()
+    least, greatest = history.value_range
+    reads = (*history.during, *(read for each in history.rounds for read in each))
+    values = {value for counts in {read.counts for read in reads} for value, _ in counts or ()}
+    return tuple(sorted(value for value in values if not least <= value <= greatest))
 
 
 def _total(history: WriteHistory, audits: Sequence[WriteAudit]) -> WriteAudit:
@@ -193,7 +206,7 @@ def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
     order = [write.value in values for write in history.writes if write.acknowledged]
     reads = (*history.during, *last)
     sizes = [len(read.counts) for read in reads if read.counts is not None and read.asked is None]
-    sizes.append(history.largest_earlier_read)
+    sizes.append(history.largest_earlier_read - history.unlisted)
     changes = sum(one != other for one, other in pairwise(order))
     if not (values and changes == 1 and last[0].asked is None and max(sizes) == len(values)):
         return 0
@@ -202,7 +215,8 @@ def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
         len(read.counts or ()) == len(values) and read.ended_s < written_s - _FULL_S
         for read in history.during
     )
-    return len(values) if was_full or len(values) % 10 == 0 else 0
+    size = len(values) + history.unlisted
+    return size if was_full or size % 10 == 0 else 0
 
 
 def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observations]:

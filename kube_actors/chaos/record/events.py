@@ -190,6 +190,9 @@ class WriteHistory:
         earlier: How many of the ``writes`` come from earlier runs on the same application.
         subject: The Service or workload that got the writes.
         largest_earlier_read: The most values that a read of those earlier runs returned.
+        unlisted: The number of further earlier writes, which each read of ``during`` and ``rounds``
+            returned correctly. They are left out of ``writes`` and of those reads.
+        value_range: The least and the greatest value that were sent to the application, if known.
     """
 
     writes: tuple[Write, ...]
@@ -200,6 +203,8 @@ class WriteHistory:
     earlier: int = 0
     subject: str = ""
     largest_earlier_read: int = 0
+    unlisted: int = 0
+    value_range: tuple[str, ...] = ()
 
     @property
     def own(self) -> tuple[Write, ...]:

@@ -12,6 +12,7 @@ from kube_actors.chaos.judge import (
     FailedJob,
     FewRequests,
     HistoryAudit,
+    InventedValues,
     Limited,
     LongOutage,
     ManyErrors,
@@ -156,6 +157,8 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             return linearizability.explain(judgement, model) if judgement else UNDECIDED
         case HistoryAudit():
             return describe_audit(detail)
+        case InventedValues(values):
+            return f"reads returned values that were never written, such as {values[0]}"
         case WrongWrites():
             return _wrong_writes(detail)
         case StaleReads(audit, limit_s):

@@ -22,17 +22,22 @@ def write_history(calls: Sequence[Call]) -> str:
 
     A client continues as a new process after an unknown outcome, as in Jepsen. A call's key is the
     field ``:key``, so the lines of one key are a history of a single register or lock.
+
+    An acknowledged release that may not have freed its lock gets the type that Knossos needs, and
+    the field ``:acknowledged? true``, from which ``sim check`` restores the type ``ok``.
     """
-    processes = _processes(calls)
+    retyped = _release_types(calls)
+    processes = _processes(calls, retyped)
     lines = []
     for index, (time_s, kind, call) in enumerate(_events(calls)):
         function = call.function
         value = _completion_value(call) if kind == "ok" else call.value
+        is_retyped = kind == "ok" and call.invoked in retyped
         fields = [
             f":index {index}",
             f":time {round(time_s * 1e9)}",
             f":process {processes[call]}",
-            f":type :{kind}",
+            f":type :{retyped[call.invoked] if is_retyped else kind}",
             f":f {_keyword(function)}",
         ]
         if call.key is not None and function != "txn":
@@ -40,11 +45,36 @@ def write_history(calls: Sequence[Call]) -> str:
         fields.append(f":value {_transaction(value) if function == 'txn' else _edn(value)}")
         if call.final:
             fields.append(":final? true")
+        if is_retyped:
+            fields.append(":acknowledged? true")
         lines.append(f"{{{', '.join(fields)}}}\n")
     return "".join(lines)
 
 
-def _processes(calls: Sequence[Call]) -> dict[Call, int]:
+def _release_types(calls: Sequence[Call]) -> dict[float, str]:
+    """Return the types of the acknowledged releases that Knossos must not see as ``ok``.
+
+    A release does nothing unless its token holds the lock. Knossos' mutex ignores tokens, so there
+    each ``ok`` release frees the lock. Only one release of a token can take effect. If it is not
+    known which, the first is ``info``, which may take effect at any later time, and so stands for
+    the others. Those are ``fail``. The result is keyed by the position of the invocation.
+    """
+    acquires = {(call.key, repr(call.value)): call for call in calls if call.function == "acquire"}
+    releases: dict[Call, list[Call]] = {}
+    for call in sorted(calls, key=lambda call: call.invoked):
+        is_release = call.function == "release" and call.outcome != "fail"
+        acquire = acquires.get((call.key, repr(call.value)))
+        if is_release and acquire and call.value is not None:
+            releases.setdefault(acquire, []).append(call)
+    types: dict[float, str] = {}
+    for acquire, (first, *later) in releases.items():
+        if acquire.returned > first.invoked or (later and later[0].invoked < first.returned):
+            types[first.invoked] = "info"
+        types |= {call.invoked: "fail" for call in later}
+    return types
+
+
+def _processes(calls: Sequence[Call], retyped: Mapping[float, str]) -> dict[Call, int]:
     """Give each call a process whose remainder, by the number of clients, identifies its client."""
     clients: list[Any] = list(dict.fromkeys(call.client for call in calls))
     if all(type(client) is int and client >= 0 for client in clients):
@@ -55,7 +85,7 @@ def _processes(calls: Sequence[Call]) -> dict[Call, int]:
     processes = {}
     for call in sorted(calls, key=lambda call: call.invoked):
         processes[call] = current[call.client]
-        if call.outcome == "info":
+        if "info" in (call.outcome, retyped.get(call.invoked)):
             current[call.client] += concurrency
     return processes
 

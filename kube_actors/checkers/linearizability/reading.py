@@ -173,6 +173,8 @@ def _parse_event(where: str, value: Any) -> Event | None:
     if isinstance(value, dict):
         if value.get("process") == "nemesis":
             return None
+        if value.get("acknowledged?") is True:  # A release, whose type was changed for Knossos.
+            value = {**value, "type": "ok"}
         value = {name: _normalize(value[name]) for name in _FIELDS if name in value}
     try:
         operation = _CONVERTER.read(_Operation, value)

@@ -7,8 +7,9 @@ from typing import Any, Final
 
 from attrs import Factory, evolve, frozen
 
-from kube_actors.chaos.plan import Functions, generator_class
+from kube_actors.chaos.plan import Functions, generator_class, is_class
 from kube_actors.chaos.record import Operation, OperationHistory, Outcome
+from kube_actors.chaos.run.clients.earlier_runs import EarlierOperations
 from kube_actors.consensus import USER_ERRORS, Request, describe_error
 from kube_actors.workloads import WORKLOADS, LockWorkload, Mix, Workload
 
@@ -29,6 +30,7 @@ class _Source:
     Attributes:
         kind: The class that generates the operations.
         mix: The shares of the operations, with the keys of the first run.
+        earlier: What the earlier runs left in the store, if the model is a built-in one.
         ids: The IDs of the requests.
         positions: The positions of invocations and responses in the history.
         answered: The clients whose latest operation was answered.
@@ -38,6 +40,7 @@ class _Source:
     kind: type[Workload]
     mix: Mix
     random: Random
+    earlier: EarlierOperations
     ids: Iterator[int] = Factory(lambda: count(1))
     positions: Iterator[int] = Factory(lambda: count(1))
     answered: set[int] = Factory(set)
@@ -46,7 +49,7 @@ class _Source:
 class OperationLog:
     """The history of one run's client operations. Times are on the event loop's clock.
 
-    ``earlier`` has the operations of earlier runs that the checker needs.
+    ``earlier`` has the operations of earlier runs that a user's checker needs.
 
     Attributes:
         operations: The run's operations, in the order of their invocation.
@@ -57,7 +60,7 @@ class OperationLog:
         self, source: _Source, workload: Workload, earlier: Sequence[Operation] = ()
     ) -> None:
         self._source, self._workload, self._earlier = source, workload, earlier
-        self._final_count = 0
+        self._final_count, self._old_keys = 0, source.earlier.keys_to_read()
         self.operations: list[Operation] = []
         self.is_disturbed = self._has_unknown_removal = False
 
@@ -66,7 +69,8 @@ class OperationLog:
         """Return the log of an installation's first run. Raises ValueError for a broken model."""
         kind = generator_class(model, functions)
         mix = Mix(KEYS, _DEQUEUES if kind.drains else _READS, _CAS if "cas" in functions else 0.0)
-        return cls(_Source(model, kind, mix, Random(f"{seed}/operations")), _guarded(kind, mix))
+        source = _Source(model, kind, mix, Random(f"{seed}/operations"), EarlierOperations(model))
+        return cls(source, _guarded(kind, mix))
 
     @property
     def functions(self) -> Sequence[str]:
@@ -111,17 +115,19 @@ class OperationLog:
         """Return the reads that check the data after the faults.
 
         These are the workload's own final reads, if it defines any. Otherwise each register or list
-        that was written gets one read.
+        that this run wrote gets one read, and so does a sample of those of earlier runs.
         """
         if own := list(_guarded(self._workload.final_reads)):
             return own
         if self._source.kind.generate is _REGISTERS:
             keys = {each.key for each in self.operations if each.function != "read"}
-            return [Request(0, "read", key=key) for key in sorted(keys)]
+            return [Request(0, "read", key=key) for key in (*sorted(keys), *self._old_keys)]
         if self._source.kind.generate is _LISTS:
             steps = (step for each in self.operations for step in each.value)
             keys = {key for function, key, _ in steps if function == "append"}
-            return [Request(0, "txn", (("r", key, None),)) for key in sorted(keys)]
+            return [
+                Request(0, "txn", (("r", key, None),)) for key in (*sorted(keys), *self._old_keys)
+            ]
         return []
 
     def retire_registers(self, count: int = KEYS - 1) -> None:
@@ -195,28 +201,28 @@ class OperationLog:
                 for each in operations
             )
 
-        own, earlier = shifted(self.operations), shifted(self._earlier)
+        needed = self._source.earlier.needed_for(self.operations, self._old_keys)
+        own, earlier = shifted(self.operations), shifted(self._earlier or needed)
         functions = tuple(self.functions)
         return OperationHistory(
             self._source.model, subject, functions, own, earlier, self._final_count
         )
 
     def for_next_run(self) -> "OperationLog":
-        """Return the next run's log, with only the operations that its checker needs.
+        """Return the next run's log. Workloads that use keys switch to new keys.
 
-        Client workloads that use keys switch to new keys, and keep no operations. Unique IDs are
-        kept, since new IDs must differ from them. Enqueues are kept, since an old element may still
-        be delivered. A custom workload keeps its whole history.
+        A user's checker gets the whole history, unless the keys are new.
         """
-        source, done = self._source, _without_final_marks(self.operations)
+        source, done, earlier = self._source, self.operations, list[Operation]()
+        if not is_class(source.model):
+            source.earlier.add(done)
+        elif source.kind.generate not in _KEYED:
+            earlier = [*self._earlier, *_without_final_marks(done)]
         if source.kind.generate in _KEYED:
             # A run adds at most one key per operation, so these keys are unused.
             mix = evolve(source.mix, first_key=self._workload.mix.first_key + KEYS + len(done))
             return OperationLog(source, _guarded(source.kind, mix))
-        if source.kind is WORKLOADS["queue"] and source.model == "queue":
-            enqueues = (each for each in done if each.function == "enqueue")
-            done = [each._replace(outcome="info", returned=0) for each in enqueues]
-        return OperationLog(source, self._workload, [*self._earlier, *done])
+        return OperationLog(source, self._workload, earlier)
 
 
 def _without_final_marks(operations: Sequence[Operation]) -> list[Operation]:

@@ -2,7 +2,8 @@
 
 import re
 from collections import Counter
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
+from functools import cache
 from typing import Final, Protocol, TypeVar, cast
 
 import anyio
@@ -18,6 +19,7 @@ from kube_actors.chaos.record import (
     WriteHistory,
 )
 from kube_actors.chaos.run.clients.data_client import DataClient, ReadsLeft
+from kube_actors.chaos.run.clients.earlier_runs import EarlierWrites, sample
 from kube_actors.checkers import Write
 
 T = TypeVar("T")
@@ -39,8 +41,6 @@ _LAST_WRITES: Final = 3
 _OVERLAPPING_WRITES: Final = 5
 """The number of writes that each writer makes in a concurrent burst."""
 _RECENT_WRITES: Final = 3
-_EARLIER_WRITES: Final = 20
-"""If each value needs its own read: how many old, new and other earlier writes to recheck."""
 
 
 class StoreClient(Protocol):
@@ -85,17 +85,20 @@ class _Inherited:
 
     Attributes:
         count: The number of values that have been used.
-        writes: The earlier writes that this run checks again, by value.
-        acknowledged_s: When each earlier write was acknowledged.
+        writes: The acknowledged writes of all earlier runs.
+        checked: The values in the history of the previous run.
         before: Each replica's response to a read before the first fault.
         largest_read: The most values that any read of all values returned during earlier faults.
+        unwritten: A value that is never written, if each value needs its own read and a read of
+            that value succeeds. Only a store that invents values returns it.
     """
 
     count: int = 0
-    writes: Mapping[str, Write] = Factory(dict)
-    acknowledged_s: Mapping[str, float] = Factory(dict)
+    writes: EarlierWrites = Factory(EarlierWrites)
+    checked: Collection[str] = ()
     before: tuple[Read, ...] = ()
     largest_read: int = 0
+    unwritten: tuple[str, ...] = ()
 
 
 class Writer(DataClient):
@@ -118,9 +121,12 @@ class Writer(DataClient):
         inherited = inherited or _Inherited()
         self._check, self._client, self._tag, self._now_s = check, client, tag, now_s
         self._prefix, self._count = f"w{tag}n", inherited.count
-        self._writes, self._earlier = dict(inherited.writes), len(inherited.writes)
-        self._acknowledged_s = dict(inherited.acknowledged_s)
+        self._writes: dict[str, Write] = {}
+        self._acknowledged_s: dict[str, float] = {}
+        self._earlier, self._checked_before = inherited.writes, inherited.checked
+        self._sample_earlier_writes()
         self._before, self._largest_earlier_read = inherited.before, inherited.largest_read
+        self._unwritten = inherited.unwritten
         self._history: WriteHistory | None = None
         self._pending: list[anyio.Event] = []
         self._overlapping, self._is_reading_back = 0, False
@@ -130,6 +136,20 @@ class Writer(DataClient):
         self._shared: dict[object, object] = {}
         """Interns the values and results of reads, which mostly repeat, to save memory."""
 
+    def _sample_earlier_writes(self) -> None:
+        """Choose the earlier writes that this run's history lists even if no read misses them.
+
+        A read of all values is also compared with the others, the ``_unlisted`` ones. It keeps
+        their counts only where those are wrong.
+        """
+        self._listed, self._unlisted = sample(self._earlier.values), dict[str, int]()
+        if self._client.reads_all:
+            others = set(self._earlier.values).difference(self._listed)
+            self._unlisted = dict.fromkeys(others, self._check.occurrences)
+
+    def _value(self, number: int) -> str:
+        return f"{self._prefix}{number:08d}"
+
     async def write(self) -> str:
         """Write a new unique value. Return "" if the write was acknowledged, or else the error."""
         rejection = await self._write()
@@ -137,7 +157,7 @@ class Writer(DataClient):
 
     async def _write(self, *, is_urgent: bool = False) -> Rejection | None:
         self._count += 1
-        value = f"{self._prefix}{self._count:08d}"
+        value = self._value(self._count)
         self._writes[value] = Write(value, self._now_s(), False)
         self._pending.append(ended := anyio.Event())
         try:
@@ -167,13 +187,14 @@ class Writer(DataClient):
         await self._await_replicas()
         if self.unread and self._client.replicas() == [""]:
             return NoFirstResponse("read_member", next(iter(self.unread.values())))
-        if not self._client.reads_all and any(
-            read.counts for read in await self._read_replicas([f"{self._prefix}{0:08d}"])
-        ):
-            raise ValueError(
-                "--requests: the read's response has a value that was never written, so no "
-                "loss could be seen: use a read that does not repeat its request"
-            )
+        if not self._client.reads_all:
+            reads = await self._read_replicas(unwritten := (self._value(0),))
+            if any(read.counts for read in reads):
+                raise ValueError(
+                    "--requests: the read's response has a value that was never written, so no "
+                    "loss could be seen: use a read that does not repeat its request"
+                )
+            self._unwritten = () if any(read.rejection for read in reads) else unwritten
         for _ in range(_LEAD_WRITES):
             await anyio.sleep(1)
             await self._write()
@@ -235,6 +256,7 @@ class Writer(DataClient):
     def restart_clock(self) -> None:
         """Shift the times of the recorded writes and reads, as the run's clock restarts from 0."""
         origin_s = self._now_s()
+        self._earlier.restart_clock(origin_s)
         for value, write in self._writes.items():
             self._writes[value] = write._replace(sent_s=write.sent_s - origin_s)
         self._acknowledged_s = {v: at_s - origin_s for v, at_s in self._acknowledged_s.items()}
@@ -279,17 +301,18 @@ class Writer(DataClient):
             pause_s, missing = POLL_S, dict[str, list[str]]()
             while True:
                 await anyio.sleep(pause_s)
-                replicas, recent = self._client.replicas(), list(self._writes)[-_RECENT_WRITES:]
+                replicas = self._client.replicas()
+                recent = [*self._listed, *self._writes][-_RECENT_WRITES:]
                 replica = replicas[len(self._during) % len(replicas)]
                 # If a read must name its values, also request older values and any that were
                 # missing.
-                older = [write.value for write in self._writes.values() if write.acknowledged]
+                older = acknowledged = self._acknowledged_values()
                 older = older[:1] + older[len(self._during) % max(len(older), 1) :][:1]
                 wanted = list(dict.fromkeys((*missing.get(replica, ()), *older, *recent)))
                 async with self._reading:
                     self._during.append(read := await self._read(replica, wanted, anew=False))
                 if read.counts is not None:
-                    lacked = self._acknowledged_s.keys() - dict(read.counts).keys()
+                    lacked = set(acknowledged) - dict(read.counts).keys()
                     missing[replica] = [v for v in wanted if v in lacked][:_RECENT_WRITES]
                 took_s = 0 if read.counts is None else read.ended_s - read.began_s
                 pause_s = min(max(POLL_S, took_s / _READING_SHARE), READ_S)
@@ -305,16 +328,13 @@ class Writer(DataClient):
         while self._pending:
             await self._pending[0].wait()
         check, deadline_s = self._check, anyio.current_time() + timeout_s
-        writes, rounds = tuple(self._writes.values()), list[tuple[Read, ...]]()
-        rest = tuple(self._during), dict(self._acknowledged_s), self._earlier, self.subject
+        rounds = list[tuple[Read, ...]]()
         seen = {value for read in self._during for value, _ in read.counts or ()}
-        wanted = [write.value for write in writes if write.acknowledged or write.value in seen]
+        wanted = sorted({*self._unwritten, *self._acknowledged_values(), *seen})
         while True:
             is_last = anyio.current_time() >= deadline_s
             rounds.append(await self._read_replicas(wanted))
-            history = WriteHistory(
-                writes, self._before, tuple(rounds), *rest, self._largest_earlier_read
-            )
+            history = self._history_with(rounds)
             if not (left_s := reads_left_s(check, history)) or is_last:
                 self._history = history
                 return
@@ -322,18 +342,59 @@ class Writer(DataClient):
             longer_s = 0 if self._client.reads_all else min(left_s, check.settle_s / 4)
             await anyio.sleep(max(POLL_S, longer_s))
 
+    def _acknowledged_values(self) -> list[str]:
+        return [*self._listed, *self._acknowledged_s]
+
+    def _history_with(self, rounds: Sequence[tuple[Read, ...]]) -> WriteHistory:
+        """Return the run's history. It also lists each earlier write that any read got wrong."""
+        reads = (*self._during, *(read for each in rounds for read in each))
+        mentioned = {value for counts in {r.counts for r in reads} for value, _ in counts or ()}
+        wrong = {value: self._unlisted[value] for value in mentioned & self._unlisted.keys()}
+
+        @cache
+        def with_wrong(counts: frozenset[tuple[str, int]]) -> frozenset[tuple[str, int]]:
+            return frozenset(
+                self._share(pair) for pair in (wrong | dict(counts)).items() if pair[1]
+            )
+
+        def completed(reads: Sequence[Read]) -> tuple[Read, ...]:
+            return tuple(
+                read._replace(counts=with_wrong(read.counts))
+                if wrong and read.counts is not None
+                else read
+                for read in reads
+            )
+
+        earlier = self._earlier.writes((*self._listed, *wrong))
+        return WriteHistory(
+            (*earlier, *self._writes.values()),
+            self._before,
+            tuple(map(completed, rounds)),
+            completed(self._during),
+            self._earlier.acknowledged_s((*self._listed, *mentioned)) | self._acknowledged_s,
+            len(earlier),
+            self.subject,
+            self._largest_earlier_read,
+            len(self._unlisted) - len(wrong),
+            (self._value(1), self._value(self._count)),
+        )
+
     def add_to(self, record: Record, origin_s: float) -> Record:
         """Return ``record`` with the writes and reads, if ``read_back`` has finished."""
         return evolve(record, writes=self._history)
 
     def for_next_run(self) -> "Writer":
         """Return the writer of the next run, which checks this run's writes again."""
-        kept = list(self._writes.items())
-        if not self._client.reads_all:
-            kept = _sample([pair for pair in kept if pair[1].acknowledged], _EARLIER_WRITES)
-        sizes = (len(read.counts or ()) for read in self._during if read.asked is None)
-        largest = max((self._largest_earlier_read, *sizes))
-        inherited = _Inherited(self._count, dict(kept), self._acknowledged_s, self._before, largest)
+        for value in sorted(self._acknowledged_s):
+            self._earlier.add(self._writes[value], self._acknowledged_s[value])
+        history, largest = self._history_with(()), self._largest_earlier_read
+        for read in history.during:
+            if read.counts is not None and read.asked is None:
+                largest = max(largest, len(read.counts) + history.unlisted)
+        checked = self._acknowledged_values()
+        inherited = _Inherited(
+            self._count, self._earlier, checked, self._before, largest, self._unwritten
+        )
         return Writer(self._check, self.subject, self._client, self._tag, self._now_s, inherited)
 
     async def resume(self, wrong: Collection[Write]) -> bool:
@@ -341,9 +402,11 @@ class Writer(DataClient):
 
         Otherwise the next fault would be blamed for the previous fault's damage.
         """
-        for write in wrong:
-            self._writes.pop(write.value, None)
-        self._earlier, deadline_s = len(self._writes), anyio.current_time() + LAG_S
+        # If each value needs its own read, the values outside the sample may be wrong too.
+        checked = self._earlier.values if self._client.reads_all else self._checked_before
+        self._earlier.values = sorted(set(checked).difference(write.value for write in wrong))
+        self._sample_earlier_writes()
+        deadline_s = anyio.current_time() + LAG_S
         if await _retried(self._write, deadline_s):
             return False
         value, needed = (
@@ -367,19 +430,14 @@ class Writer(DataClient):
         text = await self._client.read(replica, values, anew=anew)
         if isinstance(text, Rejection):
             return Read(replica, began_s, self._now_s(), None, text)
-        counts = Counter(map(bytes.decode, re.findall(f"{self._prefix}[0-9]{{8}}".encode(), text)))
-        result = self._share(frozenset(map(self._share, counts.items())))
+        counts = Counter(re.findall(f"{self._prefix}[0-9]{{8}}", text.decode("latin-1")))
+        missing = dict.fromkeys(self._unlisted.keys() - counts.keys(), 0)
+        pairs = (*counts.items() - self._unlisted.items(), *missing.items())
+        result = self._share(frozenset(map(self._share, pairs)))
         return Read(replica, began_s, self._now_s(), result, None, requested)
 
     def _share(self, value: T) -> T:
         return cast(T, self._shared.setdefault(value, value))
-
-
-def _sample(items: list[T], count: int) -> list[T]:
-    """Return the first and last ``count`` items, and up to ``count`` items from between them."""
-    between = items[count:-count]
-    step = len(between) // count + 1
-    return [*items[:count], *between[::step], *items[count:][-count:]]
 
 
 async def _retried(step: Callable[[], Awaitable[T]], deadline_s: float) -> T:
