@@ -3,6 +3,7 @@
 import sys
 from contextlib import closing, suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -108,6 +109,10 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     try:
         commands.copy_piped_input()
         plan = evolve(read_plan(options, campaign.faults), repeats=options["repeats"])
+        if campaign.report and plan.real_time:
+            copies = TemporaryDirectory(prefix="kube-actors-volumes-", ignore_cleanup_errors=True)
+            directory = click.get_current_context().with_resource(copies)
+            plan = evolve(plan, volume_copies=Path(directory))
         with campaign.until_interrupt(), clock_warnings() as warn:
             test.run(evolve(plan, on_clock_held=warn))
     except BrokenPipeError:
@@ -126,7 +131,15 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
         page = test.write_report(verdict)
         if page and test.error:
             echo(f"report: {page}")
-    print_verdict(campaign, commands, test.outcome, verdict, page, test.log.warnings)
+    print_verdict(
+        campaign,
+        commands,
+        test.outcome,
+        verdict,
+        page,
+        test.log.warnings,
+        test.reproducers.values(),
+    )
     sys.exit(verdict.exit_code)
 
 
@@ -143,6 +156,8 @@ class _Test:
         self._bar = ProgressBar(0, "")
         self._stage: Stage | None = None
         self._done = 0
+        self._plan: Plan | None = None
+        self.reproducers: dict[str, Path] = {}
         self.error = ""
 
     def run(self, plan: "Plan") -> None:
@@ -160,7 +175,7 @@ class _Test:
         from kube_actors.chaos import check_disks, run_title
         from kube_actors.chaos.search import Search, SearchOptions, SpoiltRun
 
-        campaign, given = self._campaign, self._options
+        self._plan, campaign, given = plan, self._campaign, self._options
         has_seeds = campaign.seeds_given and len(campaign.seeds) > 1
         if given["sweep_only"] and (plan.schedule or given["sweep"] is False or has_seeds):
             raise ValueError(
@@ -201,7 +216,11 @@ class _Test:
         )
 
     def ran(self, result: "Result") -> None:
+        from kube_actors.chaos.report import keep_needed_volumes
+
         self._bar.clear()
+        if result.record.saved_volumes:
+            keep_needed_volumes(self.outcome.results)
         require_simulated(result, self._options)
         replay, number = "", len(self.outcome.results) - 1
         if result.violation:
@@ -247,7 +266,7 @@ class _Test:
 
     def write_report(self, verdict: "CampaignVerdict") -> Path | None:
         """Write the report of the runs so far, if one is wanted, and return its page."""
-        from kube_actors.chaos.report import write_page
+        from kube_actors.chaos.report import write_page, write_reproducers
 
         if (directory := self._campaign.report) is None:
             return None
@@ -257,7 +276,9 @@ class _Test:
             return None
         name = ", ".join(dict.fromkeys(map(_name_of, self._options["filename"])))
         with suppress(*() if verdict.runs else (OSError,)):
-            return write_page(self.outcome, verdict, directory, name)
+            if self._plan:
+                self.reproducers = write_reproducers(self._plan, self.outcome.results, directory)
+            return write_page(self.outcome, verdict, directory, name, self.reproducers)
         return None
 
 

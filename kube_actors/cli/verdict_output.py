@@ -1,6 +1,7 @@
 """The end of the output of ``chaos run``: the notes, and then the verdict and the next command."""
 
 import shutil
+from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -20,6 +21,7 @@ def print_verdict(
     verdict: "CampaignVerdict",
     page: Path | None,
     printed_warnings: set[str],
+    reproducers: Iterable[Path],
 ) -> None:
     """Print the notes and the verdict, and give the campaign its result for ``--json``."""
     from attrs import asdict
@@ -30,6 +32,7 @@ def print_verdict(
 
     results, rows = outcome.results, outcome.table()
     more_lines = [f"report: {page}"] if page else []
+    more_lines += (f"to show the store's maintainer: {path}" for path in reproducers)
     if command := commands.damage_disks(results):
         more_lines += ["to damage one member's disk too:", f"  {command}"]
     warnings = list(outcome.warnings)

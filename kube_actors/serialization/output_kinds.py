@@ -39,6 +39,7 @@ PLOT = FileKind(
 )
 RUN_LOGS = FileKind("the logs of a chaos run", rb"# The logs of a chaos run: ")
 RUN_RECORD = FileKind("the record of a chaos run", rb"\x1f\x8b\x08\x08.{6}kube-actors-record")
+REPRODUCER = FileKind("a reproducer of lost data", rb"\x1f\x8b\x08\x08.{6}kube-actors-reproducer")
 RUN_HISTORY = FileKind(
     "the history of a chaos run", rb"\{:index 0, :time -?\d+, :process \d+, :type :invoke, :f "
 )

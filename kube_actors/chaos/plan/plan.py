@@ -214,6 +214,8 @@ class Plan:
         suite: The programs of the user's tests, which must pass again after the faults.
         on_clock_held: Is called with each reason that keeps the clock from skipping idle time, as
             soon as it is known, in the process that makes the run.
+        volume_copies: A directory in which FUSE volumes are saved as faults leave them. The caller
+            removes it.
     """
 
     manifests: Sequence[Any]
@@ -249,6 +251,7 @@ class Plan:
     installs_with_wait: bool = False
     suite: Sequence[TestCase] = ()
     on_clock_held: Callable[[str], object] | None = None
+    volume_copies: Path | None = None
 
     @property
     def installed_charts(self) -> Sequence[Chart]:

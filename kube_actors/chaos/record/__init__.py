@@ -28,6 +28,7 @@ from kube_actors.chaos.record.events import (
     RefusedStart,
     Rejection,
     RequestsFail,
+    SavedVolume,
     ScriptedProbe,
     Silence,
     SimulatedClass,
@@ -38,7 +39,7 @@ from kube_actors.chaos.record.events import (
     Withheld,
     WriteHistory,
 )
-from kube_actors.chaos.record.files import read_record, write_record
+from kube_actors.chaos.record.files import read_record, without_values, write_record
 from kube_actors.chaos.record.operations import Operation, OperationHistory, Outcome
 from kube_actors.chaos.record.record import PodTimeline, Record
 from kube_actors.chaos.record.traffic import (
@@ -97,6 +98,7 @@ __all__ = [
     "Rejection",
     "RequestsFail",
     "ScriptedProbe",
+    "SavedVolume",
     "Silence",
     "SimulatedClass",
     "SparedVolume",
@@ -107,5 +109,6 @@ __all__ = [
     "Withheld",
     "WriteHistory",
     "read_record",
+    "without_values",
     "write_record",
 ]

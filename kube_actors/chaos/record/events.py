@@ -48,6 +48,24 @@ class Injection:
 
 
 @frozen
+class SavedVolume:
+    """A copy of a FUSE volume as a fault left it.
+
+    Attributes:
+        pod: The target name of a pod that mounts the volume.
+        mounts: The volume's directory that the pod has at each mount path; "" is the root.
+        cause: "power cut", "corruption", or "disk fault" for the end of a fault that caused errors.
+        archive: The path of a temporary tar file, which is missing if the copy failed.
+    """
+
+    time_s: float
+    pod: str
+    mounts: Mapping[str, str]
+    cause: str
+    archive: str
+
+
+@frozen
 class Withheld:
     """A fault that was not injected: it had no target, or its targets do not support it."""
 

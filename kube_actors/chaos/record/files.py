@@ -34,7 +34,10 @@ _CODEC: Final = RecordCodec(
 
 def write_record(path: Path, record: Record) -> Path:
     """Save a run's record, omitting the values of Secrets. Returns the path. Raises OutputError."""
-    data = {"format": _FORMAT, "record": _CODEC.write(_without_secrets(record))}
+    data = {
+        "format": _FORMAT,
+        "record": _CODEC.write(_without_secrets(evolve(record, saved_volumes=()))),
+    }
     buffer = io.BytesIO()
     with gzip.GzipFile(_NAME, "wb", compresslevel=3, fileobj=buffer, mtime=0) as file:
         file.write(json.dumps(data, separators=(",", ":")).encode())
@@ -57,12 +60,14 @@ def read_record(path: Path) -> Record:
 
 
 def _without_secrets(record: Record) -> Record:
-    if secrets := list(map(_without_values, record.objects.get("secrets", ()))):
+    if secrets := list(map(without_values, record.objects.get("secrets", ()))):
         record = evolve(record, objects={**record.objects, "secrets": secrets})
     return evolve(record, rollback=record.rollback and _without_secrets(record.rollback))
 
 
-def _without_values(secret: Object) -> Object:
+def without_values(secret: Object) -> Object:
     """Remove a Secret's values and its annotations, which may repeat them. Keep its keys."""
     metadata = {key: value for key, value in secret["metadata"].items() if key != "annotations"}
-    return {**secret, "metadata": metadata, "data": dict.fromkeys(secret.get("data") or (), "")}
+    fields = ("data", *secret.keys() & {"stringData"})
+    emptied = {field: dict.fromkeys(secret.get(field) or (), "") for field in fields}
+    return {**secret, "metadata": metadata, **emptied}

@@ -16,6 +16,7 @@ from kube_actors.chaos.record.events import (
     NewPod,
     Note,
     RefusedStart,
+    SavedVolume,
     Silence,
     Stop,
     Withheld,
@@ -142,6 +143,7 @@ class Record:
     has_skipped: bool = False
     lacks: Mapping[str, str] = Factory(dict)
     notes: tuple[Note, ...] = ()
+    saved_volumes: tuple[SavedVolume, ...] = ()
 
     @property
     def hits(self) -> list[Hit]:

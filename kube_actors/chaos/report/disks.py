@@ -20,6 +20,14 @@ _KINDS: Final = {
     "removal": "the file's unsynced removal was undone",
 }
 """The kinds of file loss, ordered by how likely they are to explain a finding."""
+_ASSUMPTIONS: Final = {
+    "failed sync": "a failed fsync drops its data, and the next fsync succeeds without it",
+    "reordered": "a file's unsynced pages reach the disk in any order",
+    "zeros": "a file's new size can reach the disk before the appended data, which reads as zeros",
+    "torn": "a power cut can store only the first sectors of a write",
+    "renamed": "a rename can reach the disk before the file's unsynced data",
+}
+_UNSYNCED: Final = "a power cut can undo any change of a file or directory that was not synced"
 
 
 def ranked_losses(record: Record) -> list[FileLoss]:
@@ -37,12 +45,20 @@ def describe_loss(loss: FileLoss) -> str:
 def loss_lines(losses: list[FileLoss], count: int = _LINES_MAX) -> Iterator[str]:
     """Yield a line for each of the first ``count`` changes that faults made to files.
 
-    The last line also says how many more changes there are.
+    The last of these also says how many more changes there are. The assumptions follow.
     """
     for number, loss in enumerate(losses[:count], 1):
         rest = len(losses) - count if number == count else 0
         more = f" (and {counted(rest, 'more change')} of files)" if rest > 0 else ""
         yield f"file {describe_loss(loss)}{more}"
+    yield from assumption_lines(losses)
+
+
+def assumption_lines(losses: list[FileLoss]) -> list[str]:
+    """Say what the losses of power cuts assume of Linux, for a reader who doubts a finding."""
+    named = {loss.assumption for loss in losses if loss.kind not in ("flipped bit", "tail")}
+    texts = [text for name, text in _ASSUMPTIONS.items() if name in named]
+    return [f"this assumes that {text}" for text in texts or [_UNSYNCED] * len(named)]
 
 
 def why_not_measured(verdict: RunVerdict) -> str:

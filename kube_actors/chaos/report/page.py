@@ -3,6 +3,7 @@
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
+from types import MappingProxyType
 from typing import Final
 
 from kube_actors.api.manifest import dump_yaml
@@ -81,8 +82,17 @@ def write_report(
     return write_page(outcome, verdict_of(outcome, commands), directory, name)
 
 
-def write_page(outcome: Outcome, verdict: CampaignVerdict, directory: Path, name: str) -> Path:
-    """Write the files of ``write_report`` for a test's verdict, and return the page's path."""
+def write_page(
+    outcome: Outcome,
+    verdict: CampaignVerdict,
+    directory: Path,
+    name: str,
+    reproducers: Mapping[str, Path] = MappingProxyType({}),
+) -> Path:
+    """Write the files of ``write_report`` for a test's verdict, and return the page's path.
+
+    The page links to the ``reproducers``, which are given by the names of their runs.
+    """
     results, rows = outcome.results, outcome.table()
     commands = {finding.scenario: finding.replay for finding in verdict.findings}
     anchors = {result.name: f"run-{number}" for number, result in enumerate(results)}
@@ -91,7 +101,7 @@ def write_page(outcome: Outcome, verdict: CampaignVerdict, directory: Path, name
         (*line[:2], Text(line[2], href=f"#{anchors[group[0].result.name]}"), *line[3:])
         for group, line in zip(folded(rows), table(rows), strict=True)
     ]
-    blocks: list[Block] = [*_finding_sections(results, rows, commands, anchors)]
+    blocks: list[Block] = [*_finding_sections(results, rows, commands, anchors, reproducers)]
     if (overview := _overview(results, rows, anchors)).rows:
         blocks += [overview, Text(_LEGEND, "faint")]
     if cells:
@@ -155,6 +165,7 @@ def _finding_sections(
     rows: Sequence[Row],
     replays: Mapping[str, str],
     anchors: Mapping[str, str],
+    reproducers: Mapping[str, Path],
 ) -> Iterator[Block]:
     findings = findings_of(results, rows)
     for finding in filter(None, (*findings.ranked, findings.single_replicas)):
@@ -165,6 +176,9 @@ def _finding_sections(
             blocks += quoted_block(finding.log_lines or _lines_near(finding), run)
             if finding.check:
                 blocks.append(Code(replays.get(run.name, ""), "Replay", copy=True))
+            if path := reproducers.get(run.name):
+                text = f"The volume and its last operations, for the maintainer: {path.name}"
+                blocks.append(Text(text, href=path.name))
             blocks.append(Text("Timeline and logs of this run", href=f"#{anchors[run.name]}"))
         is_red = finding.check or any(row.weakness.needs_action for row in finding.rows)
         yield Section(finding.title, blocks, tone="finding failed" if is_red else "finding")

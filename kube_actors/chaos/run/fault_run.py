@@ -29,6 +29,7 @@ from kube_actors.chaos.run.recovery import Recovery
 from kube_actors.chaos.run.run_state import RunState
 from kube_actors.chaos.run.timelines import Timelines
 from kube_actors.chaos.run.upgrade import Upgrader
+from kube_actors.chaos.run.volume_archive import VolumeArchive
 from kube_actors.chaos.run.workloads import ApiWrites, DataCheck, Load, Workload
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import (
@@ -77,6 +78,9 @@ class FaultRun:
         self._timelines = Timelines()
         self._logs = [installation.logs.new_section()]
         self._containers = installation.containers.new_events()
+        self._archive = self._plan.volume_copies and VolumeArchive(self._plan.volume_copies)
+        if self._archive:
+            installation.cluster.faults.save_volumes(self._archive.add)
         self._recovery: Recovery | None = None
         self._withheld: list[Withheld] = []
         self._last_objects: Objects = {}
@@ -193,6 +197,7 @@ class FaultRun:
             objects={**objects, "events": events},
             injections=self._injections(end_s),
             withheld=tuple(self._withheld),
+            saved_volumes=self._archive.saved(origin_s) if self._archive else (),
             totals=state.log.evidence(),
             errors=tuple(state.log.errors),
             ready=timelines.ready,

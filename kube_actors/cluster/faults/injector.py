@@ -131,6 +131,11 @@ class Injector:
         self._operations = Operations(tasks, client, self.machines, self._system.clock)
         self._volumes.tasks, self.leader = tasks, leader
 
+    def save_volumes(self, archive: Callable[[str, dict[str, str], str], str]) -> None:
+        """Have real pods' FUSE volumes saved after each fault. ``chaos run`` calls this."""
+        self._volumes.archive = archive
+        self._volumes.apply()
+
     def connect_programs(self, runs_program: Callable[[Object], bool]) -> None:
         """Say which pods run code on the simulated machine. The cluster calls this."""
         self._pods.runs_program = runs_program

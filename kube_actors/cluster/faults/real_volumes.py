@@ -64,6 +64,7 @@ class RealVolumes:
 
     Attributes:
         tasks: Runs the tasks that answer the volumes' servers; the injector sets it.
+        archive: See ``VolumeFaults``; call ``apply`` after a change.
     """
 
     def __init__(
@@ -75,6 +76,7 @@ class RealVolumes:
         self._machines, self._active = machines, active
         self._random = Random(f"{seed}/volumes")
         self.tasks: TaskGroup | None = None
+        self.archive: Callable[[str, dict[str, str], str], str] | None = None
 
     def reseed(self, seed: int) -> None:
         """Restart the random choices of disk and I/O faults from ``seed``."""
@@ -84,7 +86,9 @@ class RealVolumes:
         """Tell the nodes that the faults have changed."""
         for machine in self._machines.values():
             if self.tasks is not None and not machine.is_simulated:
-                machine.volume_faults = VolumeFaults(self._faults_of, self.tasks.start_soon)
+                machine.volume_faults = VolumeFaults(
+                    self._faults_of, self.tasks.start_soon, archive=self.archive
+                )
                 runtime: object = machine.runtime
                 if isinstance(runtime, ProvidesDisks):
                     runtime.follow_volume_faults(machine.volume_faults)

@@ -74,10 +74,13 @@ class VolumeFaults(NamedTuple):
     Attributes:
         of: Returns the faults of a container, given its pod's target name and its own name.
         start_soon: Starts a task that no fault of the node stops.
+        archive: Returns the path of a tar file to which a FUSE volume is saved after a fault. It
+            gets the pod's target name, the volume's directory at each mount path, and the fault.
     """
 
     of: "Callable[[str, str], FileFaults]"
     start_soon: Callable[[Callable[[], Coroutine[Any, Any, None]]], object]
+    archive: Callable[[str, dict[str, str], str], str] | None = None
 
 
 @runtime_checkable

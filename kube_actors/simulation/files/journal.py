@@ -17,6 +17,7 @@ from random import Random
 from typing import Final, NamedTuple
 
 from kube_actors.simulation.files.dirty_file import SECTOR_BYTES, DirtyFile, Undone, Write
+from kube_actors.simulation.files.history import History
 from kube_actors.simulation.files.survivors import (
     PythonPodSurvivors,
     Survivors,
@@ -44,6 +45,7 @@ class _NameChange(NamedTuple):
     old_metadata: Metadata | None
     twin: str
     """Another name of the ``old`` file."""
+    number: int
 
     @property
     def cost(self) -> int:
@@ -51,15 +53,20 @@ class _NameChange(NamedTuple):
 
 
 class Journal:
-    """Records unsynced changes by path. A path starts with a slash, and the root's is ""."""
+    """Records unsynced changes by path. A path starts with a slash, and the root's is "".
+
+    Attributes:
+        history: The latest changes, with those that a power cut undid. Callers add the syncs.
+    """
 
     def __init__(self) -> None:
+        self.history = History()
         self._names: deque[_NameChange] = deque()
         self._writes: dict[str, DirtyFile] = {}
         self._links: dict[str, list[str]] = {}
         """All names of each file that has several. Its writes are kept under the first."""
         self._foreign: set[str] = set()
-        self._cost = self._number = 0
+        self._cost = 0
 
     def __bool__(self) -> bool:
         """Return whether anything is unsynced."""
@@ -67,11 +74,12 @@ class Journal:
 
     def write(self, path: str, offset: int, length: int, old: bytes | None, size: int) -> None:
         """Record a write or truncation. Without the ``old`` bytes, it is durable at once."""
-        self._number += 1
+        what = ("write", f"{length} bytes at {offset}") if length else ("resize", f"to {offset}")
+        number = self.history.add(what[0], path, what[1], length)
         if (file := self._writes.get(name := self._first_name(path))) is None:
             file = self._writes[name] = DirtyFile()
         self._cost -= file.cost
-        file.add(Write(offset, length, old or b"", size, self._number))
+        file.add(Write(offset, length, old or b"", size, number))
         self._cost += file.cost
         if old is None:
             self.sync(path)
@@ -97,7 +105,12 @@ class Journal:
         if source in self._links.get(path, ()):  # rename(2) does nothing then.
             return
         twin = self._drop_name(path)
-        change = _NameChange(path, source, old, self._writes.pop(path, None), metadata, twin)
+        if source:
+            number = self.history.add("rename", source, f"to {path[1:]!r}")
+        else:
+            number = self.history.add("remove" if old else "create", path)
+        old_writes = self._writes.pop(path, None)
+        change = _NameChange(path, source, old, old_writes, metadata, twin, number)
         self._names.append(change)
         if source:
             self._move(source, path)
@@ -178,13 +191,20 @@ class Journal:
         # An undo fails if C code has built on the change, which makes the earlier ones durable too.
         with suppress(OSError):
             while self._names:
-                undone.append(self._undo(top, self._names.pop()))
+                undone.append(self._undo(top, change := self._names.pop()))
+                self.history.lose(change.number)
         for path, file in self._writes.items():
             with suppress(OSError):
                 fate = survivors.fate(file)
-                undone += [loss for loss, _ in file.undo(_inside(top, path), path, fate)]
+                for loss, parts in file.undo(_inside(top, path), path, fate):
+                    undone.append(loss)
+                    self._mark_lost(parts)
         self._forget()
         return undone
+
+    def _mark_lost(self, writes: list[Write]) -> None:
+        for write in writes:
+            self.history.lose(write.number, write.length)
 
     def _forget(self) -> None:
         self._names, self._writes, self._cost = deque(), {}, 0
@@ -249,7 +269,7 @@ class Journal:
             size = status.st_size if stat.S_ISREG(status.st_mode) else 0
             undone = Undone(change.path, "creation", 0, size)
             self._drop_name(change.path)
-            self._writes.pop(change.path, None)
+            self._mark_lost(self._writes.pop(change.path, DirtyFile()).writes)
         if change.old and change.twin:
             os.link(_inside(top, change.twin), path, follow_symlinks=False)
             self._add_name(change.path, change.twin)

@@ -6,8 +6,9 @@ namespace of the mount. The server ends when the node closes the connection.
 The node's messages:
     ``("write back",)``: make everything durable.
     ``("sync", path)``: make one file durable.
-    ``("cut power", seed, survivors)``: undo the unsynced changes that do not survive (see
-    ``SURVIVORS``), send each ``("lost", *Undone)``, and end.
+    ``("cut power", seed, survivors, archive)``: undo the unsynced changes that do not survive (see
+    ``SURVIVORS``), send each ``("lost", *Undone)``, save to ``archive`` unless it is "", and end.
+    ``("save", archive)``: write the files and the latest operations to a tar file at this path.
     ``("intercept", is_on)``: begin or stop asking about each operation. The server answers
     ``("open files", paths)``, because the kernel may have cached their pages.
     ``("effect", number, errors, attributes, damage)``: go on with the operation of this number.

@@ -101,6 +101,7 @@ class Contents:
             node.has_new_layout = node.has_new_data = False
         if (path := node.path) is not None:
             self._journal.sync(path)
+            self._journal.history.add("fdatasync" if is_data_only else "fsync", path)
         return b""
 
     def fail_sync(self, node: Node, error: int) -> None:

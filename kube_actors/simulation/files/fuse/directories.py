@@ -166,6 +166,7 @@ class Directories:
                 os.fsync(descriptor)
             finally:
                 os.close(descriptor)
+            self._journal.history.add("fsync", path)
         self._journal.sync_names()
         return b""
 

@@ -87,7 +87,7 @@ class Server:
             ready = dict((both if is_mounted else only_orders).poll())
             if self._is_sync_due:
                 self._is_sync_due = False
-                self._journal.sync_all()
+                self._sync_all("sync")
             if orders not in ready:
                 self._read_request()
             elif not self._obey(*self._channel.receive()):
@@ -96,7 +96,9 @@ class Server:
     def _obey(self, order: str = "", *arguments: Any) -> bool:
         """Carry out a message of the node, and return whether to go on."""
         if order == "write back":
-            self._journal.sync_all()
+            self._sync_all("periodic writeback")
+        elif order == "save":
+            self._save(*arguments)
         elif order == "sync":
             self._journal.sync(*arguments)
         elif order == "intercept":
@@ -105,9 +107,26 @@ class Server:
             self._answer(request, *arguments[1:])
         elif order == "cut power":
             self._disconnect()
-            for undone in self._journal.lose_changes(Path(), Random(arguments[0]), *arguments[1:]):
-                self._channel.send("lost", *undone)
+            self._cut_power(*arguments)
         return order not in ("", "cut power")
+
+    def _sync_all(self, cause: str) -> None:
+        if self._journal:
+            self._journal.history.add(cause, "")
+            self._journal.sync_all()
+
+    def _cut_power(self, seed: str, survivors: str = "random", archive: str = "") -> None:
+        for undone in self._journal.lose_changes(Path(), Random(seed), survivors):
+            self._channel.send("lost", *undone)
+        if archive:
+            self._save(archive)
+
+    def _save(self, archive: str) -> None:
+        # Most servers never save, and importing tarfile would slow their start.
+        from kube_actors.simulation.files.fuse.archive import save_archive
+
+        with suppress(OSError):  # The run matters more than its copy.
+            save_archive(archive, self._journal.history.lines())
 
     def _disconnect(self) -> None:
         """Close the device, so that every further access to the volume fails at once."""
@@ -154,9 +173,6 @@ class Server:
     def _ask(self, request: Request) -> None:
         """Hold a request until the node has said what the faults do to it."""
         node = self._tree.nodes.get(request.node)
-        path = (node and node.path) or ""
-        if name := changed_name(request):
-            path += f"/{name}"
         size, is_allocated = 0, False
         if request.opcode in (Opcode.READ, Opcode.WRITE):
             _, offset, size, _ = TRANSFER.unpack_from(request.body)
@@ -165,7 +181,7 @@ class Server:
             elif node:
                 is_allocated = self._contents.is_allocated(node, offset, size)
         self._held[request.number] = request
-        operation = (_METHODS[request.opcode], path, size, is_allocated)
+        operation = (_METHODS[request.opcode], self._path(request), size, is_allocated)
         self._channel.send("operation", request.number, request.thread, *operation)
 
     def _answer(
@@ -181,8 +197,8 @@ class Server:
         try:
             if not error:
                 reply = self._carry_out(request, overrides, damage)
-            elif request.opcode == Opcode.FSYNC:
-                self._contents.fail_sync(self._tree.nodes[request.node], error)
+            else:
+                self._fail(request, error)
         except OSError as failure:
             error = failure.errno or errno.EIO
         except Exception:
@@ -190,6 +206,17 @@ class Server:
             error = errno.EIO
         header = protocol.REPLY_HEADER
         self._send(header.pack(header.size + len(reply), -error, request.number), reply)
+
+    def _fail(self, request: Request, error: int) -> None:
+        """Record that a fault fails a request."""
+        call, failure = _METHODS[request.opcode], f"failed: {os.strerror(error)}"
+        self._journal.history.add(call, self._path(request), failure)
+        if request.opcode == Opcode.FSYNC:
+            self._contents.fail_sync(self._tree.nodes[request.node], error)
+
+    def _path(self, request: Request) -> str:
+        node, name = self._tree.nodes.get(request.node), changed_name(request)
+        return ((node and node.path) or "") + (f"/{name}" if name else "")
 
     def _carry_out(
         self, request: Request, overrides: Mapping[str, int] | None, damage: _Damage

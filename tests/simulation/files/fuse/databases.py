@@ -19,6 +19,7 @@ from typing import NamedTuple
 import psutil
 
 from kube_actors.node.runtimes.process.sandbox.launcher import kernel
+from kube_actors.simulation.files import SURVIVORS
 from tests.simulation.files.fuse.disks import Ext4Disk, FuseDisk
 from tests.support.polling import pause
 from tests.support.programs import ETCDCTL_3_5
@@ -256,7 +257,7 @@ def _load_and_cut(database, disk, number: int, random: Random) -> tuple[list[int
         pause(random.uniform(0, 0.005))
         for writer in writers:  # As a node halts its pods, so that no writer outlives the power.
             os.kill(writer.pid, signal.SIGSTOP)
-        undone = disk.cut_power(str(random.random())) or ()
+        undone = disk.cut_power(str(random.random()), random.choice(SURVIVORS)) or ()
         for writer in writers:
             writer.kill()
             writer.join()

@@ -76,8 +76,8 @@ class FuseDisk:
     def write_back(self) -> None:
         self._channel.send("write back")
 
-    def cut_power(self, seed: str) -> list[Undone]:
-        self._channel.send("cut power", seed)
+    def cut_power(self, seed: str, survivors: str = "random", archive: str = "") -> list[Undone]:
+        self._channel.send("cut power", seed, survivors, archive)
         return [Undone(*message[1:]) for message in iter(self._channel.receive, ())]
 
     def unmount(self) -> None:
@@ -111,7 +111,7 @@ class Ext4Disk:
     def write_back(self) -> None:
         flush(str(self.root))
 
-    def cut_power(self, seed: str) -> None:
+    def cut_power(self, seed: str, survivors: str = "") -> None:
         root = os.open(self.root, os.O_RDONLY)
         assert os.fstat(root).st_dev == self._device_number, "this is the host's disk"
         fcntl.ioctl(root, ext4._SHUTDOWN, struct.pack("I", ext4._NO_LOG_FLUSH))

@@ -1,5 +1,6 @@
 """Cases that random operations on a few small files do not reach. Each asserts its own result."""
 
+import ctypes
 import fcntl
 import multiprocessing
 import os
@@ -20,8 +21,8 @@ def on_both(directory: Path, scenario) -> None:
         disk.unmount()
 
 
-def _cut_and_restart(disk, seed: int, *descriptors: int) -> None:
-    disk.cut_power(str(seed))
+def _cut_and_restart(disk, seed: int, *descriptors: int, survivors: str = "random") -> None:
+    disk.cut_power(str(seed), survivors)
     for descriptor in descriptors:
         os.closerange(descriptor, descriptor + 1)  # It ignores the error of the dead disk.
     disk.unmount()
@@ -98,7 +99,35 @@ def a_file_too_large_for_the_undo_log_is_whole_or_gone(disk) -> None:
         assert destroy is not os.unlink or not file.exists() or file.stat().st_size
 
 
+def _synced(path: Path, content: bytes) -> int:
+    descriptor = os.open(path, os.O_RDWR | os.O_CREAT)
+    os.write(descriptor, content)
+    os.fsync(descriptor)
+    return descriptor
+
+
+def an_append_can_leave_zeros(disk) -> None:
+    log = _synced(disk.root / "log", b"synced")
+    os.write(log, b"new")
+    other = _synced(disk.root / "other", b"commits the journal of ext4")
+    _cut_and_restart(disk, 0, log, other, survivors="zeros")
+    assert (disk.root / "log").read_bytes() == b"synced\0\0\0"
+
+
+def a_header_can_survive_without_its_page(disk) -> None:
+    far = 8 << 20  # Beyond the largest folio, which the kernel writes as a whole.
+    file = _synced(disk.root / "file", b"o" * (far + 1))
+    os.pwrite(file, b"N", far)
+    os.pwrite(file, b"N", 0)
+    # This writes one page back, as memory pressure may. It is no sync, and FUSE never sees it.
+    ctypes.CDLL(None).sync_file_range(file, ctypes.c_int64(0), ctypes.c_int64(1), 7)
+    _cut_and_restart(disk, 0, file, survivors="latest")
+    assert (disk.root / "file").read_bytes()[::far] == b"No"
+
+
 ALL = (
+    an_append_can_leave_zeros,
+    a_header_can_survive_without_its_page,
     a_large_directory_is_listed_once_while_it_is_emptied,
     a_lock_of_one_process_bars_another_through_a_hard_link,
     a_file_that_was_found_opens_after_a_rename_has_replaced_it,

@@ -61,6 +61,8 @@ class FuseVolume:
         self._is_answering = False
         self._answering, self._faults_changed = anyio.CancelScope(), anyio.Event()
         self._containers: dict[int, tuple[str, str]] = {}
+        self._archive: Callable[[str, dict[str, str], str], str] | None = None
+        self._has_failed = False
 
     @property
     def is_stale(self) -> bool:
@@ -98,11 +100,22 @@ class FuseVolume:
         """Keep a change in ``stored_files`` from being undone, and drop the cached attributes."""
         self._channel.send("sync", path)
         self._channel.send("intercept", self._faults is not None)
+        self._save("corruption")
+
+    def _save(self, cause: str) -> None:
+        if path := self._archive_path(cause):
+            self._channel.send("save", path)
+
+    def _archive_path(self, cause: str) -> str:
+        if not (self._archive and (first := next(iter(self._users), None))):
+            return ""
+        mounts = {user.mount_path: user.sub_path for user in self._users if user.pod == first.pod}
+        return self._archive(first.pod, mounts, cause)
 
     def cut_power(self, seed: str) -> list[Undone]:
         """End the server, which first undoes a part of the unsynced changes. Returns that part."""
         if self._launcher_life:
-            self._channel.send("cut power", seed, self.survivors)
+            self._channel.send("cut power", seed, self.survivors, self._archive_path("power cut"))
         return self._end_server()
 
     def close(self) -> None:
@@ -130,9 +143,13 @@ class FuseVolume:
         """Subject the operations to ``faults`` for as long as a user of the volume has one."""
         if not self._launcher_life or self._channel.socket.fileno() < 0:
             return
+        self._archive = faults.archive if faults else None
         had_faults, users = self._faults is not None, self._users
         is_hit = faults and any(faults.of(user.pod, user.container).active() for user in users)
         self._faults = faults if is_hit else None
+        if self._has_failed and not is_hit:
+            self._has_failed = False
+            self._save("disk fault")
         self._faults_changed.set()
         self._faults_changed = anyio.Event()
         if self._faults or had_faults:
@@ -175,6 +192,7 @@ class FuseVolume:
             seen = user.sees(path) or user.mount_path
             operation = Operation(method, seen, size, user.mount_path, False, is_allocated)
             effect = faults.effect(operation)
+            self._has_failed |= bool(effect.errors or effect.damage)
             for fault, delay_s in effect.delays_s:
                 with delayed_by_fault(thread):
                     await self._delay(delay_s, _is_over(faults, fault, thread))
