@@ -12,6 +12,7 @@ from kube_actors.chaos.judge.exemptions import DAMAGED_MEMBER
 from kube_actors.chaos.judge.findings import RunFinding
 from kube_actors.chaos.plan import CORRUPTION, DAMAGING, Plan
 from kube_actors.chaos.record import NotReady, Record, SparedVolume, Stop
+from kube_actors.faults import DiskCorrupt
 
 
 def damaged_pods(record: Record) -> set[str]:
@@ -23,6 +24,17 @@ def damaged_pods(record: Record) -> set[str]:
         if each.losses or each.hit.fault.name != CORRUPTION
     )
     return {target for hit in hits for target in hit.targets if target.startswith("pod/")}
+
+
+def absent_file(record: Record) -> str:
+    """Return the name pattern of the file that a run of the sweep did not find to corrupt, or "".
+
+    The sweep takes its patterns from another installation, whose files may differ.
+    """
+    missed = [each.entry.fault for each in record.withheld if each.is_unsupported]
+    missed += (each.hit.fault for each in record.injections if not each.losses)
+    patterns = (fault.path for fault in missed if isinstance(fault, DiskCorrupt))
+    return next((each for each in patterns if record.group and each != "*"), "")
 
 
 def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:

@@ -101,6 +101,11 @@ MISSED_FAULT: Final = Exemption(
     "A generated or repeated fault found its target already down, or the API refused a fault, but "
     "other faults were injected.",
 )
+ABSENT_FILE: Final = Exemption(
+    "absent-file",
+    "The run without faults had a kind of file, but the run that was to corrupt it had none with "
+    "data. That run is not measured.",
+)
 UNREACHABLE_POD: Final = Exemption(
     "unreachable-pod",
     "A network or clock fault cannot reach real pods in this set-up, but other faults were "
@@ -135,6 +140,7 @@ EXEMPTIONS: Final = (
     DUPLICATE_DELIVERY,
     UNANSWERED_DEQUEUE,
     MISSED_FAULT,
+    ABSENT_FILE,
     UNREACHABLE_POD,
     UNTESTED_UPGRADE,
 )

@@ -3,9 +3,10 @@
 from typing import Any, Final
 
 from kube_actors.campaign import Exempted, Exemption
-from kube_actors.chaos.judge.exemptions import MISSED_FAULT, UNREACHABLE_POD
+from kube_actors.chaos.judge.disks import absent_file
+from kube_actors.chaos.judge.exemptions import ABSENT_FILE, MISSED_FAULT, UNREACHABLE_POD
 from kube_actors.chaos.judge.own_events import is_probe_under_fault, pod_of
-from kube_actors.chaos.plan import Plan
+from kube_actors.chaos.plan import CORRUPTION, Plan
 from kube_actors.chaos.record import Exit, Hit, Record, Withheld
 from kube_actors.faults import Fault, parse_selectors
 
@@ -37,7 +38,11 @@ def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[list[Ex
     exempted = [Exempted(MISSED_FAULT, each.hit.fault.name) for each in refused]
     if refused and not (has_injected or may_miss or record.group):
         return [], f"{refused[0].hit.fault}: {refused[0].refusal}"
+    if absent := absent_file(record):
+        exempted.append(Exempted(ABSENT_FILE, absent))
     for withheld in record.withheld:
+        if absent and withheld.entry.fault.name == CORRUPTION:
+            continue
         exemption = MISSED_FAULT if may_miss else _excuse(withheld, record, plan.real_time)
         if not (exemption and record.injections):
             return exempted, f"{withheld.entry}: {withheld.message}"

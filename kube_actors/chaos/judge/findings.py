@@ -238,6 +238,7 @@ class RunVerdict:
         history: The checker's result for the operations of the client file's workload.
         spared: The volumes that kept their unsynced writes, so that power cuts were only restarts.
         is_unread: True if the data could not be checked, because a damaged member stayed down.
+        absent_file: The name pattern of the file that the run did not find to corrupt.
         outdated_images: Each image of which Docker or Podman may have a newer build, and why.
         rollback: The verdict on the rollback after the run's upgrade, which cannot fail the run.
     """
@@ -257,6 +258,7 @@ class RunVerdict:
     is_unread: bool = False
     outdated_images: tuple[tuple[str, str], ...] = ()
     rollback: "RunVerdict | None" = None
+    absent_file: str = ""
 
     @property
     def passed(self) -> bool:

@@ -5,7 +5,12 @@ from collections.abc import Iterator
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
 from kube_actors.chaos.judge.causes import diagnose
-from kube_actors.chaos.judge.disks import damaged_pods, judge_refused_starts, spared_by_power_cuts
+from kube_actors.chaos.judge.disks import (
+    absent_file,
+    damaged_pods,
+    judge_refused_starts,
+    spared_by_power_cuts,
+)
 from kube_actors.chaos.judge.exemptions import (
     BARE_POD,
     RECOVERED_CRASH,
@@ -98,6 +103,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         history=history,
         spared=tuple(spared_by_power_cuts(plan, record)),
         is_unread=bool(plan.write_check) and record.lacks_majority and not is_read,
+        absent_file=absent_file(record),
         outdated_images=tuple(getattr(plan.cluster.get("local_images"), "doubts", ())),
         rollback=judge_run(plan, record.rollback) if record.rollback else None,
     )

@@ -130,6 +130,8 @@ class Application:
         specs: The spec of each Service, by name.
         webhooks: The admission webhooks, by name.
         provisioners: For each workload with claims, their provisioners; "" for an unknown class.
+        file_kinds: For each pod, the name patterns of the files on its claims. Only a run without
+            faults lists them, at its end, and only if files are to be corrupted.
     """
 
     workloads: Mapping[str, Workload] = Factory(dict)
@@ -139,6 +141,7 @@ class Application:
     specs: Mapping[str, Object] = Factory(dict)
     webhooks: Mapping[str, Webhook] = Factory(dict)
     provisioners: Mapping[str, tuple[str, ...]] = Factory(dict)
+    file_kinds: Mapping[str, tuple[str, ...]] = Factory(dict)
 
     @classmethod
     def of(cls, objects: Objects, *, with_empty: bool = False) -> "Application":

@@ -26,8 +26,12 @@ _DISK_FAULTS: Final = frozenset(
 )
 DAMAGING: Final = _DISK_FAULTS - {"disk-slow", "io-delay"}
 """The faults after which a member may refuse to start."""
-_FAILING_WRITES: Final = ("disk-full", "disk-failure", "disk-read-only", "io-mistake")
-"""After these faults the member is restarted, so that it cannot serve lost writes from memory."""
+_FAILING_WRITES: Final = DAMAGING - {CORRUPTION}
+"""After these faults the member is restarted.
+
+It then cannot serve lost writes from memory, and need no longer refuse writes, which is a safe
+response to an error of the disk.
+"""
 _RETRY_S: Final = 5.0
 """How long a member may retry its failed writes before it is restarted."""
 _RESTART_S: Final = 1.0
@@ -37,6 +41,15 @@ _UNSYNCED_S: Final = 10.0
 """For how long a member takes writes that it cannot sync, before its power is cut."""
 _POWER_CUT_S: Final = 5.0
 _DELAY_S: Final = 0.5
+_SNAPSHOT_S: Final = 130.0
+"""How long a store runs before a file is corrupted.
+
+Until its first snapshot, which NATS takes after two minutes, a replay of the log hides the damage.
+"""
+_CATCH_UP_S: Final = 20.0
+"""The time for a damaged member to start and to catch up, before the other members crash."""
+_ELECTION_S: Final = 45.0
+"""A failure timeout of 30 s, and an election."""
 
 
 def named_disk_faults(plan: Plan) -> set[str]:
@@ -59,21 +72,70 @@ def _hits_pods(fault: Fault) -> bool:
 def disk_experiments(
     plan: Plan, app: Application, groups: Sequence[Group], possible: Collection[str], random: Random
 ) -> Iterator[Experiment]:
-    """Yield experiments that damage one disk of a data store: the primary's, or the last member's.
+    """Yield experiments that damage the disk of one member of a data store.
 
     They need real pods, and use only the disk faults that the user asked for.
     """
     wanted = named_disk_faults(plan) if plan.real_time else set()
     for store in _stores(app, groups) if wanted else ():
         has_fuse = all(FUSE_PROVISIONER in app.provisioners[name] for name in store.workloads)
-        name = " and ".join(workload.rpartition("/")[2] for workload in store.workloads)
-        ranks = {f"the primary of {name}": 1, f"one member of {name}": len(store.members)}
-        for member, rank in ranks.items() if len(store.members) > 1 else [(name, 1)]:
-            for damage, entries in _damages(store.selector(rank), random):
-                fault = entries[0].fault.name
-                if fault in wanted and (fault in possible if fault == CORRUPTION else has_fuse):
-                    title = f"{damage} of {member}"
-                    yield Experiment(title, Schedule(entries), title=title)
+        for experiment in _of_store(plan, app, store, random):
+            fault = experiment.schedule.entries[0].fault.name
+            if fault in wanted and (fault in possible if fault == CORRUPTION else has_fuse):
+                yield experiment
+
+
+def _of_store(plan: Plan, app: Application, store: Group, random: Random) -> Iterator[Experiment]:
+    """Yield each damage for a store's first and last member, and corruption by kind of file."""
+    name, size = " and ".join(w.rpartition("/")[2] for w in store.workloads), len(store.members)
+    first, last = f"{store.first_role} of {name}", f"one member of {name}"
+    members = {1: first, size: last} if size > 1 else {1: name}
+    kinds: dict[str, int] = {}
+    for rank in members:
+        for pattern in app.file_kinds.get(store.members[rank - 1], ()):
+            kinds.setdefault(pattern, rank)
+
+    def experiment(title: str, entries: list[Entry]) -> Experiment:
+        return Experiment(title, Schedule(entries), title=title)
+
+    def with_takeover(title: str, entries: list[Entry], rank: int) -> Experiment:
+        if size == 1:
+            return experiment(title, entries)
+        entries = [*entries, *_takeover(store, rank, Schedule(entries).end_s + _CATCH_UP_S)]
+        title += ", then a crash of the others"
+        return experiment(title, entries)._replace(is_preparation=True)
+
+    for adjective, truncate in (("corrupted", False), ("truncated", True)):
+        for pattern, rank in kinds.items():
+            fault = faults.DiskCorrupt(store.selector(rank), path=pattern, truncate=truncate)
+            title = f"{adjective} file {pattern} of {members[rank]}"
+            yield with_takeover(title, [Entry(jitter(_SNAPSHOT_S, random), fault)], rank)
+    # A run with a takeover does not check availability.
+    needs_any_file = not kinds or (size > 1 and bool(plan.limits.on_requests or plan.always))
+    for rank, member in members.items():
+        for damage, entries in _damages(store.selector(rank), random):
+            fault_name, title = entries[0].fault.name, f"{damage} of {member}"
+            if fault_name != CORRUPTION or needs_any_file:
+                yield experiment(title, entries)
+            if fault_name in _FAILING_WRITES and rank < size and plan.checks_data:
+                yield with_takeover(title, entries, rank)
+
+
+def _takeover(store: Group, rank: int, begin_s: float) -> Iterator[Entry]:
+    """Crash all members but the damaged one, the first or the last, so that it leads if it can.
+
+    A store often serves reads only from its leader, and repairs followers from it. A minority
+    crashes first, so that the damaged member gets every further write. It returns last, so that the
+    damaged member, which is already asking for votes, has the fewest rivals.
+    """
+    size = len(store.members)
+    first, minority = 2 if rank == 1 else 1, (size - 1) // 2
+    if minority:
+        fault = faults.PodFailure(store.selector(first, first + minority - 1))
+        yield Entry(round(begin_s, 2), fault, 3 * _ELECTION_S)
+        begin_s += _ELECTION_S
+    rest = faults.PodFailure(store.selector(first + minority, first + size - 2))
+    yield Entry(round(begin_s, 2), rest, _ELECTION_S)
 
 
 def _stores(app: Application, groups: Sequence[Group]) -> list[Group]:
@@ -123,9 +185,10 @@ def disk_entries(experiments: Sequence[Experiment], seed: int, duration_s: float
 
     Each run with random faults thus damages the disk of only one member of a data store.
     """
-    if not experiments:
+    schedules = [each.schedule for each in experiments if not each.is_preparation]
+    if not schedules:
         return []
     random = Random(f"{seed}/disks")
-    schedule = random.choice(experiments).schedule
+    schedule = random.choice(schedules)
     delay_s = random.uniform(0, max(0.9 * duration_s - schedule.end_s, 0))
     return [evolve(entry, at_s=round(entry.at_s + delay_s, 2)) for entry in schedule.entries]

@@ -33,6 +33,11 @@ class Group(NamedTuple):
     dependencies: tuple[str, ...] = ()
     is_tied: bool = False
 
+    @property
+    def first_role(self) -> str:
+        """What to call the first member: the primary only if it stood out from the others."""
+        return "the busiest member" if self.is_tied else "the primary"
+
     def selector(self, first: int, last: int = 0) -> str:
         """Return a fault target such as ``members 1-2 of WORKLOAD``; member 1 is the primary."""
         ranks = f"members {first}-{last}" if last > first else f"member {first}"
@@ -45,8 +50,8 @@ def ranked(
     """Order pods by how many packets each exchanged with the others.
 
     A primary comes first: it talks to each replica, which talks mostly to the primary. If no pod
-    stands out, as in a pair or when replication is batched, the packets of clients count too. If
-    those packets do not decide either, the ``leaders``, which hold a Lease, come first.
+    stands out so, as in a pair, in a sharded store or when replication is batched, the packets of
+    clients decide. If those do not decide either, the ``leaders``, which hold a Lease, come first.
     """
     counts = _scores(pods, packets, leaders)
     return tuple(sorted(pods, key=lambda pod: (-counts[pod], pod)))
@@ -58,13 +63,21 @@ def _scores(pods: Collection[str], packets: Packets, leaders: Collection[str]) -
         for pod in set(pair).intersection(pods):
             total[pod] += count
             inside[pod] += count if all(each in pods for each in pair) else 0
-    if _has_clear_lead(inside):
+    has_clients = (total - inside).total() >= _CLEAR_PACKETS
+    if _has_clear_lead(inside) and not (has_clients and _is_sharded(pods, packets, inside)):
         return inside
-    if len(pods) == 2:  # Packets within a pair count equally for both pods, so leave them out.
+    if len(pods) == 2 or has_clients:  # A replica has as many packets from peers as its primary.
         total -= inside
     if not _has_clear_lead(total):
         total.update(dict.fromkeys(set(leaders).intersection(pods), total.total() + _CLEAR_PACKETS))
     return total
+
+
+def _is_sharded(pods: Collection[str], packets: Packets, inside: Counter[str]) -> bool:
+    """Check whether even the busiest pod exchanges only gossip with most of its peers."""
+    ((busiest, _),) = inside.most_common(1)
+    links = (packets.get((busiest, pod), 0) + packets.get((pod, busiest), 0) for pod in pods)
+    return len(pods) > 3 and sum(count >= _CLEAR_PACKETS for count in links) < len(pods) // 2
 
 
 def _has_clear_lead(counts: Counter[str]) -> bool:

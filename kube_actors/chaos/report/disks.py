@@ -49,6 +49,8 @@ def why_not_measured(verdict: RunVerdict) -> str:
     """Explain why a run could not check for data loss, or return "" if it could."""
     if verdict.is_unread:
         return "the data could not be read while the member with the damaged disk was down"
+    if verdict.absent_file:
+        return f"nothing was damaged, because no file with data matched {verdict.absent_file}"
     if not verdict.spared:
         return ""
     volume = f"the volume {verdict.spared[0].volume} of {verdict.spared[0].workload}"

@@ -67,8 +67,8 @@ def _pod_lanes(result: Result) -> Iterator[Lane]:
 
     If the run checked data, every pod gets a row.
     """
-    primaries = {group.members[0] for group in result.groups[:1]}
-    primaries |= {group.members[0] for group in result.groups if len(group.workloads) == 1}
+    led = (*result.groups[:1], *(group for group in result.groups if len(group.workloads) == 1))
+    primaries = {group.members[0] for group in led if not group.is_tied}
     checks_data = result.writes or result.history
     grouped = [name for group in result.groups for name in group.workloads]
     for workload in dict.fromkeys([*grouped, *(result.pods if checks_data else ())]):

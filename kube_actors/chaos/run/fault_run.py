@@ -8,14 +8,17 @@ from attrs import evolve
 
 from kube_actors.campaign import check_failure
 from kube_actors.chaos.plan import (
+    CORRUPTION,
     DAMAGING,
     ROLLBACK,
     Application,
     Experiment,
     Objects,
+    Packets,
     combination,
     has_members,
     has_upgrade,
+    named_disk_faults,
     rollout_steps_left,
     with_members,
 )
@@ -24,7 +27,7 @@ from kube_actors.chaos.run.clients import ReadsLeft
 from kube_actors.chaos.run.health import changed_object
 from kube_actors.chaos.run.installation import Installation
 from kube_actors.chaos.run.logs import gaps_of, lines_of
-from kube_actors.chaos.run.real_pods import real_nodes
+from kube_actors.chaos.run.real_pods import file_kinds, real_nodes
 from kube_actors.chaos.run.recovery import Recovery
 from kube_actors.chaos.run.run_state import RunState
 from kube_actors.chaos.run.timelines import Timelines
@@ -34,6 +37,7 @@ from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import (
     Drain,
     Entry,
+    Fault,
     Rollback,
     Schedule,
     UnknownTarget,
@@ -80,6 +84,8 @@ class FaultRun:
         self._recovery: Recovery | None = None
         self._withheld: list[Withheld] = []
         self._last_objects: Objects = {}
+        self._ranks_at_damage: tuple[Packets, tuple[str, ...]] | None = None
+        """The packets and the holders of Leases that ranked the members when a disk was damaged."""
 
     async def begin(self) -> float:
         """At time 0, choose the ``schedule``, and start the observers and the workloads.
@@ -152,8 +158,7 @@ class FaultRun:
             if isinstance(fault, Upgrade | Rollback):
                 return self.upgrader.start(fault)
             if has_members(fault):
-                app = Application.of(installation.objects())
-                fault = with_members(fault, app, installation.survey.lately)
+                fault = self._with_members(fault)
             handle = installation.cluster.faults.inject(fault, entry.for_s)
         except (UnknownTarget, UnsupportedFault) as error:
             self._withheld.append(Withheld(entry, isinstance(error, UnsupportedFault), str(error)))
@@ -164,12 +169,28 @@ class FaultRun:
             workload.after_fault(entry)
         return handle
 
+    def _with_members(self, fault: Fault) -> Fault:
+        """Resolve a fault's member numbers. From the first damage to a disk on, they stay fixed.
+
+        A damaged primary often steps down, and the faults that follow must still find it.
+        """
+        app = Application.of(self._installation.objects())
+        packets, leaders = self._ranks_at_damage or (self._installation.survey.lately, app.leaders)
+        if fault.name in DAMAGING:
+            self._ranks_at_damage = packets, leaders
+        return with_members(fault, evolve(app, leaders=leaders), packets)
+
     async def recover(self) -> None:
         """After the faults, wait for the application to recover. Raises RunStopped."""
         assert self._recovery is not None
         await self.upgrader.wait()
         self.state.phase = "recovery"
         await self._recovery.wait(self.schedule)
+        if not self.schedule.entries and CORRUPTION in named_disk_faults(self._plan):
+            installation = self._installation
+            kinds = await file_kinds(installation.cluster, installation.objects())
+            app = evolve(installation.record.application, file_kinds=kinds)
+            installation.learn(application=app)
 
     def end(self) -> None:
         """Stop this run's tasks and observers, so that the installation can serve another run."""

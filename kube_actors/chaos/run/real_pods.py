@@ -9,6 +9,7 @@ from typing import Any, Final, Literal
 import anyio
 from anyio.abc import TaskStatus
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import Object
 from kube_actors.api.storage import DISK_PROVISIONER, DISK_PROVISIONERS, FUSE_PROVISIONER
 from kube_actors.campaign import prefer_private
@@ -34,6 +35,7 @@ from kube_actors.host import (
 from kube_actors.host.features import FUSE, NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.images import IMAGE_RUNTIMES
 from kube_actors.node.runtimes import ProvidesDisks
+from kube_actors.simulation.files.names import kinds_of
 
 _WRITE_BACK_S: Final = 30.0
 """The default of Linux's ``vm.dirty_expire_centisecs``."""
@@ -150,6 +152,18 @@ async def write_back(cluster: Cluster, task_status: TaskStatus[None]) -> None:
     while True:
         await anyio.sleep(_WRITE_BACK_S)
         await flush()
+
+
+async def file_kinds(cluster: Cluster, objects: Objects) -> dict[str, tuple[str, ...]]:
+    """Return the name patterns of the files with data on each real pod's claims."""
+    kinds = {}
+    for pod in objects.get("pods", ()):
+        machine = cluster.faults.machines.get(f"node/{pod['spec'].get('nodeName')}")
+        runtime: object = machine and machine.runtime
+        if isinstance(runtime, ProvidesDisks):
+            sizes = await run_in_thread(runtime.file_sizes, pod["metadata"]["uid"], "*")
+            kinds[name_of(pod)] = kinds_of(sizes)
+    return kinds
 
 
 async def watch_clock(plan: Plan) -> None:

@@ -29,8 +29,8 @@ def volume_obstacle(fault: Fault, pod: Object, machines: Mapping[str, Machine]) 
     if isinstance(fault, DiskCorrupt):
         if provisioners.isdisjoint(NODE_PROVISIONERS):
             return "it has no PersistentVolumeClaim of a built-in provisioner"
-        has_file = runtime.can_corrupt_file(pod["metadata"]["uid"], fault.path)
-        return "" if has_file else f"no file with data on its claims matches {fault.path!r}"
+        files = runtime.file_sizes(pod["metadata"]["uid"], fault.path)
+        return "" if files else f"no file with data on its claims matches {fault.path!r}"
     if FUSE_PROVISIONER in provisioners or (
         DISK_PROVISIONER in provisioners and disks_unavailable()
     ):

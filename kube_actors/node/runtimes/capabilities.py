@@ -93,8 +93,8 @@ class ProvidesDisks(Protocol):
     def follow_volume_faults(self, faults: VolumeFaults | None) -> None:
         """Subject the file systems that use FUSE to these faults, which have just changed."""
 
-    def can_corrupt_file(self, pod_uid: str, pattern: str) -> bool:
-        """Check whether a file of a pod's claims has data, and matches a glob."""
+    def file_sizes(self, pod_uid: str, pattern: str) -> dict[str, int]:
+        """Return the size of each file of a pod's claims that has data, and matches a glob."""
 
     def corrupt_file(
         self,

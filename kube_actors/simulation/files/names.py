@@ -1,6 +1,9 @@
 """Groups files into kinds by the patterns of their names."""
 
+import posixpath
 import re
+from collections import Counter
+from collections.abc import Mapping
 from typing import Final
 
 _UUID: Final = r"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"
@@ -12,6 +15,7 @@ _HEXADECIMAL: Final = re.compile(r"[0-9a-f]{8,}|[a-f]*\d[0-9a-f]*", re.IGNORECAS
 # Such as "sqlite3", "0001log", "MANIFEST" and "WiredTigerHS".
 _ORDINARY: Final = re.compile(r"\d*(?:[A-Z]+|[A-Z]?[a-z]{2,}(?:[A-Z][a-z]{2,})*[A-Z]{,3})\d*")
 _RANDOM_LENGTH_MIN: Final = 6
+_KINDS_PER_DIRECTORY_MAX: Final = 16
 
 
 def name_pattern(path: str) -> str:
@@ -23,6 +27,21 @@ def name_pattern(path: str) -> str:
     pattern = re.sub(f"{_UUID}|{_TEMPORARY}|{_FAN_OUT}", "*", re.sub(r"[*[]", "?", path))
     pattern = re.sub(r"[A-Za-z0-9]+", lambda word: _word_pattern(word[0]), pattern)
     return re.sub(r"\*(?:[-_]?\*)+", "*", pattern)
+
+
+def kinds_of(sizes: Mapping[str, int]) -> tuple[str, ...]:
+    """Return the patterns of the files that have these sizes, those with the most bytes first.
+
+    In a directory with very many patterns, the names are probably keys, and count as one kind.
+    """
+    patterns = {path: name_pattern(path) for path in sorted(sizes)}
+    in_directory = Counter(map(posixpath.dirname, set(patterns.values())))
+    totals = Counter[str]()
+    for path, pattern in patterns.items():
+        directory = posixpath.dirname(pattern)
+        is_crowded = in_directory[directory] > _KINDS_PER_DIRECTORY_MAX
+        totals[posixpath.join(directory, "*") if is_crowded else pattern] += sizes[path]
+    return tuple(pattern for pattern, _ in totals.most_common())
 
 
 def _word_pattern(word: str) -> str:

@@ -121,7 +121,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         self.provide_disk = self._disks.provide
         self.write_back_disks = self._disks.write_back
         self.follow_volume_faults = self._disks.follow
-        self.can_corrupt_file = self._disks.can_corrupt
+        self.file_sizes = self._disks.file_sizes
         self.corrupt_file = self._disks.corrupt
         self._faked_exits: dict[str, tuple[int, str]] = {}
         clear_leftovers(root_dir)

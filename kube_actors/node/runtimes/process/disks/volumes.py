@@ -23,6 +23,7 @@ from kube_actors.node.runtimes.process.disks.users import VolumeUser, loss_of
 from kube_actors.node.runtimes.process.sandbox import Isolation
 from kube_actors.node.runtimes.protocol import ContainerConfig, SandboxConfig
 from kube_actors.simulation.files import damage_file
+from kube_actors.simulation.files.names import name_pattern
 
 
 class _Corruption(NamedTuple):
@@ -35,12 +36,16 @@ class _Corruption(NamedTuple):
 
 
 class _File(NamedTuple):
-    """The file ``path`` of the volume ``place``, which this process sees at ``stored``."""
+    """The file ``path`` of the volume ``place``, which this process sees at ``stored``.
+
+    The container ``user`` sees it at ``seen``.
+    """
 
     stored: Path
     place: Path
     path: str
     user: VolumeUser
+    seen: str
 
 
 class DiskVolumes:
@@ -136,12 +141,17 @@ class DiskVolumes:
         ]
         return [loss for loss in losses if loss]
 
-    def can_corrupt(self, pod_uid: str, pattern: str) -> bool:
-        """Check whether a file of a pod's claims has data, and matches a glob. It blocks."""
+    def file_sizes(self, pod_uid: str, pattern: str) -> dict[str, int]:
+        """Return the size of each file of a pod's claims that has data, and matches a glob.
+
+        It blocks.
+        """
+        sizes = {}
         with suppress(OSError):
-            files = self._files(self._users_in(pod_uid), pattern)
-            return any(found.stored.stat().st_size for found in files)
-        return False
+            for file in self._files(self._users_in(pod_uid), pattern):
+                with suppress(FileNotFoundError):  # The pod is running.
+                    sizes[file.seen] = file.stored.stat().st_size
+        return {path: size for path, size in sizes.items() if size}
 
     def corrupt(
         self,
@@ -170,13 +180,15 @@ class DiskVolumes:
                     if (seen := user.sees(path)) and fnmatchcase(
                         seen, pattern.replace("/**/", "/*")
                     ):
-                        yield _File(stored, place, path, user)
+                        yield _File(stored, place, path, user, seen)
 
     async def _corrupt(self, corruption: _Corruption) -> None:
         fault, loss = corruption.fault, None
         with suppress(OSError):
             found = await run_in_thread(list, self._files(corruption.users, fault.path))
-            files = {file.stored: file for file in found}
+            # The glob of one kind of file, such as /data/*, may match other kinds too.
+            of_kind = [file for file in found if name_pattern(file.seen) == fault.path]
+            files = {file.stored: file for file in of_kind or found}
             damage = partial(damage_file, files, corruption.random, truncate=fault.truncate)
             if undone := await run_in_thread(damage):
                 file = files[Path(undone.path)]
