@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
-from kube_actors.chaos.judge import RunVerdict
+from kube_actors.chaos.judge import LIMITED_READ, RunVerdict
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.report.phrases import counted
 from kube_actors.faults import FileLoss
@@ -51,6 +51,8 @@ def why_not_measured(verdict: RunVerdict) -> str:
         return "the data could not be read while the member with the damaged disk was down"
     if verdict.absent_file:
         return f"nothing was damaged, because no file with data matched {verdict.absent_file}"
+    if any(each.exemption == LIMITED_READ for each in verdict.exempted):
+        return "the aged store has more values than a read returns; let the read fetch all pages"
     if not verdict.spared:
         return ""
     volume = f"the volume {verdict.spared[0].volume} of {verdict.spared[0].workload}"

@@ -19,9 +19,10 @@ from kube_actors.simulation.files.fuse.attributes import CACHE_S, Attributes
 from kube_actors.simulation.files.fuse.channel import Channel
 from kube_actors.simulation.files.fuse.contents import Contents
 from kube_actors.simulation.files.fuse.directories import Directories, changed_name
+from kube_actors.simulation.files.fuse.points import Points
 from kube_actors.simulation.files.fuse.protocol import TRANSFER, Opcode, Request
 from kube_actors.simulation.files.fuse.tree import Node, Tree
-from kube_actors.simulation.files.journal import Journal, few_survivors
+from kube_actors.simulation.files.journal import Journal
 
 _METHODS: Final[dict[int, str]] = {
     **{
@@ -54,7 +55,7 @@ class Server:
         for path, first_path in self._tree.scan():
             self._journal.link(path, first_path)
         self._journal.sync_all()
-        contents = Contents(self._tree, self._journal, capacity_bytes)
+        contents = self._contents = Contents(self._tree, self._journal, capacity_bytes)
         self._attributes = Attributes(self._tree, contents)
         parts = (
             contents,
@@ -70,6 +71,8 @@ class Server:
         self._handlers[Opcode.INIT] = lambda node, request: protocol.handshake(request)
         self._buffer = memoryview(bytearray(2 * protocol.WRITE_BYTES_MAX))
         self._held: dict[int, Request] = {}
+        self._points = Points(self._tree, self._journal, capacity_bytes, channel.send)
+        self._stopped_requests: list[Request] = []
         self._intercepts = self._is_sync_due = False
 
     def note_sync(self, *_: object) -> None:
@@ -95,8 +98,13 @@ class Server:
 
     def _obey(self, order: str = "", *arguments: Any) -> bool:
         """Carry out a message of the node, and return whether to go on."""
-        if order == "write back":
+        if order == "write back" and not self._points.is_stopped:
             self._journal.sync_all()
+        elif order == "watch":
+            self._points.watch(*arguments)
+            waiting, self._stopped_requests = self._stopped_requests, []
+            for each in waiting:
+                self._admit(each)
         elif order == "sync":
             self._journal.sync(*arguments)
         elif order == "intercept":
@@ -105,7 +113,7 @@ class Server:
             self._answer(request, *arguments[1:])
         elif order == "cut power":
             self._disconnect()
-            for undone in self._journal.lose_changes(Path(), Random(arguments[0]), few_survivors):
+            for undone in self._journal.lose_changes(Path(), Random(arguments[0]), *arguments[1:]):
                 self._channel.send("lost", *undone)
         return order not in ("", "cut power")
 
@@ -138,6 +146,12 @@ class Server:
         request = Request._make((*protocol.REQUEST_HEADER.unpack_from(self._buffer), body))
         if request.opcode in (Opcode.FORGET, Opcode.BATCH_FORGET):
             self._forget(request)
+        else:
+            self._admit(request)
+
+    def _admit(self, request: Request) -> None:
+        if self._points.must_hold(request):
+            self._stopped_requests.append(request)
         elif self._intercepts and _can_be_hit(request):
             self._ask(request)
         elif request.opcode != Opcode.INTERRUPT:  # As on a disk, a signal interrupts nothing.
@@ -157,14 +171,16 @@ class Server:
         path = (node and node.path) or ""
         if name := changed_name(request):
             path += f"/{name}"
-        size = 0
+        size, is_allocated = 0, False
         if request.opcode in (Opcode.READ, Opcode.WRITE):
             _, offset, size, _ = TRANSFER.unpack_from(request.body)
             if request.opcode == Opcode.READ and node:  # The kernel asks for whole pages.
                 size = max(0, min(size, self._tree.status(node).st_size - offset))
+            elif node:
+                is_allocated = self._contents.is_allocated(node, offset, size)
         self._held[request.number] = request
-        method = _METHODS[request.opcode]
-        self._channel.send("operation", request.number, request.thread, method, path, size)
+        operation = (_METHODS[request.opcode], path, size, is_allocated)
+        self._channel.send("operation", request.number, request.thread, *operation)
 
     def _answer(
         self,
@@ -179,6 +195,8 @@ class Server:
         try:
             if not error:
                 reply = self._carry_out(request, overrides, damage)
+            elif request.opcode == Opcode.FSYNC:
+                self._contents.fail_sync(self._tree.nodes[request.node], error)
         except OSError as failure:
             error = failure.errno or errno.EIO
         except Exception:
@@ -186,6 +204,7 @@ class Server:
             error = errno.EIO
         header = protocol.REPLY_HEADER
         self._send(header.pack(header.size + len(reply), -error, request.number), reply)
+        self._points.answered(request, has_failed=bool(error))
 
     def _carry_out(
         self, request: Request, overrides: Mapping[str, int] | None, damage: _Damage

@@ -19,7 +19,7 @@ from kube_actors.host import (
     real_time_only,
     start_file_server,
 )
-from kube_actors.node.runtimes.capabilities import VolumeFaults
+from kube_actors.node.runtimes.capabilities import VolumeFaults, VolumeWatch
 from kube_actors.node.runtimes.process.disks.users import VolumeUser, container_of
 from kube_actors.node.runtimes.process.sandbox import Launcher
 from kube_actors.simulation.files import FileEffect, FileFaults, Operation, Undone
@@ -34,12 +34,16 @@ class FuseVolume:
 
     In the launcher's namespace the FUSE mount covers that directory, while the server sees the
     stored files. ``users`` is a live view of the containers that mount the volume.
+
+    Attributes:
+        survivors: What the next power cut leaves of the unsynced changes; one of ``SURVIVORS``.
     """
 
     def __init__(
         self, place: Path, size_bytes: int, launcher: Launcher, users: Collection[VolumeUser]
     ) -> None:
         self._place, self._launcher, self._users = place, launcher, users
+        self.survivors = "random"
         ours, theirs = blocking_socket_pair(socket.SOCK_STREAM)
         self._channel = Channel(close_on_fork(ours))
         self._source = f"kube-actors-{os.fstat(ours.fileno()).st_ino}"
@@ -54,6 +58,7 @@ class FuseVolume:
         watch_helper(self._server)
         self._launcher_life = 0
         self._faults: VolumeFaults | None = None
+        self._watch: VolumeWatch | None = None
         self._is_answering = False
         self._answering, self._faults_changed = anyio.CancelScope(), anyio.Event()
         self._containers: dict[int, tuple[str, str]] = {}
@@ -98,7 +103,7 @@ class FuseVolume:
     def cut_power(self, seed: str) -> list[Undone]:
         """End the server, which first undoes a part of the unsynced changes. Returns that part."""
         if self._launcher_life:
-            self._channel.send("cut power", seed)
+            self._channel.send("cut power", seed, self.survivors)
         return self._end_server()
 
     def close(self) -> None:
@@ -133,9 +138,12 @@ class FuseVolume:
         self._faults_changed = anyio.Event()
         if self._faults or had_faults:
             self._channel.send("intercept", self._faults is not None)
-        if self._faults and not self._is_answering:
+        if faults and faults.watch and faults.watch is not self._watch:
+            self._watch, self.survivors = faults.watch, "random"
+            self._channel.send("watch", *self._watch[:-1])
+        if faults and (self._faults or self._watch) and not self._is_answering:
             self._is_answering = True
-            self._faults.start_soon(self._answer_server)
+            faults.start_soon(self._answer_server)
 
     async def _answer_server(self) -> None:
         connection = self._channel.socket
@@ -149,8 +157,17 @@ class FuseVolume:
                             tasks.start_soon(self._decide, *operation)
                         case ("open files", paths):
                             tasks.start_soon(self._drop_cached_pages, paths)
+                        case ("point", *report):
+                            self._pass_on(*report)
                         case _:
                             break
+
+    def _pass_on(self, news: str, *details: object) -> None:
+        """Tell the volume's watcher what the server has reported."""
+        if self._watch and (user := next(iter(self._users), None)):
+            if news == "reached":
+                self.survivors = self._watch.survivors or "random"
+            self._watch.hear(user.pod, news, *details)
 
     async def _drop_cached_pages(self, paths: list[str]) -> None:
         def drop() -> None:
@@ -161,13 +178,16 @@ class FuseVolume:
         if paths:
             await run_in_thread(drop, abandon_on_cancel=True)
 
-    async def _decide(self, number: int, thread: int, method: str, path: str, size: int) -> None:
+    async def _decide(
+        self, number: int, thread: int, method: str, path: str, size: int, is_allocated: bool
+    ) -> None:
         """Tell the server what the faults do to an operation, once its delays are over."""
         effect = FileEffect([], [], {}, [])
         if self._faults and (user := self._user(thread, path)):
             faults = self._faults.of(user.pod, user.container)
             seen = user.sees(path) or user.mount_path
-            effect = faults.effect(Operation(method, seen, size, user.mount_path, False))
+            operation = Operation(method, seen, size, user.mount_path, False, is_allocated)
+            effect = faults.effect(operation)
             for fault, delay_s in effect.delays_s:
                 with delayed_by_fault(thread):
                     await self._delay(delay_s, _is_over(faults, fault, thread))
