@@ -65,6 +65,8 @@ def why_not_measured(verdict: RunVerdict) -> str:
     """Explain why a run could not check for data loss, or return "" if it could."""
     if verdict.is_unread:
         return "the data could not be read while the member with the damaged disk was down"
+    if verdict.absent_file:
+        return f"nothing was damaged, because no file with data matched {verdict.absent_file}"
     if any(each.exemption == LIMITED_READ for each in verdict.exempted):
         return "the aged store has more values than a read returns; let the read fetch all pages"
     if not verdict.spared:
