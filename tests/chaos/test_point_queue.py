@@ -12,6 +12,7 @@ from kube_actors.chaos.plan import (
     OperationKind,
     PointQueue,
     Sighting,
+    aged_corruptions,
     ageing_experiment,
     disk_points_of,
     point_faults,
@@ -21,7 +22,7 @@ from kube_actors.chaos.report.disk_points import ageing_notes, point_warnings
 from kube_actors.chaos.search.seeds import conclude
 from kube_actors.serialization import Malformed
 from tests.chaos.judge.records import PLAN, POD, injected, outcome, reads, record
-from tests.chaos.test_disk_faults import CHECKED, application
+from tests.chaos.test_disk_faults import CHECKED, GROUP, application
 
 APPEND = OperationKind("writes", "append log-*", "fsync")
 SYNC = OperationKind("writes", "fsync log-*", "append")
@@ -125,7 +126,7 @@ def test_a_first_start_with_a_separate_set_up_gets_no_power_cut():
         ([], ["kill"]),
         (["disk-point"], ["kill"]),
         (["partition"], []),
-        (["disk"], ["disk-full", "io-error"]),
+        (["disk"], ["disk-corrupt", "disk-full", "io-error"]),
         (["kill", "io-error"], ["kill", "io-error"]),
     ],
 )
@@ -160,6 +161,17 @@ def test_the_note_on_the_ageing_says_what_the_disk_showed(kinds, text):
     (note,) = ageing_notes([conclude(PLAN, run)])
     assert note.startswith("ageing: 5,000 writes; ")
     assert text in note
+
+
+def test_only_the_files_that_the_ageing_made_are_corrupted_after_an_ageing():
+    def with_files(*patterns):
+        return evolve(application(), file_kinds=dict.fromkeys(GROUP.members, patterns))
+
+    plan, young = evolve(CHECKED, faults=["disk-corrupt"]), with_files("/data/log")
+    found = aged_corruptions(plan, young, with_files("/data/log", "/data/snap"), [GROUP], 500)
+    steps = [[entry.fault for entry in each.schedule.entries[:2]] for each in found]
+    assert [(ageing.writes, damage.path) for ageing, damage in steps] == [(500, "/data/snap")] * 2
+    assert not list(aged_corruptions(plan, young, young, [GROUP], 500))
 
 
 FIRST_START = DiskActivity(reached=((0, faults.DiskPoint("create format", first_start=True)),))

@@ -34,16 +34,17 @@ from kube_actors.chaos.plan.client_file import check_model, read_client
 from kube_actors.chaos.plan.crash_points import (
     DISK_POINT,
     HERE,
-    POINTS_S,
     WRITING_S,
     DiskActivity,
     DiskPhase,
     OperationKind,
     PointQueue,
     Sighting,
+    aged_corruptions,
     ageing_experiment,
     disk_points_of,
     first_start_entries,
+    is_ageing,
     point_faults,
 )
 from kube_actors.chaos.plan.disk_faults import CORRUPTION, DAMAGING, named_disk_faults
@@ -138,11 +139,12 @@ from kube_actors.chaos.plan.workloads import (
 )
 
 __all__ = [
+    "is_ageing",
+    "aged_corruptions",
     "SWEEP_ONLY_FAULTS",
     "ageing_experiment",
     "DISK_POINT",
     "HERE",
-    "POINTS_S",
     "WRITING_S",
     "DiskActivity",
     "DiskPhase",

@@ -6,13 +6,14 @@ injects a fault there. Any run may show new kinds, above all in the store's reco
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
+from random import Random
 from typing import Final, Literal, NamedTuple
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from kube_actors import faults
 from kube_actors.chaos.plan.application import Application
-from kube_actors.chaos.plan.disk_faults import named_disk_faults
+from kube_actors.chaos.plan.disk_faults import CORRUPTION, disk_experiments, named_disk_faults
 from kube_actors.chaos.plan.experiment import Experiment, is_wanted
 from kube_actors.chaos.plan.groups import Group
 from kube_actors.chaos.plan.plan import Plan
@@ -21,15 +22,13 @@ from kube_actors.faults import DiskPoint, Entry, Schedule
 DISK_POINT: Final = "disk-point"
 HERE: Final = "here"
 """In a fault after a ``DiskPoint``, the target for the pod whose volume has stopped."""
-_AGEING_WRITES: Final = 20_000
 WRITING_S: Final = 30.0
 """The longest real time for which one ``DiskPoint`` sends writes."""
-POINTS_S: Final = 300.0
-"""The real time after which no further point is tried, unless the user names ``disk-point``."""
 _IDLE_S: Final = 310.0
 """The wait after the ageing, for work that a timer starts, such as a checkpoint every 5 minutes."""
 _RECOVERY_S: Final = 60.0
 _LEAD_S = _POWER_CUT_S = 1.0
+_AGEING: Final = Entry(_LEAD_S, DiskPoint(writes=20_000, wait_s=_IDLE_S))
 _FULL_S, _FAILING_SYNCS_S = 5.0, 0.5
 _AFTERMATH_S: Final = 5.0
 """For how long a store goes on after its disk has failed, before it is stopped."""
@@ -118,11 +117,16 @@ def ageing_experiment(fault_names: Collection[str]) -> Experiment:
 
     If the ``fault_names`` of ``point_faults`` have power cuts, a power cut shows the recovery too.
     """
-    entries, title = [Entry(_LEAD_S, DiskPoint(writes=_AGEING_WRITES, wait_s=_IDLE_S))], "ageing"
+    entries, title = [_AGEING], "ageing"
     if "kill" in fault_names:
         entries.append(_power_cut("node/*"))
         title += ", then a power cut of all nodes"
     return Experiment(DISK_POINT, Schedule(entries), is_preparation=True, title=title)
+
+
+def is_ageing(schedule: Schedule) -> bool:
+    """Check whether a schedule is that of an ``ageing_experiment``."""
+    return _AGEING in schedule.entries
 
 
 def disk_points_of(schedule: Schedule | None) -> list[DiskPoint]:
@@ -138,11 +142,27 @@ def first_start_entries(schedule: Schedule) -> Sequence[Entry]:
 
 
 def point_faults(plan: Plan) -> list[str]:
-    """Return the names of the faults to inject at each kind of operation."""
+    """Return the names of the faults to inject at each kind of operation, or of file."""
     if not (plan.write_check and plan.skip_idle):
         return []
     cuts = ["kill"] if is_wanted("kill", plan.faults) or DISK_POINT in plan.faults else []
-    return [*cuts, *sorted(named_disk_faults(plan) & {"disk-full", "io-error"})]
+    return [*cuts, *sorted(named_disk_faults(plan) & {"disk-full", "io-error", CORRUPTION})]
+
+
+def aged_corruptions(
+    plan: Plan, young: Application, aged: Application, groups: Sequence[Group], writes: int
+) -> Iterator[Experiment]:
+    """Yield experiments that corrupt the kinds of file which only an aged store has.
+
+    ``young`` is the application after a run without faults, and ``aged`` after ``writes`` writes.
+    """
+    known = {pattern for patterns in young.file_kinds.values() for pattern in patterns}
+    new = {pod: tuple(p for p in own if p not in known) for pod, own in aged.file_kinds.items()}
+    app, ageing = evolve(aged, file_kinds=new), Entry(0, DiskPoint(writes=writes))
+    for experiment in disk_experiments(plan, app, groups, [CORRUPTION], Random("aged")):
+        entries = experiment.schedule.entries
+        if isinstance(fault := entries[0].fault, faults.DiskCorrupt) and fault.path != "*":
+            yield experiment._replace(group=DISK_POINT, schedule=Schedule([ageing, *entries]))
 
 
 class PointQueue:
@@ -202,7 +222,9 @@ class PointQueue:
 
     def learn(self, experiment: Experiment, activity: DiskActivity) -> None:
         """Note whether a run reached its point, and queue the new points that it showed."""
-        point = next(p for p, each in self._experiments.items() if each == experiment)
+        points = (point for point, each in self._experiments.items() if each == experiment)
+        if (point := next(points, None)) is None:
+            return
         if activity.missed:
             self._missed.add(point.kind)
         elif any(step.operation for _, step in activity.reached):

@@ -20,6 +20,7 @@ from kube_actors.chaos.plan import (
     first_start_entries,
     has_members,
     has_upgrade,
+    is_ageing,
     named_disk_faults,
     rollout_steps_left,
     with_members,
@@ -223,7 +224,8 @@ class FaultRun:
         await self.upgrader.wait()
         self.state.phase = "recovery"
         await self._recovery.wait(self.schedule)
-        if not self.schedule.entries and CORRUPTION in named_disk_faults(self._plan):
+        is_survey = not self.schedule.entries or is_ageing(self.schedule)
+        if is_survey and CORRUPTION in named_disk_faults(self._plan):
             installation = self._installation
             kinds = await file_kinds(installation.cluster, installation.objects())
             app = evolve(installation.record.application, file_kinds=kinds)

@@ -182,13 +182,15 @@ class Search:
         if options.expired() and done > 1:
             return
 
-        def announce(queue: PointQueue) -> None:
+        def announce(queue: PointQueue, runs: int) -> None:
             self._outcome.points = queue
-            self._announce(Stage.POINTS, 1 + queue.taken + len(queue))
+            self._announce(Stage.POINTS, runs)
 
         self._announce(Stage.POINTS, 0)
-        seed, jobs = options.seeds[0], options.jobs
-        self._collect(run_points(plan, seed, jobs=jobs, budget=self._budget, planned=announce))
+        baseline = self._results[0]
+        self._collect(
+            run_points(plan, baseline, jobs=options.jobs, budget=self._budget, planned=announce)
+        )
         if self._outcome.points is not None:
             self._outcome.warnings += point_warnings(self._outcome.points, self._results)
 

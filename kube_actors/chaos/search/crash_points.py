@@ -7,75 +7,101 @@ from contextlib import closing
 from functools import partial
 from typing import Final
 
+from kube_actors.api.storage import DISK_PROVISIONER, FUSE_PROVISIONER
 from kube_actors.campaign import Budget, Round, StatefulPool, run_rounds
 from kube_actors.chaos.plan import (
     DISK_POINT,
-    POINTS_S,
     Experiment,
     Plan,
     PointQueue,
+    aged_corruptions,
     ageing_experiment,
     point_faults,
 )
 from kube_actors.chaos.report import Result
 from kube_actors.chaos.search.series import serve_series
 from kube_actors.chaos.search.sweep import Runs
+from kube_actors.client import objects_of
 from kube_actors.host.features import FUSE
 
+_POINTS_S: Final = 300.0
+"""The real time after which no further point is begun, unless the user names ``disk-point``."""
 _FAILURES_MAX: Final = 3
 """One bug usually fails many points, and each failure costs a new installation."""
 
 
 def has_points(plan: Plan, baseline: Result) -> bool:
     """Check whether faults can be injected at the operations on the application's volumes."""
-    has_disks = baseline.verdict.passed and baseline.application.on_disks
-    return bool(point_faults(plan) and has_disks and not FUSE.lack())
+    used = {each for own in baseline.application.provisioners.values() for each in own}
+    # A class that the user has given ext4 keeps it.
+    has_own_ext4 = any(
+        obj.get("provisioner") == DISK_PROVISIONER for obj in objects_of(plan.manifests)
+    )
+    has_volume = FUSE_PROVISIONER in used or (DISK_PROVISIONER in used and not has_own_ext4)
+    return bool(point_faults(plan) and baseline.verdict.passed and has_volume and not FUSE.lack())
 
 
 def run_points(
     plan: Plan,
-    seed: int,
+    baseline: Result,
     *,
     jobs: int,
     budget: Budget,
-    planned: Callable[[PointQueue], object],
+    planned: Callable[[PointQueue, int], object],
 ) -> Runs:
     """Yield the run that ages the store and, if its data is right, a run for each point.
 
-    ``planned`` is called with the queue of points after each of these runs.
+    ``baseline`` is the sweep's run without faults. Before each result, ``planned`` is called with
+    the queue of points, and with the total number of runs that are planned by then.
     """
-    queue: PointQueue | None = None
-    failures, deadline_s = 0, math.inf
-
-    def has_next() -> bool:
-        return bool(queue) and failures < _FAILURES_MAX and time.monotonic() < deadline_s
-
-    def experiments() -> Iterator[Experiment]:
-        while queue is not None and has_next():
-            yield queue.take()
-
-    def rounds() -> Iterator[Round[Experiment]]:
-        yield Round([ageing_experiment(point_faults(plan))])
-        # The last runs of a round may show new points.
-        while has_next():
-            yield Round(experiments(), jobs)
-
+    search = _PointSearch(plan, baseline, jobs)
     with (
-        closing(StatefulPool(partial(serve_series, plan, seed), jobs)) as pool,
-        closing(run_rounds(pool, rounds(), budget)) as results,
+        closing(StatefulPool(partial(serve_series, plan, baseline.seed), jobs)) as pool,
+        closing(run_rounds(pool, search.rounds(), budget)) as results,
     ):
         for experiment, result in results:
-            if (activity := result.record.disk_activity) is None:
-                pass
-            elif queue is not None:
-                queue.learn(experiment, activity)
-                failures += not result.verdict.passed
-            else:
-                queue = PointQueue(point_faults(plan), result.application, activity)
-                # Every point would fail as the plain power cut has, or could not be checked.
-                is_sound = result.verdict.passed and not result.not_measured
-                failures = 0 if is_sound else _FAILURES_MAX
-                deadline_s = math.inf if DISK_POINT in plan.faults else time.monotonic() + POINTS_S
-            if queue is not None:
-                planned(queue)
+            queue = search.learn(experiment, result)
+            planned(queue, 1 + len(search.corruptions) + queue.taken + len(queue))
             yield result
+
+
+class _PointSearch:
+    """Decides which runs follow the ageing, and when to stop."""
+
+    def __init__(self, plan: Plan, baseline: Result, jobs: int) -> None:
+        self._plan, self._baseline, self._jobs = plan, baseline, jobs
+        self._queue: PointQueue | None = None
+        self._failures_left, self._deadline_s = 0, math.inf
+        self.corruptions: list[Experiment] = []
+
+    def rounds(self) -> Iterator[Round[Experiment]]:
+        yield Round([ageing_experiment(point_faults(self._plan))])
+        # The last runs of a round may show new points.
+        while self._has_next_point():
+            yield Round(self._points(), self._jobs)
+        yield Round(self.corruptions, self._jobs)
+
+    def _has_next_point(self) -> bool:
+        return bool(self._queue) and self._failures_left > 0 and time.monotonic() < self._deadline_s
+
+    def _points(self) -> Iterator[Experiment]:
+        while self._queue is not None and self._has_next_point():
+            yield self._queue.take()
+
+    def learn(self, experiment: Experiment, result: Result) -> PointQueue:
+        """Take in the result of the ageing or of a later run, and return the queue of points."""
+        plan, activity = self._plan, result.record.disk_activity
+        assert activity is not None
+        if self._queue is not None:
+            self._queue.learn(experiment, activity)
+            self._failures_left -= not result.verdict.passed
+            return self._queue
+        self._queue = PointQueue(point_faults(plan), result.application, activity)
+        # Otherwise every further run would fail in the same way, or could not be checked.
+        if result.verdict.passed and not result.not_measured:
+            self._failures_left = _FAILURES_MAX
+            young, aged = self._baseline.application, result.application
+            self.corruptions += aged_corruptions(plan, young, aged, result.groups, activity.writes)
+        if DISK_POINT not in plan.faults:
+            self._deadline_s = time.monotonic() + _POINTS_S
+        return self._queue
