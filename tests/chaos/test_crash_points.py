@@ -1,6 +1,7 @@
 """A real store is aged, and gets a fault at each kind of operation on its disk."""
 
 import json
+import re
 
 import pytest
 
@@ -107,7 +108,7 @@ def test_the_sweep_finds_a_snapshot_that_is_synced_too_late(home):  # noqa: F811
     assert {found["property"] for found in result["findings"]} == {"lost-writes"}, text
     assert "ageing, then a power cut of all nodes: recovered" in text
     assert "which ended at a half-full volume; the disk showed snapshot" in text
-    assert "power cut at truncate log, survivors: names: FAILED" in text
+    assert re.search(r"power cut at .*, survivors: names: FAILED", text), text
 
 
 @pytest.mark.parametrize(

@@ -59,13 +59,13 @@ def test_rare_kinds_come_first_and_a_first_start_after_the_aged_stores_kinds():
     assert titles(queue_of()) == [
         "rename snapshot.tmp (after fsync), survivors: names",
         "remove log-*, survivors: none",
-        "append log-* (after fsync), survivors: none",
+        "append log-* (after fsync), survivors: torn",
         "fsync log-* (after append), survivors: all",
         "create format in the first start, survivors: none",
-        "rename snapshot.tmp (after fsync), survivors: none",
-        "append log-* (after fsync), survivors: torn",
         "rename snapshot.tmp (after fsync), survivors: all",
         "append log-* (after fsync), survivors: all",
+        "rename snapshot.tmp (after fsync), survivors: none",
+        "append log-* (after fsync), survivors: none",
     ]
 
 

@@ -35,7 +35,8 @@ _AFTERMATH_S: Final = 5.0
 _ROUTINE_COUNT: Final = 128
 """An operation that the ageing shows this often serves ordinary writes, in any phase."""
 _ALLOCATING_CALLS: Final = ("append", "create", "mkdir", "allocate")
-_LIKELIEST_FIRST: Final = ("names", "latest", "none", "torn", "data", "hole", "zeros", "all")
+_LIKELIEST_FIRST: Final = ("names", "latest", "torn", "data", "zeros", "all", "none", "hole")
+"""The survivors that leave a state which no earlier operation could have left come first."""
 
 DiskPhase = Literal["first start", "writes", "idle", "recovery"]
 

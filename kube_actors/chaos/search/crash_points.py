@@ -24,8 +24,8 @@ from kube_actors.chaos.search.sweep import Runs
 from kube_actors.client import objects_of
 from kube_actors.host.features import FUSE
 
-_POINTS_S: Final = 300.0
-"""The real time after which no further point is begun, unless the user names ``disk-point``."""
+_POINTS_MAX, _POINTS_S = 150, 600.0
+"""The limits on the points and on their real time, unless the user names ``disk-point``."""
 _FAILURES_MAX: Final = 3
 """One bug usually fails many points, and each failure costs a new installation."""
 
@@ -82,7 +82,10 @@ class _PointSearch:
         yield Round(self.corruptions, self._jobs)
 
     def _has_next_point(self) -> bool:
-        return bool(self._queue) and self._failures_left > 0 and time.monotonic() < self._deadline_s
+        if not (self._queue and self._failures_left > 0):
+            return False
+        is_in_budget = self._queue.taken < _POINTS_MAX and time.monotonic() < self._deadline_s
+        return is_in_budget or DISK_POINT in self._plan.faults
 
     def _points(self) -> Iterator[Experiment]:
         while self._queue is not None and self._has_next_point():
@@ -102,6 +105,5 @@ class _PointSearch:
             self._failures_left = _FAILURES_MAX
             young, aged = self._baseline.application, result.application
             self.corruptions += aged_corruptions(plan, young, aged, result.groups, activity.writes)
-        if DISK_POINT not in plan.faults:
-            self._deadline_s = time.monotonic() + _POINTS_S
+        self._deadline_s = time.monotonic() + _POINTS_S
         return self._queue
