@@ -47,6 +47,7 @@ class Copy:
         self._address = ""
         self._module: ModuleType | None = None
         self._loop = asyncio.new_event_loop()
+        self._waiting_loop: asyncio.AbstractEventLoop | None = None
 
     def wait_readable(self, descriptor: int) -> None:
         """Run the event loop until ``descriptor`` is readable, which signals the next call.
@@ -54,10 +55,11 @@ class Copy:
         An async client library can thus answer its server's pings between calls.
         """
         asyncio.set_event_loop(self._loop)
-        ready = asyncio.Event()
-        self._loop.add_reader(descriptor, ready.set)
-        self._loop.run_until_complete(ready.wait())
-        self._loop.remove_reader(descriptor)
+        if self._waiting_loop is not self._loop:
+            # The reader can stay, since the next call is sent only after the reply to this one.
+            self._loop.add_reader(descriptor, self._loop.stop)
+            self._waiting_loop = self._loop
+        self._loop.run_forever()
 
     def answer(self, name: str, arguments: list[Any], reload: bool, address: str) -> dict[str, Any]:
         """Call the function ``name`` of the ``--client`` file, and return the reply for the caller.
@@ -114,12 +116,12 @@ class Copy:
         # Ignore an optional function that was imported from a library, such as its ``connect``.
         if name in ("connect", "setup") and not self._is_own(getattr(function, "__module__", "")):
             return None
-        if inspect.isfunction(function):
-            try:
-                inspect.signature(function).bind(*arguments)
-            except TypeError:
+        try:
+            result = function(*arguments)
+        except TypeError:
+            if inspect.isfunction(function) and not _accepts(function, arguments):
                 raise Misuse(f"{name}() must take {_COUNTS[len(arguments)]}") from None
-        result = function(*arguments)
+            raise
         while inspect.isawaitable(result):
             result = self._loop.run_until_complete(result)
         is_lazy = inspect.isgenerator(result) or inspect.isasyncgen(result)
@@ -178,6 +180,14 @@ class Copy:
         for name in [name for name in sys.modules if self._is_own(name)]:
             del sys.modules[name]
         gc.collect()
+
+
+def _accepts(function: Any, arguments: tuple[Any, ...]) -> bool:
+    try:
+        inspect.signature(function).bind(*arguments)
+    except TypeError:
+        return False
+    return True
 
 
 def _plain(value: Any) -> Any:

@@ -28,6 +28,7 @@ _HOLD_S: Final = 0.02
 _DEADLOCK_S: Final = 1.2
 """Longer than databases usually wait before they end a deadlock."""
 _NO_MEMBER: Final = Rejection("found no member pod with an IP address")
+_NO_NEW_LOCK: Final = Rejection("were refused even a lock that no client had ever held")
 
 
 class WorkloadClients(DataClient):
@@ -372,16 +373,19 @@ class WorkloadClients(DataClient):
             answered = await self._answering_members()
             answering |= answered
             in_use = self._pool.members_in_use()
+            is_whole = len((answering | damaged) & in_use) >= self._pool.answering_at_first
             if answered and watch_s:
                 await anyio.sleep(watch_s)
                 deadline_s, watch_s, answering = deadline_s + watch_s, 0, set()
             elif answered and self._keepers:
                 self._keepers.clear()
-            elif len((answering | damaged) & in_use) >= self._pool.answering_at_first:
+            elif is_whole and await self._grants_new_locks():
                 self._recovered = answering
                 return None
             elif anyio.current_time() < deadline_s:
                 await anyio.sleep(POLL_S)
+            elif is_whole:
+                return self.subject, _NO_NEW_LOCK
             else:
                 self._recovered, excused = answering, answering | damaged
                 failing = (
@@ -389,6 +393,18 @@ class WorkloadClients(DataClient):
                 )
                 client = next(failing, self._pool.regulars[0])
                 return client.member or self.subject, client.rejection or _NO_MEMBER
+
+    async def _grants_new_locks(self) -> bool:
+        """In a test of locks, send a burst on new keys, and check that some acquire succeeds.
+
+        A refusal is an answer, and never breaks mutual exclusion. So without this check, a service
+        that refuses every lock would pass.
+        """
+        if None in [self._log.add_lock() for _ in range(KEYS)]:
+            return True
+        before = len(self._log.operations)
+        await self._answering_members()
+        return any(each.result is True for each in self._log.operations[before:])
 
     async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> None:
         """After the faults, reread the data until the result is conclusive or time is up."""
