@@ -8,7 +8,7 @@ from attrs import evolve
 from kube_actors import NodeSpec, chaos, faults
 from kube_actors.api.storage import DISK_PROVISIONER, FUSE_PROVISIONER, LOCAL_PROVISIONER
 from kube_actors.chaos.judge import is_damaged, judge_run
-from kube_actors.chaos.plan import Group, combination, sweep
+from kube_actors.chaos.plan import Group, Limits, combination, sweep, with_members
 from kube_actors.chaos.record import NoDisks, RefusedStart, SparedVolume
 from kube_actors.chaos.run.damage import Damage
 from kube_actors.chaos.run.real_pods import choose_disks
@@ -98,13 +98,47 @@ def titles(wanted, provisioner=FUSE_PROVISIONER):
 
 def test_single_fault_runs_corrupt_a_disk_only_if_the_user_asks_for_it():
     assert titles([]) == []
-    assert titles(["io-error"]) == [
+    assert [title for title in titles(["io-error"]) if "others" not in title] == [
         f"failing syncs{cut} of {member} of db"
         for member in ("the primary", "one member")
         for cut in (" and a power cut", "")
     ]
     assert {*titles(["io-error", "disk-full", "disk-corrupt"])} < {*titles(["disk"])}
     assert titles(["disk"], LOCAL_PROVISIONER) == titles(["disk-corrupt"]) != []
+
+
+def test_each_kind_of_file_is_corrupted_and_truncated_on_a_member_that_has_it():
+    kinds = {GROUP.members[0]: ("/data/*.log", "/data/meta"), GROUP.members[2]: ("/data/copy",)}
+    app, plan = evolve(application(), file_kinds=kinds), evolve(CHECKED, faults=["disk-corrupt"])
+    found = sweep(plan, app, (), {"disk-corrupt"}, 0, [GROUP])
+    assert [each.schedule.entries[0].fault for each in found] == [
+        faults.DiskCorrupt(GROUP.selector(rank), path=path, truncate=truncate)
+        for truncate in (False, True)
+        for rank, path in ((1, "/data/*.log"), (1, "/data/meta"), (3, "/data/copy"))
+    ]
+    limited = sweep(evolve(plan, limits=Limits(outage_s=9)), app, (), {"disk-corrupt"}, 0, [GROUP])
+    assert not all(each.is_preparation for each in limited)
+
+
+@pytest.mark.parametrize("wanted", ["disk-full", "io-error", "disk-corrupt"])
+def test_all_members_but_the_damaged_one_crash_in_a_run_that_ignores_availability(wanted):
+    kinds = {GROUP.members[0]: ("/data/log",), GROUP.members[2]: ("/data/copy",)}
+    app = evolve(application(), file_kinds=kinds)
+    found = sweep(evolve(CHECKED, faults=[wanted]), app, (), {"disk-corrupt"}, 0, [GROUP])
+    takeovers = [each.schedule.entries for each in found if each.is_preparation]
+    assert takeovers
+    for damage, *_, first, second in takeovers:
+        hit = [with_members(each.fault, app, {}).targets[0] for each in (damage, first, second)]
+        assert sorted(hit) == [*GROUP.members]
+        assert damage.end_s < first.at_s < second.at_s < second.end_s < first.end_s
+
+
+def test_a_member_is_restarted_after_its_syncs_have_failed():
+    found = sweep(evolve(CHECKED, faults=["io-error"]), application(), (), (), 0, [GROUP])
+    (run,) = (each for each in found if each.title == "failing syncs of one member of db")
+    failing, restart = run.schedule.entries
+    assert restart.fault == faults.PodFailure(failing.fault.targets)
+    assert restart.at_s > failing.end_s
 
 
 @pytest.mark.parametrize("wanted", [["io"], ["disk", "pod-kill"]])

@@ -82,6 +82,22 @@ def test_the_primary_is_inferred_as_the_member_that_exchanges_packets_with_all_o
     assert group.members[0] == f"pod/default/{primary}"
 
 
+@pytest.mark.parametrize(
+    ("answers", "role"), [([0, 15, 0], "the primary"), ([5, 6, 4], "the busiest member")]
+)
+def test_gossip_does_not_make_a_replica_the_primary_of_a_sharded_store(answers, role):
+    app, members = application(db=(6, "db")), pods("db", 6)
+    packets = talk(product(["db-5"], members[:5]), 3)
+    for shard, count in enumerate(answers):
+        packets |= talk([(members[shard], members[shard + 3])], max(count, 1))
+        packets[f"pod/default/db-{shard}", CLIENTS] = count
+    packets |= talk([("db-4", "db-0"), ("db-4", "db-2")], 3)
+    groups = find_groups(app, packets, packets)
+    split = sweep(REAL, app, (), POSSIBLE, 0, groups)[1]
+    assert split.title == f"partition of {role} of db from its peers"
+    assert resolved(split.schedule.entries[0].fault, app, packets).targets[0] == "pod/default/db-1"
+
+
 def test_a_replication_group_includes_replicas_and_their_monitors_but_not_their_clients():
     app = application(main=(1, "db"), copy=(2, "db"), watch=(3, "watch"), proxy=(2, "proxy"))
     store = [*pods("main", 1), *pods("copy", 2)]
@@ -121,6 +137,7 @@ def test_deployments_with_one_image_form_a_group_only_if_both_are_servers(
 def group_of(size):
     app = application(db=(size, "db"))
     packets = talk((f"db-{size - 1}", name) for name in pods("db", size - 1))
+    packets = dict.fromkeys(packets, 20) | {(f"pod/default/db-{size - 1}", CLIENTS): 20}
     return app, packets, find_groups(app, packets, packets)
 
 
@@ -362,6 +379,34 @@ def test_partitioning_the_primary_exposes_a_split_brain_in_a_simulated_store(
     assert baseline.groups[0].members[0] == "pod/default/db-1"
     assert split.name == "partition of the primary of db from its peers"
     assert {each.invariant for each in split.violations} == invariants
+
+
+@pytest.mark.parametrize(("fault", "next_hit"), [(faults.DiskFull, "db-1"), (faults.Pause, "db-0")])
+def test_member_numbers_follow_a_failover_unless_a_disk_was_damaged(fault, next_hit, tmp_path):
+    rows = []
+
+    async def serve(container):
+        async def answer(scope, receive, send):
+            if scope["type"] != "http":
+                return
+            if scope["method"] == "POST":
+                rows.append((await receive())["body"])
+            # After the failover, db-1 forwards each write to db-0, which replicates it.
+            peers = {"db-1": ["db-0", "db-2"]}
+            if len(rows) > 40:
+                peers = {"db-1": ["db-0"], "db-0": ["db-2"]}
+            for peer in peers.get(container.pod, ()) if scope["method"] != "GET" else ():
+                await container.http.request("PUT", f"http://{peer}.peers/")
+            await send({"type": "http.response.start", "status": 200})
+            await send({"type": "http.response.body", "body": b"".join(rows)})
+
+        await container.serve(answer, 80)
+
+    first = "member 1 of statefulset/db"
+    entries = [faults.Entry(1, fault(first), 1), faults.Entry(200, faults.PodFailure(first), 1)]
+    plan = store_plan(tmp_path, serve, size=3, primary="db-1")
+    hits = chaos.run_once(evolve(plan, schedule=faults.Schedule(entries)), 0).hits
+    assert [hit.targets for hit in hits] == [("pod/default/db-1",), (f"pod/default/{next_hit}",)]
 
 
 def test_a_primary_with_a_lease_loses_unreplicated_writes_in_a_crash_but_not_in_a_partition(

@@ -181,6 +181,16 @@ def test_a_pod_with_a_corrupted_file_may_refuse_to_start_but_may_not_lose_writes
     assert "file /data/log of web-0: the file's last " in text
 
 
+def test_the_sweep_corrupts_a_small_data_file_whose_pattern_also_matches_a_large_file(home):
+    source = FORGETFUL.replace("/data/log", "/data/1")
+    source = f"open('/data/trace', 'w').write('x' * 1_000_000)\n{source}"
+    words = "--fault disk-corrupt --sweep-only --no-remedies"
+    result, text = run_server(program(home), home, "", words=words, source=source)
+    assert "corrupted file /data/trace of web: recovered" in text
+    assert "truncated file /data/* of web: FAILED" in text
+    assert set(failures(result)) == {"lost-writes"}
+
+
 @pytest.mark.system("etcd")
 def test_etcd_keeps_its_data_while_a_corrupted_member_refuses_to_start(home):
     fault = corruption("member 1 of statefulset/etcd", "*/snap/db")

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.causes import victims
-from kube_actors.chaos.judge.exemptions import DAMAGED_MEMBER
-from kube_actors.chaos.judge.findings import RunFinding
+from kube_actors.chaos.judge.exemptions import CORRUPT_ONLY_COPY, DAMAGED_MEMBER
+from kube_actors.chaos.judge.findings import HistoryAudit, RunFinding, UnfinishedReads
 from kube_actors.chaos.plan import CORRUPTION, DAMAGING, Plan
-from kube_actors.chaos.record import NotReady, Record, SparedVolume, Stop
+from kube_actors.chaos.record import NotReady, Record, RequestsFail, SparedVolume, Stop
 from kube_actors.faults import DiskCorrupt
 
 
@@ -49,6 +49,28 @@ def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:
         else:
             stop = Stop(NotReady(0, 1, None), member.pod, "recovery", record.end_s)
             yield RunFinding("recovery", member.pod, record.end_s, stop)
+
+
+def excuse_corrupt_only_copy(record: Record, seen: RunFinding | Exempted) -> RunFinding | Exempted:
+    """Return an exemption in place of failed requests, if the only copy of the data is corrupt.
+
+    An error is then the right answer. Wrong or missing data remains a finding.
+    """
+    replicated = {pod for group in record.groups for pod in group.members}
+    corruptions = (each for each in record.injections if each.hit.fault.name == CORRUPTION)
+    pods = {pod for each in corruptions if each.losses for pod in each.hit.targets} - replicated
+    if not pods or isinstance(seen, Exempted):
+        return seen
+    match seen.detail:
+        case Stop(problem=RequestsFail(), phase="recovery"):
+            is_error = True
+        case UnfinishedReads(failed=failed):
+            is_error = failed is not None
+        case HistoryAudit(anomaly=anomaly):
+            is_error = not anomaly
+        case _:
+            is_error = False
+    return Exempted(CORRUPT_ONLY_COPY, min(pods)) if is_error else seen
 
 
 def spared_by_power_cuts(plan: Plan, record: Record) -> list[SparedVolume]:

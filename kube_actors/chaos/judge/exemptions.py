@@ -49,6 +49,11 @@ DAMAGED_MEMBER: Final = Exemption(
     "A real pod refused to start after a fault had damaged its disk. If its group then had no "
     "majority, failed requests and reads are excused too.",
 )
+CORRUPT_ONLY_COPY: Final = Exemption(
+    "corrupt-only-copy",
+    "Requests or reads kept failing after a fault had corrupted a file of a pod that has no "
+    "replica. The run counts as not measured.",
+)
 UNFINISHED_SET_UP: Final = Exemption(
     "unfinished-set-up",
     "After a power cut in the first start, a minority of a workload's pods did not start, or the "
@@ -114,7 +119,7 @@ MISSED_FAULT: Final = Exemption(
 ABSENT_FILE: Final = Exemption(
     "absent-file",
     "The run without faults had a kind of file, but the run that was to corrupt it had none with "
-    "data. That run is not measured.",
+    "data. That run counts as not measured.",
 )
 UNREACHABLE_POD: Final = Exemption(
     "unreachable-pod",
@@ -138,6 +143,7 @@ EXEMPTIONS: Final = (
     BARE_POD,
     RECOVERED_CRASH,
     DAMAGED_MEMBER,
+    CORRUPT_ONLY_COPY,
     UNFINISHED_SET_UP,
     LIMITED_READ,
     FAILED_JOB,

@@ -9,11 +9,13 @@ from kube_actors.chaos.judge.disk_points import excuse_at_points
 from kube_actors.chaos.judge.disks import (
     absent_file,
     damaged_pods,
+    excuse_corrupt_only_copy,
     judge_refused_starts,
     spared_by_power_cuts,
 )
 from kube_actors.chaos.judge.exemptions import (
     BARE_POD,
+    CORRUPT_ONLY_COPY,
     LIMITED_READ,
     RECOVERED_CRASH,
     UNTESTED_UPGRADE,
@@ -82,11 +84,13 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         stuck |= {member.pod for member in record.refused_starts}
         over = (crash for crash in crashes if stuck.isdisjoint((crash.workload, crash.pod)))
         seen += (Exempted(RECOVERED_CRASH, c.workload) for c in over if c.is_server or not jobs)
-    seen = [excuse_at_points(record, each) for each in seen]
-    if any(isinstance(each, Exempted) and each.exemption is LIMITED_READ for each in seen):
+    seen = [excuse_corrupt_only_copy(record, excuse_at_points(record, each)) for each in seen]
+    exemptions = {each.exemption for each in seen if isinstance(each, Exempted)}
+    is_down = record.lacks_majority or CORRUPT_ONLY_COPY in exemptions
+    if LIMITED_READ in exemptions:
         audit = None
     findings = tuple(each for each in seen if isinstance(each, RunFinding))
-    checks = _checks(plan, record) | {
+    checks = _checks(plan, record, is_down=is_down) | {
         "acknowledged writes": audit,
         "max-stale": reads and plan.limits.stale_s is not None,
         pods_check: pods_check,
@@ -107,7 +111,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         diagnoses=tuple(diagnose(record, crashes)),
         history=history,
         spared=tuple(spared_by_power_cuts(plan, record)),
-        is_unread=bool(plan.write_check) and record.lacks_majority and not is_read,
+        is_unread=bool(plan.write_check) and is_down and not is_read,
         absent_file=absent_file(record),
         outdated_images=tuple(getattr(plan.cluster.get("local_images"), "doubts", ())),
         rollback=judge_run(plan, record.rollback) if record.rollback else None,
@@ -157,15 +161,18 @@ def _violated_properties(record: Record) -> Iterator[RunFinding]:
             yield RunFinding("property", f"pod/{seen.namespace}/{seen.pod}", time_s, found)
 
 
-def _checks(plan: Plan, record: Record) -> dict[str, object]:
-    """Map the name of each check to whether the check applied to this run."""
+def _checks(plan: Plan, record: Record, *, is_down: bool) -> dict[str, object]:
+    """Map the name of each check to whether the check applied to this run.
+
+    ``is_down`` means that damage to its disks keeps the store from serving.
+    """
     has_started = record.stop is None or record.stop.phase != "start"
     limits = plan.limits if has_started and not record.is_preparation else Limits()
     return {
         "start": True,
-        "recovery": (record.ready or record.injections) and not record.lacks_majority,
+        "recovery": (record.ready or record.injections) and not is_down,
         "always": plan.always and not record.is_preparation,
-        "expect": plan.expect and has_started and not record.lacks_majority,
+        "expect": plan.expect and has_started and not is_down,
         "probes": plan.probes,
         "the suite's tests": record.has_tests and record.injections,
         "the pods' properties": record.properties,

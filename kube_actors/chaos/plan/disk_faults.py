@@ -88,37 +88,35 @@ def disk_experiments(
 def _of_store(plan: Plan, app: Application, store: Group, random: Random) -> Iterator[Experiment]:
     """Yield each damage for a store's first and last member, and corruption by kind of file."""
     name, size = " and ".join(w.rpartition("/")[2] for w in store.workloads), len(store.members)
-    first, last = f"{store.first_role} of {name}", f"one member of {name}"
-    members = {1: first, size: last} if size > 1 else {1: name}
+    members = {1: f"the primary of {name}", size: f"one member of {name}" if size > 1 else name}
     kinds: dict[str, int] = {}
     for rank in members:
         for pattern in app.file_kinds.get(store.members[rank - 1], ()):
             kinds.setdefault(pattern, rank)
 
-    def experiment(title: str, entries: list[Entry]) -> Experiment:
-        return Experiment(title, Schedule(entries), title=title)
+    def experiment(
+        damage: str, rank: int, entries: list[Entry], pattern: str = "", *, takes_over: bool = False
+    ) -> Experiment:
+        title = store.titled(" ".join(filter(None, (damage, pattern, "of", members[rank]))))
+        if takes_over:
+            entries = [*entries, *_takeover(store, rank, Schedule(entries).end_s + _CATCH_UP_S)]
+            title += ", then a crash of the others"
+        return Experiment(f"{damage} of {members[rank]}", Schedule(entries), takes_over, title)
 
-    def with_takeover(title: str, entries: list[Entry], rank: int) -> Experiment:
-        if size == 1:
-            return experiment(title, entries)
-        entries = [*entries, *_takeover(store, rank, Schedule(entries).end_s + _CATCH_UP_S)]
-        title += ", then a crash of the others"
-        return experiment(title, entries)._replace(is_preparation=True)
-
-    for adjective, truncate in (("corrupted", False), ("truncated", True)):
+    may_take_over = size > 1 and plan.checks_data
+    for damage, truncate in (("corrupted file", False), ("truncated file", True)):
         for pattern, rank in kinds.items():
             fault = faults.DiskCorrupt(store.selector(rank), path=pattern, truncate=truncate)
-            title = f"{adjective} file {pattern} of {members[rank]}"
-            yield with_takeover(title, [Entry(jitter(_SNAPSHOT_S, random), fault)], rank)
+            entries = [Entry(jitter(_SNAPSHOT_S, random), fault)]
+            yield experiment(damage, rank, entries, pattern, takes_over=may_take_over)
     # A run with a takeover does not check availability.
-    needs_any_file = not kinds or (size > 1 and bool(plan.limits.on_requests or plan.always))
-    for rank, member in members.items():
+    needs_any_file = not kinds or (may_take_over and bool(plan.limits.on_requests or plan.always))
+    for rank in members:
         for damage, entries in _damages(store.selector(rank), random):
-            fault_name, title = entries[0].fault.name, f"{damage} of {member}"
-            if fault_name != CORRUPTION or needs_any_file:
-                yield experiment(title, entries)
-            if fault_name in _FAILING_WRITES and rank < size and plan.checks_data:
-                yield with_takeover(title, entries, rank)
+            if entries[0].fault.name != CORRUPTION or needs_any_file:
+                yield experiment(damage, rank, entries)
+            if entries[0].fault.name in _FAILING_WRITES and rank == 1 and may_take_over:
+                yield experiment(damage, rank, entries, takes_over=True)
 
 
 def _takeover(store: Group, rank: int, begin_s: float) -> Iterator[Entry]:

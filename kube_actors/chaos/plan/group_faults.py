@@ -51,7 +51,7 @@ def _all_faults(group: Group, app: Application) -> list[GroupFault]:
     name = _name_of(group.workloads)
     found = [*_partitions(group, name, app)]
     size = len(group.members)
-    for role, first, last in _targets(size, group.first_role):
+    for role, first, last in _targets(size):
         target, count = group.selector(first, last), last - first + 1
         who, is_minority = f"{role} of {name}", count == 1 or 2 * count < size
         nodes = f"nodes of {target}" if count > 1 else f"node of {target}"
@@ -68,12 +68,12 @@ def _all_faults(group: Group, app: Application) -> list[GroupFault]:
     return found
 
 
-def _targets(size: int, first_role: str) -> Iterator[tuple[str, int, int]]:
+def _targets(size: int) -> Iterator[tuple[str, int, int]]:
     """Yield (name, first rank, last rank) of each subset of members that a fault should hit.
 
     Subsets with several members include the primary.
     """
-    yield from ((first_role, 1, 1), ("one member", size, size))
+    yield from (("the primary", 1, 1), ("one member", size, size))
     minority, majority = (size - 1) // 2, size // 2 + 1
     if minority > 1:
         yield "a minority", 1, minority
@@ -83,7 +83,7 @@ def _targets(size: int, first_role: str) -> Iterator[tuple[str, int, int]]:
 
 
 def _partitions(group: Group, name: str, app: Application) -> Iterator[GroupFault]:
-    size, ranks, first = len(group.members), group.selector, f"{group.first_role} of {name}"
+    size, ranks = len(group.members), group.selector
     primary = [ranks(1), ranks(2, size)]
     # Also cut the primary off from whatever elected it. Otherwise it may stay primary, and no
     # failover is tested.
@@ -91,8 +91,8 @@ def _partitions(group: Group, name: str, app: Application) -> Iterator[GroupFaul
     deposed = [ranks(1), ",".join((ranks(2, size), *electors))]
     others = _name_of(("its peers", *group.dependencies))
     shapes = [
-        (f"partition of {first} from {others}", deposed, _FAILOVER_S),
-        (f"partition of {first} from its peers for 2 min", primary, _LONG_S),
+        (f"partition of the primary of {name} from {others}", deposed, _FAILOVER_S),
+        (f"partition of the primary of {name} from its peers for 2 min", primary, _LONG_S),
     ]
     if size > 2:
         last = [ranks(size), ranks(1, size - 1)]
@@ -107,7 +107,7 @@ def _partitions(group: Group, name: str, app: Application) -> Iterator[GroupFaul
         halves = faults.Partition([ranks(1, size // 2), ranks(size // 2 + 1, size)])
         yield GroupFault(f"partition of {name} into halves", halves, _LONG_S, size % 2 == 1)
     one_way = faults.Partition(primary, one_way=True)
-    yield GroupFault(f"one-way partition of {first}", one_way, _FAILOVER_S, size > 2)
+    yield GroupFault(f"one-way partition of the primary of {name}", one_way, _FAILOVER_S, size > 2)
 
 
 def _all_pods(dependency: str, app: Application) -> str:
@@ -144,7 +144,9 @@ def group_experiments(
         if each.fault.name == "kill" and is_everything and cuts_all:
             continue
         entry = Entry(jitter(0.5, random, 1), each.fault, each.for_s and jitter(each.for_s, random))
-        yield Experiment(each.title, Schedule([entry]), not each.is_servable, each.title)
+        yield Experiment(
+            each.title, Schedule([entry]), not each.is_servable, group.titled(each.title)
+        )
     for group in groups:
         # A group that consists of smaller groups has no primary of its own.
         if _parts(group, groups):
@@ -165,7 +167,7 @@ def _crash_while_ahead(group: Group, random: Random, *, is_swapped: bool = False
     ``is_swapped`` treats the second member of a pair as the primary.
     """
     size = len(group.members)
-    primary, replicas, role = group.selector(1), group.selector(2, size), group.first_role
+    primary, replicas, role = group.selector(1), group.selector(2, size), "the primary"
     if is_swapped:
         primary, replicas, role = replicas, primary, "the other member"
     begin_s, down_s = jitter(0.5, random, 1), jitter(_DOWN_S, random)
@@ -177,16 +179,16 @@ def _crash_while_ahead(group: Group, random: Random, *, is_swapped: bool = False
         Entry(round(begin_s + _AHEAD_S, 2), faults.PodFailure(primary), down_s),
     ]
     title = f"crash of {role} of {_name_of(group.workloads)} while it has unreplicated writes"
-    return Experiment(title, Schedule(entries), size <= 2, title)
+    return Experiment(title, Schedule(entries), size <= 2, group.titled(title))
 
 
 def _clock_jumps(group: Group, random: Random) -> Iterator[Experiment]:
-    for role, rank in ((group.first_role, 1), ("one member", len(group.members))):
+    for role, rank in (("the primary", 1), ("one member", len(group.members))):
         for direction, offset_s in (("forward", _JUMP_S), ("backward", -_JUMP_S)):
             fault = faults.ClockSkew(group.selector(rank), offset_s)
             entry = Entry(jitter(0.5, random, 1), fault, jitter(_FAILOVER_S, random))
             title = f"{direction} clock jump of {role} of {_name_of(group.workloads)}"
-            yield Experiment(title, Schedule([entry]), title=title)
+            yield Experiment(title, Schedule([entry]), title=group.titled(title))
 
 
 def _parts(group: Group, groups: Sequence[Group]) -> list[Group]:

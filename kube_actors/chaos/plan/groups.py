@@ -33,10 +33,9 @@ class Group(NamedTuple):
     dependencies: tuple[str, ...] = ()
     is_tied: bool = False
 
-    @property
-    def first_role(self) -> str:
-        """What to call the first member: the primary only if it stood out from the others."""
-        return "the busiest member" if self.is_tied else "the primary"
+    def titled(self, text: str) -> str:
+        """Return a text about "the primary", reworded if no member stood out as the primary."""
+        return text.replace("the primary", "the busiest member") if self.is_tied else text
 
     def selector(self, first: int, last: int = 0) -> str:
         """Return a fault target such as ``members 1-2 of WORKLOAD``; member 1 is the primary."""

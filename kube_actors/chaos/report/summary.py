@@ -104,7 +104,7 @@ def image_warnings(result: Result) -> list[str]:
 
 def _members(group: Group) -> str:
     primary, *others = (name.rpartition("/")[2] for name in group.members)
-    return ", ".join((f"{primary} ({group.first_role})", *others))
+    return ", ".join((group.titled(f"{primary} (the primary)"), *others))
 
 
 def headline(

@@ -219,7 +219,7 @@ class FaultRun:
         await self.upgrader.wait()
         self.state.phase = "recovery"
         await self._recovery.wait(self.schedule)
-        if not self.schedule.entries and CORRUPTION in named_disk_faults(self._plan):
+        if CORRUPTION in named_disk_faults(self._plan):
             installation = self._installation
             kinds = await file_kinds(installation.cluster, installation.objects())
             app = evolve(installation.record.application, file_kinds=kinds)

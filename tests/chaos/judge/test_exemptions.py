@@ -10,7 +10,15 @@ from kube_actors import faults
 from kube_actors.chaos.judge import exemptions, reads_left_s
 from kube_actors.chaos.plan import READY, UNSCHEDULABLE, PodState
 from kube_actors.chaos.plan.plan import Limits
-from kube_actors.chaos.record.events import HookFails, NotReady, Silence, Stop, Unloaded, Withheld
+from kube_actors.chaos.record.events import (
+    HookFails,
+    NotReady,
+    RequestsFail,
+    Silence,
+    Stop,
+    Unloaded,
+    Withheld,
+)
 from kube_actors.chaos.report.summary import exemptions_of
 from kube_actors.chaos.search.seeds import conclude
 from kube_actors.node.images import SCRIPTED_IMAGE
@@ -72,9 +80,32 @@ OUTAGE = record(traffic=down(range(9)))
 RESTARTED = evolve(OUTAGE, group="restart", is_preparation=True)
 DELETED = record(group="pod-kill", lost_pods=(POD,))
 STANDBY, RIGHT = ["ab !"] * 3, ["ab"] * 3
+ERRORS = Stop(RequestsFail("got status 500"), WEB, "recovery", 99, 60)
+NO_FILE = record(injections=(), withheld=withheld(faults.DiskCorrupt(POD, path="/data/*"), True))
+
+
+def corrupted(members, rounds, **fields):
+    """Return a run in which all members of a store kept running after a bit was flipped."""
+    loss = faults.FileLoss(POD, "/data/log", "flipped bit", 0, 1)
+    flip = injected(faults.DiskCorrupt(POD), losses=(loss,))
+    return evolve(refused(members, rounds), injections=(flip,), refused_starts=(), **fields)
+
 
 # The exemption, a run that needs it, the nearest run that must fail, and how that fails.
 CASES = [
+    (
+        "corrupt-only-copy",
+        (REAL, corrupted(1, ["!"] * 5)),
+        (REAL, corrupted(1, ["a"] * 5)),
+        "lost-writes",
+    ),
+    (
+        "corrupt-only-copy",
+        (REAL, corrupted(1, ["!"] * 5, stop=ERRORS, writes=None)),
+        (REAL, corrupted(3, ["!"] * 5, stop=ERRORS, writes=None)),
+        "recovery",
+    ),
+    ("absent-file", (REAL, evolve(NO_FILE, group="corrupted file")), (REAL, NO_FILE), "error"),
     ("damaged-member", (REAL, refused(3, RIGHT)), (REAL, refused(3, ["ab a"] * 5)), "lost-writes"),
     (
         "damaged-member",

@@ -4,7 +4,7 @@ from fnmatch import fnmatchcase
 
 import pytest
 
-from kube_actors.simulation.files.names import name_pattern
+from kube_actors.simulation.files.names import kinds_of, name_pattern
 
 
 @pytest.mark.parametrize(
@@ -31,3 +31,9 @@ from kube_actors.simulation.files.names import name_pattern
 def test_a_pattern_hides_what_varies_and_matches_its_file(path: str, pattern: str) -> None:
     assert name_pattern(path) == pattern
     assert fnmatchcase(path, pattern)
+
+
+def test_kinds_are_ordered_by_size_and_files_named_after_keys_are_one_kind():
+    sizes = {"/data/meta": 5, "/data/1.log": 4, "/data/2.log": 4}
+    sizes |= {f"/data/keys/key-{'x' * length}": 1 for length in range(20)}
+    assert kinds_of(sizes) == ("/data/keys/*", "/data/*.log", "/data/meta")
