@@ -44,7 +44,6 @@ from kube_actors.chaos.plan.crash_points import (
     ageing_experiment,
     disk_points_of,
     first_start_entries,
-    is_ageing,
     point_faults,
 )
 from kube_actors.chaos.plan.disk_faults import CORRUPTION, DAMAGING, named_disk_faults
@@ -139,7 +138,6 @@ from kube_actors.chaos.plan.workloads import (
 )
 
 __all__ = [
-    "is_ageing",
     "aged_corruptions",
     "SWEEP_ONLY_FAULTS",
     "ageing_experiment",

@@ -125,11 +125,6 @@ def ageing_experiment(fault_names: Collection[str]) -> Experiment:
     return Experiment(DISK_POINT, Schedule(entries), is_preparation=True, title=title)
 
 
-def is_ageing(schedule: Schedule) -> bool:
-    """Check whether a schedule is that of an ``ageing_experiment``."""
-    return _AGEING in schedule.entries
-
-
 def disk_points_of(schedule: Schedule | None) -> list[DiskPoint]:
     """Return a schedule's ``DiskPoint`` steps."""
     entries = schedule.entries if schedule else ()
