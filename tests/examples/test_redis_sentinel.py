@@ -18,8 +18,8 @@ SIDES = ["member 1 of statefulset/redis", "members 2-3 of statefulset/redis"]
 def test_only_a_client_that_waits_for_the_replicas_keeps_its_writes(client, findings, tmp_path):
     impatient = tmp_path / "client.py"
     impatient.write_bytes((FOLDER / f"{client}.py").read_bytes() + b"SETTLE = 15\nWATCH = 5\n")
-    # If the two Sentinels split their votes, they try again only after twice the failover-timeout,
-    # 27 s into the partition. After a stall of the machine, a Sentinel does nothing for 30 s (TILT).
+    # If the two Sentinels split their votes, they try again only after twice the failover-timeout:
+    # 28 s into the partition, and then 49 s. After a stall, a Sentinel also waits for 30 s (TILT).
     fault = {"at_s": 1, "for_s": 55, "fault": "partition", "targets": SIDES}
     words = f"chaos run -f redis.yaml --client {impatient} --masters 1 --repeats 0 --schedule -"
     done = subprocess.run(

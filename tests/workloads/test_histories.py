@@ -1,6 +1,7 @@
 """The checkers on histories with many unknown outcomes, in memory and as files."""
 
 import math
+import re
 from random import Random
 
 import pytest
@@ -113,3 +114,27 @@ def test_any_result_survives_writing_and_reading(value):
     (call,) = pair_events(read_history(text.encode()))
     assert len(text.splitlines()) == 2
     assert (call.function, call.result) == ("odd name", value)
+
+
+@pytest.mark.parametrize(
+    ("acquire", "releases", "types"),
+    [
+        ("ok", [("ok", 3, 4)], ["ok"]),
+        ("ok", [("ok", 3, 4), ("ok", 5, 6)], ["ok", "fail"]),
+        ("ok", [("ok", 3, 6), ("ok", 4, 5)], ["fail", "info"]),
+        ("ok", [("info", 3, math.inf), ("ok", 5, 6)], ["info", "fail"]),
+        ("info", [("ok", 3, 4), ("ok", 5, 6)], ["info", "fail"]),
+    ],
+)
+def test_a_release_is_ok_for_knossos_only_if_it_certainly_freed_the_lock(acquire, releases, types):
+    granted = (True, 2) if acquire == "ok" else (None, math.inf)
+    calls = [Call(0, "acquire", 7, 0, 1, "", acquire, *granted, False, 1, 2)]
+    for client, (outcome, invoked, returned) in enumerate(releases, 1):
+        times_s = invoked, min(returned, invoked + 0.5) if outcome == "info" else returned
+        calls.append(
+            Call(client, "release", 7, 0, invoked, "", outcome, None, returned, False, *times_s)
+        )
+    text = write_history(calls)
+    assert re.findall(r":type :(ok|fail|info), :f :release", text) == types
+    read_back = pair_events(read_history(text))
+    assert [call.outcome for call in read_back] == [call.outcome for call in calls]
