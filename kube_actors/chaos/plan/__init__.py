@@ -31,9 +31,26 @@ from kube_actors.chaos.plan.application import (
 )
 from kube_actors.chaos.plan.chaos_mesh import read_faults
 from kube_actors.chaos.plan.client_file import check_model, read_client
+from kube_actors.chaos.plan.crash_points import (
+    DISK_POINT,
+    HERE,
+    WRITING_S,
+    DiskActivity,
+    DiskPhase,
+    OperationKind,
+    PointQueue,
+    Sighting,
+    aged_corruptions,
+    ageing_experiment,
+    disk_points_of,
+    first_start_entries,
+    is_ageing,
+    point_faults,
+)
 from kube_actors.chaos.plan.disk_faults import CORRUPTION, DAMAGING, named_disk_faults
 from kube_actors.chaos.plan.experiment import Experiment, FreshInstall, is_wanted
 from kube_actors.chaos.plan.experiments import (
+    SWEEP_ONLY_FAULTS,
     combination,
     kill_duration_s,
     sweep,
@@ -122,6 +139,21 @@ from kube_actors.chaos.plan.workloads import (
 )
 
 __all__ = [
+    "is_ageing",
+    "aged_corruptions",
+    "SWEEP_ONLY_FAULTS",
+    "ageing_experiment",
+    "DISK_POINT",
+    "HERE",
+    "WRITING_S",
+    "DiskActivity",
+    "DiskPhase",
+    "OperationKind",
+    "PointQueue",
+    "Sighting",
+    "disk_points_of",
+    "first_start_entries",
+    "point_faults",
     "replaced_services",
     "FreshInstall",
     "Version",

@@ -4,12 +4,14 @@ A ``Result`` is a view of one run's record and verdict, and ``verdict_of`` sums 
 ``CampaignVerdict``. Nothing here decides whether a run passes, or changes a record.
 """
 
+from kube_actors.chaos.report.disk_points import point_warnings
 from kube_actors.chaos.report.history_page import save_history
 from kube_actors.chaos.report.names import run_title
 from kube_actors.chaos.report.outcome import Outcome, Stage
 from kube_actors.chaos.report.page import write_page, write_report
 from kube_actors.chaos.report.phrases import counted, seconds
 from kube_actors.chaos.report.remedies import Remedy, as_written
+from kube_actors.chaos.report.reproducers import keep_needed_volumes, write_reproducers
 from kube_actors.chaos.report.result import Result, result_of
 from kube_actors.chaos.report.rows import OUTAGES, Row, patches_of, worst_rows
 from kube_actors.chaos.report.run_remarks import describe_no_disks
@@ -34,6 +36,7 @@ from kube_actors.chaos.report.verdict import finding_of, total_evidence, verdict
 from kube_actors.chaos.report.weaknesses import weaknesses_of
 
 __all__ = [
+    "point_warnings",
     "HEAD",
     "crash_key",
     "OUTAGES",
@@ -70,4 +73,6 @@ __all__ = [
     "worst_rows",
     "write_page",
     "write_report",
+    "write_reproducers",
+    "keep_needed_volumes",
 ]

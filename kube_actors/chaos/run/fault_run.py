@@ -8,14 +8,20 @@ from attrs import evolve
 
 from kube_actors.campaign import check_failure
 from kube_actors.chaos.plan import (
+    CORRUPTION,
     DAMAGING,
     ROLLBACK,
     Application,
     Experiment,
     Objects,
+    Packets,
     combination,
+    disk_points_of,
+    first_start_entries,
     has_members,
     has_upgrade,
+    is_ageing,
+    named_disk_faults,
     rollout_steps_left,
     with_members,
 )
@@ -24,16 +30,19 @@ from kube_actors.chaos.run.clients import ReadsLeft
 from kube_actors.chaos.run.health import changed_object
 from kube_actors.chaos.run.installation import Installation
 from kube_actors.chaos.run.logs import gaps_of, lines_of
-from kube_actors.chaos.run.real_pods import real_nodes
+from kube_actors.chaos.run.real_pods import file_kinds, real_nodes
 from kube_actors.chaos.run.recovery import Recovery
 from kube_actors.chaos.run.run_state import RunState
 from kube_actors.chaos.run.timelines import Timelines
 from kube_actors.chaos.run.upgrade import Upgrader
+from kube_actors.chaos.run.volume_archive import VolumeArchive
 from kube_actors.chaos.run.workloads import ApiWrites, DataCheck, Load, Workload
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import (
+    DiskPoint,
     Drain,
     Entry,
+    Fault,
     Rollback,
     Schedule,
     UnknownTarget,
@@ -66,8 +75,9 @@ class FaultRun:
         self._installation, self._plan = installation, installation.plan
         self.experiment = experiment
         planned = (experiment.schedule if experiment else self._plan.schedule) or Schedule()
-        # An upgrade decides which version is installed, so even a failed start's replay needs it.
-        self.schedule = planned if has_upgrade(planned) else Schedule()
+        # These faults decide what is installed and how, so even a failed start's replay needs them.
+        is_needed_at_start = has_upgrade(planned) or disk_points_of(planned)
+        self.schedule = planned if is_needed_at_start else Schedule()
         self.state = state = RunState(installation)
         self.load = Load(state)
         self.upgrader = Upgrader(state, is_upgraded=experiment is ROLLBACK)
@@ -77,9 +87,16 @@ class FaultRun:
         self._timelines = Timelines()
         self._logs = [installation.logs.new_section()]
         self._containers = installation.containers.new_events()
+        self._archive = self._plan.volume_copies and VolumeArchive(self._plan.volume_copies)
+        if self._archive:
+            installation.cluster.faults.save_volumes(self._archive.add)
         self._recovery: Recovery | None = None
         self._withheld: list[Withheld] = []
         self._last_objects: Objects = {}
+        self._ranks_at_damage: tuple[Packets, tuple[str, ...]] | None = None
+        """The packets and the holders of Leases that ranked the members when a disk was damaged."""
+        self._is_at_point = False
+        """True between a ``DiskPoint`` and the next fault, which must not be delayed."""
 
     async def begin(self) -> float:
         """At time 0, choose the ``schedule``, and start the observers and the workloads.
@@ -140,20 +157,46 @@ class FaultRun:
 
     async def lead_up_to(self, entry: Entry) -> float:
         """Let the workloads prepare for a fault. Returns the seconds that this took."""
-        began_s = self.state.now_s
-        for workload in self._workloads:
-            await workload.before_fault(entry)
+        began_s, points = self.state.now_s, self._installation.points
+        if self._is_done(entry):
+            return 0.0
+        if points and isinstance(entry.fault, DiskPoint):
+            await points.reach(entry.fault, self._installation.client)
+            points.note(entry.fault, self.state.now_s)
+        elif not self._is_at_point:
+            for workload in self._workloads:
+                await workload.before_fault(entry)
         return self.state.now_s - began_s
 
-    def inject(self, entry: Entry) -> FaultHandle:
-        """Inject one fault. Records and raises UnknownTarget or UnsupportedFault."""
+    def _is_done(self, entry: Entry) -> bool:
+        """Check whether an entry was carried out during the installation."""
+        return any(entry is each for each in first_start_entries(self.schedule))
+
+    def inject(self, entry: Entry) -> FaultHandle | None:
+        """Inject one fault. Records and raises UnknownTarget or UnsupportedFault.
+
+        Returns None for an entry that leaves nothing to inject, such as a ``DiskPoint``.
+        """
+        if self._is_done(entry):
+            return None
+        was_at_point, self._is_at_point = self._is_at_point, isinstance(entry.fault, DiskPoint)
+        if self._is_at_point:
+            return None
+        try:
+            return self._inject(entry)
+        finally:
+            if was_at_point and self._installation.points:
+                self._installation.points.watch("recovery")
+
+    def _inject(self, entry: Entry) -> FaultHandle:
         installation, fault = self._installation, entry.fault
+        if installation.points:
+            fault = installation.points.aimed(fault, installation.objects())
         try:
             if isinstance(fault, Upgrade | Rollback):
                 return self.upgrader.start(fault)
             if has_members(fault):
-                app = Application.of(installation.objects())
-                fault = with_members(fault, app, installation.survey.lately)
+                fault = self._with_members(fault)
             handle = installation.cluster.faults.inject(fault, entry.for_s)
         except (UnknownTarget, UnsupportedFault) as error:
             self._withheld.append(Withheld(entry, isinstance(error, UnsupportedFault), str(error)))
@@ -164,12 +207,29 @@ class FaultRun:
             workload.after_fault(entry)
         return handle
 
+    def _with_members(self, fault: Fault) -> Fault:
+        """Resolve a fault's member numbers. From the first damage to a disk on, they stay fixed.
+
+        A damaged primary often steps down, and the faults that follow must still find it.
+        """
+        app = Application.of(self._installation.objects())
+        packets, leaders = self._ranks_at_damage or (self._installation.survey.lately, app.leaders)
+        if fault.name in DAMAGING:
+            self._ranks_at_damage = packets, leaders
+        return with_members(fault, evolve(app, leaders=leaders), packets)
+
     async def recover(self) -> None:
         """After the faults, wait for the application to recover. Raises RunStopped."""
         assert self._recovery is not None
         await self.upgrader.wait()
         self.state.phase = "recovery"
         await self._recovery.wait(self.schedule)
+        is_survey = not self.schedule.entries or is_ageing(self.schedule)
+        if is_survey and CORRUPTION in named_disk_faults(self._plan):
+            installation = self._installation
+            kinds = await file_kinds(installation.cluster, installation.objects())
+            app = evolve(installation.record.application, file_kinds=kinds)
+            installation.learn(application=app)
 
     def end(self) -> None:
         """Stop this run's tasks and observers, so that the installation can serve another run."""
@@ -193,6 +253,7 @@ class FaultRun:
             objects={**objects, "events": events},
             injections=self._injections(end_s),
             withheld=tuple(self._withheld),
+            saved_volumes=self._archive.saved(origin_s) if self._archive else (),
             totals=state.log.evidence(),
             errors=tuple(state.log.errors),
             ready=timelines.ready,

@@ -7,6 +7,7 @@ from typing import Final
 import anyio
 from anyio.abc import TaskStatus
 
+from kube_actors.api.storage import FUSE_PROVISIONER
 from kube_actors.campaign import find_unknown_name
 from kube_actors.campaign.runner import settle
 from kube_actors.chaos.plan import (
@@ -31,6 +32,7 @@ from kube_actors.chaos.run.clients import (
     Writer,
     open_copies,
 )
+from kube_actors.chaos.run.first_start import FirstStart
 from kube_actors.chaos.run.health import (
     RunStopped,
     Unhealthy,
@@ -71,11 +73,20 @@ async def start_application(installation: Installation, fresh: FreshInstall) -> 
     is_real = bool(real_nodes(cluster))
     no_disks = await _prepare_real_nodes(installation) if is_real else None
     await installation.survey.start()
+    first_start = FirstStart(installation)
     await _install(installation, is_real=is_real)
+    first_start.note_installed()
     await _await_ready(installation)
+    if await first_start.await_restart():
+        await _await_ready(installation)
     left_out, uneven = await _await_services(installation)
     app = Application.of(objects := installation.objects())
     installation.learn(application=app, real_pod_faults=pod_faults(cluster))
+    if installation.points and not (is_real and _has_fuse_volume(app)):
+        raise ValueError(
+            "the schedule's disk-point needs real pods with a PersistentVolumeClaim, and FUSE; "
+            "add --skip-idle, and see `kube-actors doctor`"
+        )
     if setup.placement:
         setup.notes += setup.placement.finish(app)
     if is_real:
@@ -83,6 +94,8 @@ async def start_application(installation: Installation, fresh: FreshInstall) -> 
     if is_real and (plan.skip_idle or app.on_disks):
         await installation.host.tasks.start(write_back, cluster)
     await _begin_writes(installation)
+    if await first_start.await_restart(is_last=True):
+        await _await_ready(installation)
     await installation.survey.finish_start()
     await installation.find_primaries()
     if installation.client:
@@ -98,6 +111,10 @@ async def start_application(installation: Installation, fresh: FreshInstall) -> 
     installation.learn(scripted=installation.scripted_images())
 
 
+def _has_fuse_volume(app: Application) -> bool:
+    return any(FUSE_PROVISIONER in own for own in app.provisioners.values())
+
+
 async def _prepare_real_nodes(installation: Installation) -> NoDisks | None:
     """Start observing real pods, and give them disks. Returns why they get none, if so."""
     plan, cluster, host = installation.plan, installation.cluster, installation.host
@@ -106,7 +123,7 @@ async def _prepare_real_nodes(installation: Installation) -> NoDisks | None:
     cluster.faults.seed_volumes(host.seed)  # In real time, the cluster's seed is random.
     cluster.properties.include_all_containers()
     host.tasks.start_soon(cluster.properties.watch)
-    choice = choose_disks(plan, real_nodes(cluster))
+    choice = choose_disks(plan, real_nodes(cluster), has_points=bool(installation.points))
     if isinstance(choice, NoDisks):
         return choice
     installation.setup.storage.provisioner = choice

@@ -56,6 +56,7 @@ from kube_actors.faults import (
     require_system,
     select,
 )
+from kube_actors.node.runtimes import VolumeWatch
 from kube_actors.raft import MAJORITY
 from kube_actors.serialization import Duration, checked, seconds_of, warn_caller
 
@@ -123,6 +124,11 @@ class Injector:
         self._processes.power_seed = seed
         self._volumes.reseed(seed)
 
+    def watch_volumes(self, watch: VolumeWatch) -> None:
+        """Have real pods' FUSE volumes report their operations. ``chaos run`` calls this."""
+        self._volumes.watch = watch
+        self._volumes.apply()
+
     def connect(self, tasks: TaskGroup, client: Client, leader: Callable[[], int]) -> None:
         """Give the injector an API client and a function that finds the store's leader.
 
@@ -130,6 +136,11 @@ class Injector:
         """
         self._operations = Operations(tasks, client, self.machines, self._system.clock)
         self._volumes.tasks, self.leader = tasks, leader
+
+    def save_volumes(self, archive: Callable[[str, dict[str, str], str], str]) -> None:
+        """Have real pods' FUSE volumes saved after each fault. ``chaos run`` calls this."""
+        self._volumes.archive = archive
+        self._volumes.apply()
 
     def connect_programs(self, runs_program: Callable[[Object], bool]) -> None:
         """Say which pods run code on the simulated machine. The cluster calls this."""

@@ -12,7 +12,7 @@ from kube_actors.api.storage import DISK_PROVISIONER, FUSE_PROVISIONER, NODE_PRO
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine, cached
 from kube_actors.faults import DiskCorrupt, Fault, FileLoss
-from kube_actors.node.runtimes import ProvidesDisks, VolumeFaults
+from kube_actors.node.runtimes import ProvidesDisks, VolumeFaults, VolumeWatch
 
 if TYPE_CHECKING:
     from kube_actors.simulation.files import FileFaults
@@ -29,8 +29,8 @@ def volume_obstacle(fault: Fault, pod: Object, machines: Mapping[str, Machine]) 
     if isinstance(fault, DiskCorrupt):
         if provisioners.isdisjoint(NODE_PROVISIONERS):
             return "it has no PersistentVolumeClaim of a built-in provisioner"
-        has_file = runtime.can_corrupt_file(pod["metadata"]["uid"], fault.path)
-        return "" if has_file else f"no file with data on its claims matches {fault.path!r}"
+        files = runtime.file_sizes(pod["metadata"]["uid"], fault.path)
+        return "" if files else f"no file with data on its claims matches {fault.path!r}"
     if FUSE_PROVISIONER in provisioners or (
         DISK_PROVISIONER in provisioners and disks_unavailable()
     ):
@@ -64,6 +64,8 @@ class RealVolumes:
 
     Attributes:
         tasks: Runs the tasks that answer the volumes' servers; the injector sets it.
+        archive: See ``VolumeFaults``; call ``apply`` after a change.
+        watch: What the volumes are to report; call ``apply`` after a change.
     """
 
     def __init__(
@@ -75,6 +77,8 @@ class RealVolumes:
         self._machines, self._active = machines, active
         self._random = Random(f"{seed}/volumes")
         self.tasks: TaskGroup | None = None
+        self.archive: Callable[[str, dict[str, str], str], str] | None = None
+        self.watch: VolumeWatch | None = None
 
     def reseed(self, seed: int) -> None:
         """Restart the random choices of disk and I/O faults from ``seed``."""
@@ -84,7 +88,9 @@ class RealVolumes:
         """Tell the nodes that the faults have changed."""
         for machine in self._machines.values():
             if self.tasks is not None and not machine.is_simulated:
-                machine.volume_faults = VolumeFaults(self._faults_of, self.tasks.start_soon)
+                machine.volume_faults = VolumeFaults(
+                    self._faults_of, self.tasks.start_soon, self.archive, self.watch
+                )
                 runtime: object = machine.runtime
                 if isinstance(runtime, ProvidesDisks):
                     runtime.follow_volume_faults(machine.volume_faults)

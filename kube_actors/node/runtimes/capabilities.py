@@ -68,16 +68,39 @@ class HaltsProcesses(Protocol):
         """
 
 
+class VolumeWatch(NamedTuple):
+    """An order to report the kinds of operation on FUSE volumes, and perhaps to stop at one kind.
+
+    Attributes:
+        phase: A name for the time from now on, which each report repeats.
+        operation: The operation at which to stop, or "". This field and the next two are those of
+            the fault ``DiskPoint``.
+        hear: Called with the target name of a volume's pod, and with one of these reports:
+            ``"seen", phase, operation, previous, survivors, count``; ``"reached"``;
+            ``"half full"``; or ``"first writer ended"``.
+    """
+
+    phase: str
+    operation: str
+    previous: str
+    survivors: str
+    hear: Callable[..., None]
+
+
 class VolumeFaults(NamedTuple):
     """The disk and I/O faults of real pods.
 
     Attributes:
         of: Returns the faults of a container, given its pod's target name and its own name.
         start_soon: Starts a task that no fault of the node stops.
+        archive: Returns the path of a tar file to which a FUSE volume is saved after a fault. It
+            gets the pod's target name, the volume's directory at each mount path, and the fault.
     """
 
     of: "Callable[[str, str], FileFaults]"
     start_soon: Callable[[Callable[[], Coroutine[Any, Any, None]]], object]
+    archive: Callable[[str, dict[str, str], str], str] | None = None
+    watch: VolumeWatch | None = None
 
 
 @runtime_checkable
@@ -93,8 +116,8 @@ class ProvidesDisks(Protocol):
     def follow_volume_faults(self, faults: VolumeFaults | None) -> None:
         """Subject the file systems that use FUSE to these faults, which have just changed."""
 
-    def can_corrupt_file(self, pod_uid: str, pattern: str) -> bool:
-        """Check whether a file of a pod's claims has data, and matches a glob."""
+    def file_sizes(self, pod_uid: str, pattern: str) -> dict[str, int]:
+        """Return the size of each file of a pod's claims that has data, and matches a glob."""
 
     def corrupt_file(
         self,

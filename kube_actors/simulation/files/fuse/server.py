@@ -19,9 +19,10 @@ from kube_actors.simulation.files.fuse.attributes import CACHE_S, Attributes
 from kube_actors.simulation.files.fuse.channel import Channel
 from kube_actors.simulation.files.fuse.contents import Contents
 from kube_actors.simulation.files.fuse.directories import Directories, changed_name
+from kube_actors.simulation.files.fuse.points import Points
 from kube_actors.simulation.files.fuse.protocol import TRANSFER, Opcode, Request
 from kube_actors.simulation.files.fuse.tree import Node, Tree
-from kube_actors.simulation.files.journal import Journal, few_survivors
+from kube_actors.simulation.files.journal import Journal
 
 _METHODS: Final[dict[int, str]] = {
     **{
@@ -54,7 +55,7 @@ class Server:
         for path, first_path in self._tree.scan():
             self._journal.link(path, first_path)
         self._journal.sync_all()
-        contents = Contents(self._tree, self._journal, capacity_bytes)
+        contents = self._contents = Contents(self._tree, self._journal, capacity_bytes)
         self._attributes = Attributes(self._tree, contents)
         parts = (
             contents,
@@ -70,6 +71,8 @@ class Server:
         self._handlers[Opcode.INIT] = lambda node, request: protocol.handshake(request)
         self._buffer = memoryview(bytearray(2 * protocol.WRITE_BYTES_MAX))
         self._held: dict[int, Request] = {}
+        self._points = Points(self._tree, self._journal, capacity_bytes, channel.send)
+        self._stopped_requests: list[Request] = []
         self._intercepts = self._is_sync_due = False
 
     def note_sync(self, *_: object) -> None:
@@ -87,7 +90,7 @@ class Server:
             ready = dict((both if is_mounted else only_orders).poll())
             if self._is_sync_due:
                 self._is_sync_due = False
-                self._journal.sync_all()
+                self._sync_all("sync")
             if orders not in ready:
                 self._read_request()
             elif not self._obey(*self._channel.receive()):
@@ -95,8 +98,15 @@ class Server:
 
     def _obey(self, order: str = "", *arguments: Any) -> bool:
         """Carry out a message of the node, and return whether to go on."""
-        if order == "write back":
-            self._journal.sync_all()
+        if order == "write back" and not self._points.is_stopped:
+            self._sync_all("periodic writeback")
+        elif order == "save":
+            self._save(*arguments)
+        elif order == "watch":
+            self._points.watch(*arguments)
+            waiting, self._stopped_requests = self._stopped_requests, []
+            for each in waiting:
+                self._admit(each)
         elif order == "sync":
             self._journal.sync(*arguments)
         elif order == "intercept":
@@ -105,9 +115,26 @@ class Server:
             self._answer(request, *arguments[1:])
         elif order == "cut power":
             self._disconnect()
-            for undone in self._journal.lose_changes(Path(), Random(arguments[0]), few_survivors):
-                self._channel.send("lost", *undone)
+            self._cut_power(*arguments)
         return order not in ("", "cut power")
+
+    def _sync_all(self, cause: str) -> None:
+        if self._journal:
+            self._journal.history.add(cause, "")
+            self._journal.sync_all()
+
+    def _cut_power(self, seed: str, survivors: str = "random", archive: str = "") -> None:
+        for undone in self._journal.lose_changes(Path(), Random(seed), survivors):
+            self._channel.send("lost", *undone)
+        if archive:
+            self._save(archive)
+
+    def _save(self, archive: str) -> None:
+        # Most servers never save, and importing tarfile would slow their start.
+        from kube_actors.simulation.files.fuse.archive import save_archive
+
+        with suppress(OSError):  # The run matters more than its copy.
+            save_archive(archive, self._journal.history.lines())
 
     def _disconnect(self) -> None:
         """Close the device, so that every further access to the volume fails at once."""
@@ -138,6 +165,12 @@ class Server:
         request = Request._make((*protocol.REQUEST_HEADER.unpack_from(self._buffer), body))
         if request.opcode in (Opcode.FORGET, Opcode.BATCH_FORGET):
             self._forget(request)
+        else:
+            self._admit(request)
+
+    def _admit(self, request: Request) -> None:
+        if self._points.must_hold(request):
+            self._stopped_requests.append(request)
         elif self._intercepts and _can_be_hit(request):
             self._ask(request)
         elif request.opcode != Opcode.INTERRUPT:  # As on a disk, a signal interrupts nothing.
@@ -154,17 +187,16 @@ class Server:
     def _ask(self, request: Request) -> None:
         """Hold a request until the node has said what the faults do to it."""
         node = self._tree.nodes.get(request.node)
-        path = (node and node.path) or ""
-        if name := changed_name(request):
-            path += f"/{name}"
-        size = 0
+        size, is_allocated = 0, False
         if request.opcode in (Opcode.READ, Opcode.WRITE):
             _, offset, size, _ = TRANSFER.unpack_from(request.body)
             if request.opcode == Opcode.READ and node:  # The kernel asks for whole pages.
                 size = max(0, min(size, self._tree.status(node).st_size - offset))
+            elif node:
+                is_allocated = self._contents.is_allocated(node, offset, size)
         self._held[request.number] = request
-        method = _METHODS[request.opcode]
-        self._channel.send("operation", request.number, request.thread, method, path, size)
+        operation = (_METHODS[request.opcode], self._path(request), size, is_allocated)
+        self._channel.send("operation", request.number, request.thread, *operation)
 
     def _answer(
         self,
@@ -179,6 +211,8 @@ class Server:
         try:
             if not error:
                 reply = self._carry_out(request, overrides, damage)
+            else:
+                self._fail(request, error)
         except OSError as failure:
             error = failure.errno or errno.EIO
         except Exception:
@@ -186,6 +220,18 @@ class Server:
             error = errno.EIO
         header = protocol.REPLY_HEADER
         self._send(header.pack(header.size + len(reply), -error, request.number), reply)
+        self._points.answered(request, has_failed=bool(error))
+
+    def _fail(self, request: Request, error: int) -> None:
+        """Record that a fault fails a request."""
+        call, failure = _METHODS[request.opcode], f"failed: {os.strerror(error)}"
+        self._journal.history.add(call, self._path(request), failure)
+        if request.opcode == Opcode.FSYNC:
+            self._contents.fail_sync(self._tree.nodes[request.node], error)
+
+    def _path(self, request: Request) -> str:
+        node, name = self._tree.nodes.get(request.node), changed_name(request)
+        return ((node and node.path) or "") + (f"/{name}" if name else "")
 
     def _carry_out(
         self, request: Request, overrides: Mapping[str, int] | None, damage: _Damage
