@@ -5,36 +5,38 @@ injects a fault there. Any run may show new kinds, above all in the store's reco
 """
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from random import Random
 from typing import Final, Literal, NamedTuple
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from kube_actors import faults
-from kube_actors.chaos.plan.disk_faults import named_disk_faults
+from kube_actors.chaos.plan.application import Application
+from kube_actors.chaos.plan.disk_faults import CORRUPTION, disk_experiments, named_disk_faults
 from kube_actors.chaos.plan.experiment import Experiment, is_wanted
+from kube_actors.chaos.plan.groups import Group
 from kube_actors.chaos.plan.plan import Plan
 from kube_actors.faults import DiskPoint, Entry, Schedule
 
 DISK_POINT: Final = "disk-point"
 HERE: Final = "here"
 """In a fault after a ``DiskPoint``, the target for the pod whose volume has stopped."""
-AGEING_WRITES: Final = 20_000
 WRITING_S: Final = 30.0
 """The longest real time for which one ``DiskPoint`` sends writes."""
-POINTS_S: Final = 300.0
-"""The real time after which no further point is tried, unless the user names ``disk-point``."""
 _IDLE_S: Final = 310.0
 """The wait after the ageing, for work that a timer starts, such as a checkpoint every 5 minutes."""
 _RECOVERY_S: Final = 60.0
-_LEAD_S, _POWER_CUT_S = 1.0, 5.0
+_LEAD_S = _POWER_CUT_S = 1.0
+_AGEING: Final = Entry(_LEAD_S, DiskPoint(writes=20_000, wait_s=_IDLE_S))
 _FULL_S, _FAILING_SYNCS_S = 5.0, 0.5
 _AFTERMATH_S: Final = 5.0
 """For how long a store goes on after its disk has failed, before it is stopped."""
 _ROUTINE_COUNT: Final = 128
 """An operation that the ageing shows this often serves ordinary writes, in any phase."""
 _ALLOCATING_CALLS: Final = ("append", "create", "mkdir", "allocate")
-_LIKELIEST_FIRST: Final = ("names", "latest", "none", "torn", "data", "hole", "zeros", "all")
+_LIKELIEST_FIRST: Final = ("names", "latest", "torn", "data", "zeros", "all", "none", "hole")
+"""The survivors that leave a state which no earlier operation could have left come first."""
 
 DiskPhase = Literal["first start", "writes", "idle", "recovery"]
 
@@ -107,16 +109,25 @@ class Point(NamedTuple):
     survivors: str = ""
 
 
-def _power_cut(target: str = "node/*", at_s: float = _LEAD_S) -> Entry:
+def _power_cut(target: str, at_s: float = _LEAD_S) -> Entry:
     return Entry(at_s, faults.Kill(target), _POWER_CUT_S)
 
 
-AGEING: Final = Experiment(
-    DISK_POINT,
-    Schedule([Entry(_LEAD_S, DiskPoint(writes=AGEING_WRITES, wait_s=_IDLE_S)), _power_cut()]),
-    is_preparation=True,
-    title="power cut of all nodes after ageing",
-)
+def ageing_experiment(fault_names: Collection[str]) -> Experiment:
+    """Return the experiment that ages a store, and shows its kinds of operation.
+
+    If the ``fault_names`` of ``point_faults`` have power cuts, a power cut shows the recovery too.
+    """
+    entries, title = [_AGEING], "ageing"
+    if "kill" in fault_names:
+        entries.append(_power_cut("node/*"))
+        title += ", then a power cut of all nodes"
+    return Experiment(DISK_POINT, Schedule(entries), is_preparation=True, title=title)
+
+
+def is_ageing(schedule: Schedule) -> bool:
+    """Check whether a schedule is that of an ``ageing_experiment``."""
+    return _AGEING in schedule.entries
 
 
 def disk_points_of(schedule: Schedule | None) -> list[DiskPoint]:
@@ -132,11 +143,27 @@ def first_start_entries(schedule: Schedule) -> Sequence[Entry]:
 
 
 def point_faults(plan: Plan) -> list[str]:
-    """Return the names of the faults to inject at each kind of operation."""
+    """Return the names of the faults to inject at each kind of operation, or of file."""
     if not (plan.write_check and plan.skip_idle):
         return []
     cuts = ["kill"] if is_wanted("kill", plan.faults) or DISK_POINT in plan.faults else []
-    return [*cuts, *sorted(named_disk_faults(plan) & {"disk-full", "io-error"})]
+    return [*cuts, *sorted(named_disk_faults(plan) & {"disk-full", "io-error", CORRUPTION})]
+
+
+def aged_corruptions(
+    plan: Plan, young: Application, aged: Application, groups: Sequence[Group], writes: int
+) -> Iterator[Experiment]:
+    """Yield experiments that corrupt the kinds of file which only an aged store has.
+
+    ``young`` is the application after a run without faults, and ``aged`` after ``writes`` writes.
+    """
+    known = {pattern for patterns in young.file_kinds.values() for pattern in patterns}
+    new = {pod: tuple(p for p in own if p not in known) for pod, own in aged.file_kinds.items()}
+    app, ageing = evolve(aged, file_kinds=new), Entry(0, DiskPoint(writes=writes))
+    for experiment in disk_experiments(plan, app, groups, [CORRUPTION], Random("aged")):
+        entries = experiment.schedule.entries
+        if isinstance(fault := entries[0].fault, faults.DiskCorrupt) and fault.path != "*":
+            yield experiment._replace(group=DISK_POINT, schedule=Schedule([ageing, *entries]))
 
 
 class PointQueue:
@@ -144,14 +171,18 @@ class PointQueue:
 
     Each kind of operation gets one turn before any kind gets a second, and rare kinds come first.
     ``fault_names`` are the result of ``point_faults``, and ``ageing`` is what the run of the
-    experiment ``AGEING`` saw.
+    ``ageing_experiment`` saw. A power cut hits all nodes on which ``app`` has a volume, so that no
+    replica can repair a loss from its memory.
 
     Attributes:
         tried: The points at which a fault was injected.
     """
 
-    def __init__(self, fault_names: Sequence[str], ageing: DiskActivity) -> None:
+    def __init__(self, fault_names: Sequence[str], app: Application, ageing: DiskActivity) -> None:
         self._fault_names, self._ageing = fault_names, ageing
+        sizes = {name: len(app.workloads[name].pods) for name in sorted(app.on_disks)}
+        nodes = (f"nodes of {Group((name,), ()).selector(1, size)}" for name, size in sizes.items())
+        self._power_cut = _power_cut(",".join(nodes))
         during_writes = [each for each in ageing.sightings if each.kind.phase == "writes"]
         self._routine = {each.kind[1:] for each in during_writes if each.times >= _ROUTINE_COUNT}
         self._mature_writes = max((each.writes for each in during_writes), default=0)
@@ -162,7 +193,7 @@ class PointQueue:
         self._missed: set[OperationKind] = set()
         self.tried: list[Point] = []
         aged = Entry(_LEAD_S, DiskPoint(writes=self._mature_writes))
-        self._add(ageing, [aged, _power_cut()])
+        self._add(ageing, [aged, self._power_cut])
 
     def __len__(self) -> int:
         """Return the number of points that are left."""
@@ -192,7 +223,9 @@ class PointQueue:
 
     def learn(self, experiment: Experiment, activity: DiskActivity) -> None:
         """Note whether a run reached its point, and queue the new points that it showed."""
-        point = next(p for p, each in self._experiments.items() if each == experiment)
+        points = (point for point, each in self._experiments.items() if each == experiment)
+        if (point := next(points, None)) is None:
+            return
         if activity.missed:
             self._missed.add(point.kind)
         elif any(step.operation for _, step in activity.reached):
@@ -254,15 +287,15 @@ class PointQueue:
         if kind.phase == "first start":
             entries = [Entry(_LEAD_S, step), _power_cut(HERE)]
         elif kind.phase == "recovery":
-            entries = [*crash, Entry(_LEAD_S, step), _power_cut()]
+            entries = [*crash, Entry(_LEAD_S, step), self._power_cut]
         else:
             aged = Entry(_LEAD_S, DiskPoint(writes=self._mature_writes))
-            entries = [aged, Entry(_LEAD_S, step), *_faults_at(point)]
+            entries = [aged, Entry(_LEAD_S, step), *(_disk_faults_at(point) or [self._power_cut])]
         return Experiment(DISK_POINT, Schedule(entries), is_preparation=True, title=_title(point))
 
 
-def _faults_at(point: Point) -> list[Entry]:
-    """Return the faults that begin at a point of a running store."""
+def _disk_faults_at(point: Point) -> list[Entry]:
+    """Return a point's disk fault and the stop that follows it; nothing for a power cut."""
     if point.fault == "disk-full":
         restart = Entry(_LEAD_S + _FULL_S + _AFTERMATH_S, faults.PodFailure(HERE), 1.0)
         return [Entry(_LEAD_S, faults.DiskFull(HERE), _FULL_S), restart]
@@ -271,7 +304,7 @@ def _faults_at(point: Point) -> list[Entry]:
         path = "*" if point.kind.pattern.endswith("/") else f"*/{point.kind.pattern.split('/')[-1]}"
         failing = faults.IoError(HERE, methods=("fsync",), path=path)
         return [Entry(_LEAD_S, failing, _FAILING_SYNCS_S), _power_cut(HERE, _LEAD_S + _AFTERMATH_S)]
-    return [_power_cut()]
+    return []
 
 
 def _title(point: Point) -> str:

@@ -48,6 +48,24 @@ class Injection:
 
 
 @frozen
+class SavedVolume:
+    """A copy of a FUSE volume as a fault left it.
+
+    Attributes:
+        pod: The target name of a pod that mounts the volume.
+        mounts: The volume's directory that the pod has at each mount path; "" is the root.
+        cause: "power cut", "corruption", or "disk fault" for the end of a fault that caused errors.
+        archive: The path of a temporary tar file, which is missing if the copy failed.
+    """
+
+    time_s: float
+    pod: str
+    mounts: Mapping[str, str]
+    cause: str
+    archive: str
+
+
+@frozen
 class Withheld:
     """A fault that was not injected: it had no target, or its targets do not support it."""
 
@@ -190,6 +208,9 @@ class WriteHistory:
         earlier: How many of the ``writes`` come from earlier runs on the same application.
         subject: The Service or workload that got the writes.
         largest_earlier_read: The most values that a read of those earlier runs returned.
+        unlisted: The number of further earlier writes, which each read of ``during`` and ``rounds``
+            returned correctly. They are left out of ``writes`` and of those reads.
+        value_range: The least and the greatest value that were sent to the application, if known.
     """
 
     writes: tuple[Write, ...]
@@ -200,6 +221,8 @@ class WriteHistory:
     earlier: int = 0
     subject: str = ""
     largest_earlier_read: int = 0
+    unlisted: int = 0
+    value_range: tuple[str, ...] = ()
 
     @property
     def own(self) -> tuple[Write, ...]:

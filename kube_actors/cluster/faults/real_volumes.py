@@ -64,6 +64,7 @@ class RealVolumes:
 
     Attributes:
         tasks: Runs the tasks that answer the volumes' servers; the injector sets it.
+        archive: See ``VolumeFaults``; call ``apply`` after a change.
         watch: What the volumes are to report; call ``apply`` after a change.
     """
 
@@ -76,6 +77,7 @@ class RealVolumes:
         self._machines, self._active = machines, active
         self._random = Random(f"{seed}/volumes")
         self.tasks: TaskGroup | None = None
+        self.archive: Callable[[str, dict[str, str], str], str] | None = None
         self.watch: VolumeWatch | None = None
 
     def reseed(self, seed: int) -> None:
@@ -86,8 +88,9 @@ class RealVolumes:
         """Tell the nodes that the faults have changed."""
         for machine in self._machines.values():
             if self.tasks is not None and not machine.is_simulated:
-                start_soon = self.tasks.start_soon
-                machine.volume_faults = VolumeFaults(self._faults_of, start_soon, self.watch)
+                machine.volume_faults = VolumeFaults(
+                    self._faults_of, self.tasks.start_soon, self.archive, self.watch
+                )
                 runtime: object = machine.runtime
                 if isinstance(runtime, ProvidesDisks):
                     runtime.follow_volume_faults(machine.volume_faults)
