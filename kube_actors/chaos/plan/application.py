@@ -130,8 +130,8 @@ class Application:
         specs: The spec of each Service, by name.
         webhooks: The admission webhooks, by name.
         provisioners: For each workload with claims, their provisioners; "" for an unknown class.
-        file_kinds: For each pod, the name patterns of the files on its claims at the end of the
-            run. They are listed only if the user asked for corruption.
+        file_kinds: For each pod, the name patterns of the files on its claims at the end of a
+            run without faults or of the ageing, if the user asked for corruption.
     """
 
     workloads: Mapping[str, Workload] = Factory(dict)

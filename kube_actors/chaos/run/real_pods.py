@@ -35,7 +35,7 @@ from kube_actors.host import (
 from kube_actors.host.features import FUSE, NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.images import IMAGE_RUNTIMES
 from kube_actors.node.runtimes import ProvidesDisks
-from kube_actors.simulation.files.names import kinds_of
+from kube_actors.simulation.files import kinds_of
 
 _WRITE_BACK_S: Final = 30.0
 """The default of Linux's ``vm.dirty_expire_centisecs``."""

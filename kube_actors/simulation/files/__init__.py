@@ -11,6 +11,7 @@ from kube_actors.simulation.files.faults import FileEffect, FileFaults, Operatio
 from kube_actors.simulation.files.file_system import FileSystem, Mount
 from kube_actors.simulation.files.host_view import PLACEHOLDER, HostView
 from kube_actors.simulation.files.mapping import Files
+from kube_actors.simulation.files.names import kinds_of, name_pattern
 from kube_actors.simulation.files.sources import copy_sources
 from kube_actors.simulation.files.survivors import SURVIVORS
 from kube_actors.simulation.files.volume import Volume, set_mtime
@@ -29,5 +30,7 @@ __all__ = [
     "Volume",
     "copy_sources",
     "damage_file",
+    "kinds_of",
+    "name_pattern",
     "set_mtime",
 ]

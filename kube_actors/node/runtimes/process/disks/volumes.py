@@ -22,8 +22,7 @@ from kube_actors.node.runtimes.process.disks.fuse import FuseVolume
 from kube_actors.node.runtimes.process.disks.users import VolumeUser, loss_of
 from kube_actors.node.runtimes.process.sandbox import Isolation
 from kube_actors.node.runtimes.protocol import ContainerConfig, SandboxConfig
-from kube_actors.simulation.files import damage_file
-from kube_actors.simulation.files.names import name_pattern
+from kube_actors.simulation.files import damage_file, name_pattern
 
 
 class _Corruption(NamedTuple):
