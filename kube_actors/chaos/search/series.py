@@ -77,6 +77,8 @@ class _Series:
             experiment is None
             or is_damaged(record, verdict)
             or first_start_entries(experiment.schedule)
+            # The damage of one point would fail the next points too.
+            or (record.disk_activity and not verdict.passed)
             or (
                 self._plan.upgrade_from
                 and any(map(has_upgrade, (record.schedule, experiment.schedule)))
