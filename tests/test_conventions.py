@@ -203,6 +203,8 @@ RAW_WRITERS = {
     "chaos/run/helm.py": {"write_private"},
     "chaos/run/storage.py": {"remove_tree"},
     "chaos/search/chart_values.py": {"copyfile", "copytree", "write_bytes", "write_text"},
+    "chaos/report/reproducers.py": {"unlink"},
+    "chaos/run/volume_archive.py": {"unlink"},
     "cli/next_commands.py": {"rmdir", "unlink", "write_private"},
     "cli/operators/file_options.py": {"write_private"},
     "cluster/assembly.py": {"remove_tree"},

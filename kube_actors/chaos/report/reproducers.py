@@ -5,7 +5,6 @@ import io
 import platform
 import tarfile
 import textwrap
-import time
 import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -25,7 +24,7 @@ from kube_actors.chaos.report.names import with_names
 from kube_actors.chaos.report.result import Result
 from kube_actors.client import objects_of
 from kube_actors.serialization import output_kinds, printable, write_attachment
-from kube_actors.simulation.files.fuse.archive import FILES, OPERATIONS, VOLUME_BYTES_MAX
+from kube_actors.simulation.files.fuse import FILES, OPERATIONS, VOLUME_BYTES_MAX
 
 _NAME: Final = "kube-actors-reproducer.tar"
 """The file name in the gzip header, by which a later run recognizes the file."""
@@ -132,7 +131,7 @@ def _pack(plan: Plan, run: Result, top: str, tar: tarfile.TarFile) -> None:
     for name, content in {"README.md": readme, **files}.items():
         data = content if isinstance(content, bytes) else content.encode(errors="replace")
         info = tarfile.TarInfo(f"{top}/{name}")
-        info.size, info.mtime = len(data), int(time.time())
+        info.size, info.mtime = len(data), int(run.record.epoch_s)
         tar.addfile(info, io.BytesIO(data))
 
 

@@ -6,6 +6,7 @@ paths, where each hard link is a separate file: two links can both be locked exc
 ``mmap`` reads old data. pyfuse3 and llfuse use the interface of inodes, but have no wheels.
 """
 
+from kube_actors.simulation.files.fuse.archive import FILES, OPERATIONS, VOLUME_BYTES_MAX
 from kube_actors.simulation.files.fuse.channel import Channel, server_command
 
-__all__ = ["Channel", "server_command"]
+__all__ = ["FILES", "OPERATIONS", "VOLUME_BYTES_MAX", "Channel", "server_command"]

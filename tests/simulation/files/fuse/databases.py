@@ -29,7 +29,7 @@ LATEST_WRITES = 4
 """A loss of more writes than these is not explained by an acknowledgement just before a sync."""
 _AS_NOBODY = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups")
 _START_S_MAX = 60
-_KEYS_PER_WRITER = 1_000_000
+KEYS_PER_WRITER = 1_000_000
 _CLIENT_PORT, _PEER_PORT = 23000, 23100
 
 
@@ -150,6 +150,8 @@ class Postgres(_Server):
     def recover(self) -> dict[int, str]:
         import psycopg
 
+        # After a crash between the creation of this file and its sync, PostgreSQL refuses to start.
+        (self._root / "db/postmaster.pid").unlink(missing_ok=True)
         self._start_postgres()
         try:
             with self.connect() as connection:
@@ -233,7 +235,7 @@ def _url(first_port: int, member: int) -> str:
     return f"http://127.0.0.1:{first_port + member}"
 
 
-def _write_forever(database, first_key: int, acknowledgements: int) -> None:
+def write_forever(database, first_key: int, acknowledgements: int) -> None:
     connection = database.connect()
     for key in count(first_key):
         database.write(connection, key)
@@ -245,7 +247,7 @@ def _load_and_cut(database, disk, number: int, random: Random) -> tuple[list[int
     read_end, write_end = os.pipe()
     writers = [
         multiprocessing.get_context("fork").Process(
-            target=_write_forever, args=(database, index * _KEYS_PER_WRITER, write_end)
+            target=write_forever, args=(database, index * KEYS_PER_WRITER, write_end)
         )
         for index in range(number * database.writers, (number + 1) * database.writers)
     ]

@@ -4,11 +4,13 @@ import errno
 import fcntl
 import os
 import pickle
+import select
 import socket
 import struct
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -24,6 +26,7 @@ from tests.support.namespaces import offline
 
 _CAPACITY_BYTES = 1 << 30
 _EXT4_BYTES = 64 << 20
+_SO_SNDBUFFORCE = 32
 _CALL = """
 import pathlib, pickle, subprocess, sys
 subprocess.run(["mount", "-t", "tmpfs", "none", sys.argv[1]], check=True)
@@ -69,6 +72,8 @@ class FuseDisk:
         command[script] = command[script].replace("\nmain(", f"\n{self._defect}\nmain(")
         ours, theirs = socket.socketpair()
         with theirs:
+            # The server must not block on its reports while a test waits for a database.
+            theirs.setsockopt(socket.SOL_SOCKET, _SO_SNDBUFFORCE, 64 << 20)
             self.server = subprocess.Popen(command, stdin=theirs, stdout=subprocess.DEVNULL)
         self._channel = Channel(ours)
         mount_fuse("test", str(self.root), ours.fileno())
@@ -76,9 +81,19 @@ class FuseDisk:
     def write_back(self) -> None:
         self._channel.send("write back")
 
+    def watch(self, phase: str, operation: str = "", previous: str = "", survivors: str = ""):
+        self._channel.send("watch", phase, operation, previous, survivors)
+
+    def news(self, timeout_s: float) -> Iterator[tuple]:
+        """Yield what the server reports after ``watch``, waiting this long for the first report."""
+        while select.select([self._channel.socket], [], [], timeout_s)[0]:
+            yield self._channel.receive()[1:]
+            timeout_s = 0
+
     def cut_power(self, seed: str, survivors: str = "random", archive: str = "") -> list[Undone]:
         self._channel.send("cut power", seed, survivors, archive)
-        return [Undone(*message[1:]) for message in iter(self._channel.receive, ())]
+        messages = iter(self._channel.receive, ())
+        return [Undone(*message[1:]) for message in messages if message[0] == "lost"]
 
     def unmount(self) -> None:
         kernel.unmount(str(self.root))

@@ -11,6 +11,7 @@ from tests.simulation.files.fuse.databases import (
     cut_repeatedly,
 )
 from tests.simulation.files.fuse.disks import isolated
+from tests.simulation.files.fuse.every_point import cut_at_every_point
 from tests.support.programs import ETCD, ETCD_3_5
 
 pytestmark = [pytest.mark.system, pytest.mark.linux("FUSE and loop devices")]
@@ -48,6 +49,19 @@ def assert_loses_at_most_the_last_commit(seeds: range, on_ext4: bool) -> None:
 @pytest.mark.parametrize("database", SAFE)
 def test_a_database_keeps_every_acknowledged_write(database):
     assert_survives(database, range(2))
+
+
+def test_sqlite_survives_power_cuts_at_a_few_kinds_of_operation():
+    reached, _ = isolated(cut_at_every_point, Sqlite("journal_mode=WAL"), 10)
+    assert reached
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(7200)
+@pytest.mark.parametrize("database", SAFE)
+def test_a_database_survives_power_cuts_at_every_kind_of_operation(database):
+    reached, _ = isolated(cut_at_every_point, database, 10_000)
+    assert reached
 
 
 _SLOW_REMOVAL = """
