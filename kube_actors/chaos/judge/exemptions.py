@@ -49,6 +49,11 @@ DAMAGED_MEMBER: Final = Exemption(
     "A real pod refused to start after a fault had damaged its disk. If its group then had no "
     "majority, failed requests and reads are excused too.",
 )
+CORRUPT_ONLY_COPY: Final = Exemption(
+    "corrupt-only-copy",
+    "Requests or reads kept failing after a fault had corrupted a file of a pod that has no "
+    "replica. The run counts as not measured.",
+)
 UNFINISHED_SET_UP: Final = Exemption(
     "unfinished-set-up",
     "After a power cut in the first start, a minority of a workload's pods did not start, or the "
@@ -111,6 +116,11 @@ MISSED_FAULT: Final = Exemption(
     "A generated or repeated fault found its target already down, or the API refused a fault, but "
     "other faults were injected.",
 )
+ABSENT_FILE: Final = Exemption(
+    "absent-file",
+    "The run without faults had a kind of file, but the run that was to corrupt it had none with "
+    "data. That run counts as not measured.",
+)
 UNREACHABLE_POD: Final = Exemption(
     "unreachable-pod",
     "A network or clock fault cannot reach real pods in this set-up, but other faults were "
@@ -133,6 +143,7 @@ EXEMPTIONS: Final = (
     BARE_POD,
     RECOVERED_CRASH,
     DAMAGED_MEMBER,
+    CORRUPT_ONLY_COPY,
     UNFINISHED_SET_UP,
     LIMITED_READ,
     FAILED_JOB,
@@ -147,6 +158,7 @@ EXEMPTIONS: Final = (
     DUPLICATE_DELIVERY,
     UNANSWERED_DEQUEUE,
     MISSED_FAULT,
+    ABSENT_FILE,
     UNREACHABLE_POD,
     UNTESTED_UPGRADE,
 )

@@ -32,16 +32,16 @@ from kube_actors.chaos.plan.application import (
 from kube_actors.chaos.plan.chaos_mesh import read_faults
 from kube_actors.chaos.plan.client_file import check_model, read_client
 from kube_actors.chaos.plan.crash_points import (
-    AGEING,
     DISK_POINT,
     HERE,
-    POINTS_S,
     WRITING_S,
     DiskActivity,
     DiskPhase,
     OperationKind,
     PointQueue,
     Sighting,
+    aged_corruptions,
+    ageing_experiment,
     disk_points_of,
     first_start_entries,
     point_faults,
@@ -138,11 +138,11 @@ from kube_actors.chaos.plan.workloads import (
 )
 
 __all__ = [
+    "aged_corruptions",
     "SWEEP_ONLY_FAULTS",
-    "AGEING",
+    "ageing_experiment",
     "DISK_POINT",
     "HERE",
-    "POINTS_S",
     "WRITING_S",
     "DiskActivity",
     "DiskPhase",

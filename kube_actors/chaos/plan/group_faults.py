@@ -144,7 +144,9 @@ def group_experiments(
         if each.fault.name == "kill" and is_everything and cuts_all:
             continue
         entry = Entry(jitter(0.5, random, 1), each.fault, each.for_s and jitter(each.for_s, random))
-        yield Experiment(each.title, Schedule([entry]), not each.is_servable, each.title)
+        yield Experiment(
+            each.title, Schedule([entry]), not each.is_servable, group.titled(each.title)
+        )
     for group in groups:
         # A group that consists of smaller groups has no primary of its own.
         if _parts(group, groups):
@@ -177,7 +179,7 @@ def _crash_while_ahead(group: Group, random: Random, *, is_swapped: bool = False
         Entry(round(begin_s + _AHEAD_S, 2), faults.PodFailure(primary), down_s),
     ]
     title = f"crash of {role} of {_name_of(group.workloads)} while it has unreplicated writes"
-    return Experiment(title, Schedule(entries), size <= 2, title)
+    return Experiment(title, Schedule(entries), size <= 2, group.titled(title))
 
 
 def _clock_jumps(group: Group, random: Random) -> Iterator[Experiment]:
@@ -186,7 +188,7 @@ def _clock_jumps(group: Group, random: Random) -> Iterator[Experiment]:
             fault = faults.ClockSkew(group.selector(rank), offset_s)
             entry = Entry(jitter(0.5, random, 1), fault, jitter(_FAILOVER_S, random))
             title = f"{direction} clock jump of {role} of {_name_of(group.workloads)}"
-            yield Experiment(title, Schedule([entry]), title=title)
+            yield Experiment(title, Schedule([entry]), title=group.titled(title))
 
 
 def _parts(group: Group, groups: Sequence[Group]) -> list[Group]:
