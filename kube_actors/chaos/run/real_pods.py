@@ -4,6 +4,7 @@ The volumes can lose unsynced writes, as a disk does in a power cut.
 """
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import Any, Final, Literal
 
 import anyio
@@ -163,8 +164,8 @@ async def file_kinds(cluster: Cluster, objects: Objects) -> dict[str, tuple[str,
         machine = cluster.faults.machines.get(f"node/{pod['spec'].get('nodeName')}")
         runtime: object = machine and machine.runtime
         if isinstance(runtime, ProvidesDisks):
-            sizes = await run_in_thread(runtime.file_sizes, pod["metadata"]["uid"], "*")
-            kinds[name_of(pod)] = kinds_of(sizes)
+            sizes = partial(runtime.file_sizes, pod["metadata"]["uid"], "*", reads=True)
+            kinds[name_of(pod)] = kinds_of(await run_in_thread(sizes))
     return kinds
 
 

@@ -116,8 +116,11 @@ class ProvidesDisks(Protocol):
     def follow_volume_faults(self, faults: VolumeFaults | None) -> None:
         """Subject the file systems that use FUSE to these faults, which have just changed."""
 
-    def file_sizes(self, pod_uid: str, pattern: str) -> dict[str, int]:
-        """Return the size of each file of a pod's claims that has data, and matches a glob."""
+    def file_sizes(self, pod_uid: str, pattern: str, *, reads: bool = False) -> dict[str, int]:
+        """Return the size of each file of a pod's claims that has data, and matches a glob.
+
+        With ``reads``, the zeros at a file's end do not count.
+        """
 
     def corrupt_file(
         self,

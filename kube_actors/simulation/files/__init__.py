@@ -5,7 +5,7 @@ what a guest's Python code has not synced. Whatever else writes to it is durable
 ``fuse`` serves a directory with the same journal to real programs.
 """
 
-from kube_actors.simulation.files.damage import damage_file
+from kube_actors.simulation.files.damage import damage_file, used_bytes
 from kube_actors.simulation.files.dirty_file import Undone
 from kube_actors.simulation.files.faults import FileEffect, FileFaults, Operation
 from kube_actors.simulation.files.file_system import FileSystem, Mount
@@ -33,4 +33,5 @@ __all__ = [
     "kinds_of",
     "name_pattern",
     "set_mtime",
+    "used_bytes",
 ]

@@ -20,7 +20,7 @@ def damage_file(files: Iterable[Path], random: Random, *, truncate: bool) -> Und
     """
     used: dict[Path, int] = {}
     for path in sorted(files, key=lambda path: (-path.stat().st_mtime_ns, path)):
-        if len(used) < _CANDIDATES_MAX and (length := _used_bytes(path)):
+        if len(used) < _CANDIDATES_MAX and (length := used_bytes(path)):
             used[path] = length
     if not used:
         return None
@@ -39,7 +39,7 @@ def damage_file(files: Iterable[Path], random: Random, *, truncate: bool) -> Und
     return Undone(str(path), "flipped bit", offset, 1)
 
 
-def _used_bytes(path: Path) -> int:
+def used_bytes(path: Path) -> int:
     """Return a file's size without the zeros at its end."""
     with path.open("rb") as file:
         for start in reversed(range(0, path.stat().st_size, _CHUNK_BYTES)):

@@ -22,7 +22,7 @@ from kube_actors.node.runtimes.process.disks.fuse import FuseVolume
 from kube_actors.node.runtimes.process.disks.users import VolumeUser, loss_of
 from kube_actors.node.runtimes.process.sandbox import Isolation
 from kube_actors.node.runtimes.protocol import ContainerConfig, SandboxConfig
-from kube_actors.simulation.files import damage_file, name_pattern
+from kube_actors.simulation.files import damage_file, name_pattern, used_bytes
 
 
 class _Corruption(NamedTuple):
@@ -140,16 +140,16 @@ class DiskVolumes:
         ]
         return [loss for loss in losses if loss]
 
-    def file_sizes(self, pod_uid: str, pattern: str) -> dict[str, int]:
+    def file_sizes(self, pod_uid: str, pattern: str, *, reads: bool = False) -> dict[str, int]:
         """Return the size of each file of a pod's claims that has data, and matches a glob.
 
-        It blocks.
+        It blocks. With ``reads``, the zeros at a file's end do not count.
         """
-        sizes = {}
+        sizes, size_of = {}, used_bytes if reads else os.path.getsize
         with suppress(OSError):
             for file in self._files(self._users_in(pod_uid), pattern):
                 with suppress(FileNotFoundError):  # The pod is running.
-                    sizes[file.seen] = file.stored.stat().st_size
+                    sizes[file.seen] = size_of(file.stored)
         return {path: size for path, size in sizes.items() if size}
 
     def corrupt(
