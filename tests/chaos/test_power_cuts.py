@@ -186,7 +186,8 @@ def test_the_sweep_corrupts_a_small_data_file_whose_pattern_also_matches_a_large
     source = f"open('/data/trace', 'w').write('x' * 1_000_000)\n{source}"
     source = f"open('/data/spare', 'w').truncate(4096)\n{source}"
     words = "--fault disk-corrupt --sweep-only --no-remedies"
-    result, text = run_server(program(home), home, "", words=words, source=source)
+    # Without FUSE, no ageing follows the sweep.
+    result, text = run_server(program(home, "600"), home, "", words=words, source=source)
     assert "corrupted file /data/trace of web: recovered" in text
     assert "/data/spare" not in text
     assert "truncated file /data/* of web: FAILED" in text
