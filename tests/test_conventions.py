@@ -59,6 +59,9 @@ ALLOWED = {
     "kube_actors/actor/loop/clock.py": {"time.time"},
     "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
+    # The budgets of the crash points are in real time, which is what the user waits for.
+    "kube_actors/chaos/run/disk_points.py": {"time.monotonic"},
+    "kube_actors/chaos/search/crash_points.py": {"time.monotonic"},
     "kube_actors/node/runtimes/process/sandbox/launcher/pod.py": {"time.sleep"},
     # Skipped time is the machine's time plus an offset.
     "kube_actors/host/time_skipping/counter_rate.py": {"time.sleep"},

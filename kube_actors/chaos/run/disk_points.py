@@ -104,13 +104,13 @@ class DiskPoints:
         await anyio.sleep(_REPLY_S)
 
     async def _write(self, client: DataClient, writes: int, waiting: anyio.CancelScope) -> None:
-        before, deadline_s = self._writes, time.perf_counter() + WRITING_S
+        before, deadline_s = self._writes, time.monotonic() + WRITING_S
 
         def is_enough(count: int) -> bool:
             if waiting.cancel_called:
                 return True
             self._writes = before + count
-            return count >= writes or self._is_half_full or time.perf_counter() > deadline_s
+            return count >= writes or self._is_half_full or time.monotonic() > deadline_s
 
         await client.flood(is_enough)
         waiting.cancel()
