@@ -93,10 +93,12 @@ class _Search:
         self._disk.unmount()
 
 
-def cut_at_every_point(directory: Path, database, count_max: int) -> tuple[list[Point], int]:
+def cut_at_every_point(
+    directory: Path, database, count_max: int, seed: int = 0
+) -> tuple[list[Point], int]:
     """Try up to ``count_max`` points. Return those that were reached, and how many were seen."""
     kernel.mount("none", "/dev/shm", "tmpfs", 0)
-    search, random = _Search(directory, database), Random(0)
+    search, random = _Search(directory, database), Random(seed)
     search.try_point(("writes", "", "", "none"))
     tried, reached = set(), []
     while len(tried) < count_max and (left := sorted(search.seen - tried)):

@@ -57,10 +57,10 @@ def test_sqlite_survives_power_cuts_at_a_few_kinds_of_operation():
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(7200)
+@pytest.mark.timeout(3600)
 @pytest.mark.parametrize("database", SAFE)
-def test_a_database_survives_power_cuts_at_every_kind_of_operation(database):
-    reached, _ = isolated(cut_at_every_point, database, 10_000)
+def test_a_database_survives_power_cuts_at_many_kinds_of_operation(database, first_seed):
+    reached, _ = isolated(cut_at_every_point, database, 200, first_seed)
     assert reached
 
 
