@@ -17,11 +17,18 @@ from kube_actors.chaos.plan import (
     disk_points_of,
     point_faults,
 )
-from kube_actors.chaos.record import NoFirstResponse, NotReady, Rejection, Stop
+from kube_actors.chaos.record import NoFirstResponse, NotReady, Rejection
 from kube_actors.chaos.report.disk_points import ageing_notes, point_warnings
 from kube_actors.chaos.search.seeds import conclude
 from kube_actors.serialization import Malformed
-from tests.chaos.judge.records import PLAN, POD, injected, outcome, reads, record
+from tests.chaos.judge.records import (
+    PLAN,
+    after_first_start,
+    aged,
+    outcome,
+    reads,
+    record,
+)
 from tests.chaos.test_disk_faults import CHECKED, GROUP, application
 
 APPEND = OperationKind("writes", "append log-*", "fsync")
@@ -174,24 +181,20 @@ def test_only_the_files_that_the_ageing_made_are_corrupted_after_an_ageing():
     assert not list(aged_corruptions(plan, young, young, [GROUP], 500))
 
 
-FIRST_START = DiskActivity(reached=((0, faults.DiskPoint("create format", first_start=True)),))
-
-
 @pytest.mark.parametrize(
-    ("problem", "activity", "expected"),
+    ("problem", "expected"),
     [
-        (NotReady(2, 3, None), FIRST_START, []),
-        (NotReady(1, 3, None), FIRST_START, ["start"]),
-        (NotReady(1, 2, None), FIRST_START, ["start"]),
-        (NotReady(0, 1, None), FIRST_START, ["start"]),
-        (NotReady(2, 3, None), DiskActivity(), ["start"]),
-        (NoFirstResponse("set-up", Rejection("409")), FIRST_START, []),
-        (NoFirstResponse("write", Rejection("500")), FIRST_START, ["unchecked-writes"]),
+        (NotReady(2, 3, None), []),
+        (NotReady(1, 3, None), ["start"]),
+        (NotReady(0, 1, None), ["start"]),
+        (NoFirstResponse("set-up", Rejection("409")), []),
+        (NoFirstResponse("write", Rejection("500")), ["unchecked-writes"]),
     ],
 )
-def test_only_a_minority_may_stay_down_after_a_cut_in_the_first_start(problem, activity, expected):
-    run = record(stop=Stop(problem, POD, "start", 9, 9), disk_activity=activity)
+def test_only_a_minority_may_stay_down_after_a_cut_in_the_first_start(problem, expected):
+    run = after_first_start(problem)
     assert outcome(PLAN, run) == expected
+    assert outcome(PLAN, evolve(run, disk_activity=DiskActivity()))
 
 
 @pytest.mark.parametrize(
@@ -208,16 +211,20 @@ def test_only_a_minority_may_stay_down_after_a_cut_in_the_first_start(problem, a
 def test_a_read_that_the_ageing_outgrew_before_any_fault_is_not_measured(
     during, final, aged_writes, expected
 ):
-    history = reads(*[final] * 6, before="a", during=during)
-    run = record(
-        injections=(injected(faults.Kill("node/a"), 8),),
-        writes=evolve(history, acknowledged_s={"a": 1, "b": 60}),
-        disk_activity=DiskActivity(writes=aged_writes),
-    )
+    run = aged(during, final, aged_writes)
     assert outcome(PLAN, run) == expected
     if not expected:
         assert "acknowledged writes" not in judge_run(PLAN, run).checked
         assert "fetch all pages" in conclude(PLAN, run).not_measured
+
+
+@pytest.mark.parametrize(
+    ("rounds", "expected"), [("a ab abx", []), ("ab abx ax", ["unchecked-writes"])]
+)
+def test_reads_that_only_gain_values_after_the_ageing_show_a_backlog(rounds, expected):
+    run = record(writes=reads(*rounds.split()), disk_activity=DiskActivity(writes=9))
+    assert outcome(PLAN, run) == expected
+    assert outcome(PLAN, evolve(run, disk_activity=None)) == ["unchecked-writes"]
 
 
 @pytest.mark.parametrize(

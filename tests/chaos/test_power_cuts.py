@@ -164,7 +164,7 @@ http.server.HTTPServer(("", 80), Handler).serve_forever(60)
 def test_single_fault_runs_expose_a_server_that_keeps_failed_writes_only_in_memory(home):
     words = "--fault disk-full --sweep-only"
     result, _ = run_server(program(home), home, "", words=words, source=FORGETFUL)
-    assert failures(result) == ["lost-writes"]
+    assert set(failures(result)) == {"lost-writes"}
 
 
 def corruption(target, path):

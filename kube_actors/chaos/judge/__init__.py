@@ -15,6 +15,7 @@ from kube_actors.chaos.judge.exemptions import (
     FAILED_JOB,
     LEFT_OUT,
     LIMITED_READ,
+    NO_START_ON_FUSE,
     RESTART,
     SMALL_CLUSTER,
 )
@@ -59,6 +60,7 @@ from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
 __all__ = [
+    "NO_START_ON_FUSE",
     "LIMITED_READ",
     "is_upgrade_untested",
     "BrokenOldPods",

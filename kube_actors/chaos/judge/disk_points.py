@@ -1,7 +1,7 @@
 """Excuses the failures that the ageing of a store or a cut in its first start can cause alone."""
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge.exemptions import LIMITED_READ, UNFINISHED_SET_UP
+from kube_actors.chaos.judge.exemptions import LIMITED_READ, NO_START_ON_FUSE, UNFINISHED_SET_UP
 from kube_actors.chaos.judge.findings import RunFinding, UnfinishedReads, WrongWrites
 from kube_actors.chaos.record import NoFirstResponse, NotReady, Record, Stop
 
@@ -13,7 +13,11 @@ def excuse_at_points(record: Record, seen: RunFinding | Exempted) -> RunFinding 
     has_cut_first_start = any(point.first_start for _, point in record.disk_activity.reached)
     if has_cut_first_start and _has_lost_only_set_up(seen.detail):
         return Exempted(UNFINISHED_SET_UP, seen.object)
-    if record.disk_activity.writes and _was_read_limited(record, seen.detail):
+    has_failed_to_start = isinstance(seen.detail, Stop) and seen.detail.phase == "start"
+    if has_failed_to_start and record.group and not has_cut_first_start:
+        return Exempted(NO_START_ON_FUSE, seen.object)
+    is_unchecked = _was_read_limited(record, seen.detail) or _has_backlog(record, seen.detail)
+    if record.disk_activity.writes and is_unchecked:
         return Exempted(LIMITED_READ, seen.object)
     return seen
 
@@ -42,3 +46,11 @@ def _was_read_limited(record: Record, detail: object) -> bool:
     if isinstance(detail, WrongWrites) and detail.page_size:
         return all(len(counts or ()) == detail.page_size for counts in last)
     return isinstance(detail, UnfinishedReads) and last == [None, None]
+
+
+def _has_backlog(record: Record, detail: object) -> bool:
+    """Check whether the final reads did not settle only because they kept gaining values."""
+    if not (isinstance(detail, UnfinishedReads) and detail.failed is None and record.writes):
+        return False
+    sizes = [max(len(read.counts or ()) for read in reads) for reads in record.writes.rounds]
+    return sizes == sorted(sizes) and len(set(sizes)) > 1

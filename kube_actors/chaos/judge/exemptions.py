@@ -59,10 +59,16 @@ UNFINISHED_SET_UP: Final = Exemption(
     "After a power cut in the first start, a minority of a workload's pods did not start, or the "
     "client's set-up could not be repeated.",
 )
+NO_START_ON_FUSE: Final = Exemption(
+    "no-start-on-fuse",
+    "The application had started in the run without faults, but did not start when it was "
+    "installed anew on FUSE volumes, for the crash points. The run counts as not measured.",
+)
 LIMITED_READ: Final = Exemption(
     "limited-read",
-    "The ageing wrote more values than a read returns: even before any fault, the reads failed, "
-    "or kept their length while the writes went on. The run counts as not measured.",
+    "The ageing wrote more than the reads can check. Even before any fault, they failed or kept "
+    "their length while the writes went on; or the application was still working off its backlog "
+    "at the end. The run counts as not measured.",
 )
 FAILED_JOB: Final = Exemption(
     "failed-job",
@@ -145,6 +151,7 @@ EXEMPTIONS: Final = (
     DAMAGED_MEMBER,
     CORRUPT_ONLY_COPY,
     UNFINISHED_SET_UP,
+    NO_START_ON_FUSE,
     LIMITED_READ,
     FAILED_JOB,
     LAGGING_REPLICA,

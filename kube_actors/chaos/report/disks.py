@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
-from kube_actors.chaos.judge import LIMITED_READ, RunVerdict
+from kube_actors.chaos.judge import LIMITED_READ, NO_START_ON_FUSE, RunVerdict
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.report.phrases import counted
 from kube_actors.faults import FileLoss
@@ -68,7 +68,9 @@ def why_not_measured(verdict: RunVerdict) -> str:
     if verdict.absent_file:
         return f"nothing was damaged, because no file with data matched {verdict.absent_file}"
     if any(each.exemption == LIMITED_READ for each in verdict.exempted):
-        return "the aged store has more values than a read returns; let the read fetch all pages"
+        return "the reads did not keep up with the ageing; check that they fetch all pages"
+    if any(each.exemption == NO_START_ON_FUSE for each in verdict.exempted):
+        return "the application did not start on FUSE volumes; see the logs of that run"
     if not verdict.spared:
         return ""
     volume = f"the volume {verdict.spared[0].volume} of {verdict.spared[0].workload}"

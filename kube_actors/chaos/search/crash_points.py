@@ -99,7 +99,7 @@ class _PointSearch:
             self._queue.learn(experiment, activity)
             self._failures_left -= not result.verdict.passed
             return self._queue
-        self._queue = PointQueue(point_faults(plan), result.application, activity)
+        self._queue = PointQueue(point_faults(plan), self._baseline.application, activity)
         # Otherwise every further run would fail in the same way, or could not be checked.
         if result.verdict.passed and not result.not_measured:
             self._failures_left = _FAILURES_MAX

@@ -4,9 +4,9 @@ from attrs import evolve
 
 from kube_actors import faults
 from kube_actors.chaos.judge.verdict import judge_run
-from kube_actors.chaos.plan import Group
+from kube_actors.chaos.plan import DiskActivity, Group
 from kube_actors.chaos.plan.plan import Plan, Probe, Request, Requests
-from kube_actors.chaos.record import Operation, OperationHistory, RefusedStart
+from kube_actors.chaos.record import Operation, OperationHistory, RefusedStart, Stop
 from kube_actors.chaos.record.events import Exit, Hit, Injection, Read, Rejection, WriteHistory
 from kube_actors.chaos.record.record import Record
 from kube_actors.chaos.record.traffic import Failure, Traffic
@@ -35,6 +35,23 @@ def refused(members, rounds, fault=None):
         groups=(Group((store,), pods),) if members > 1 else (),
         writes=reads(*rounds),
         real_nodes=frozenset({"a"}),
+    )
+
+
+def after_first_start(problem):
+    """Return a run whose application had ``problem`` after a power cut in its first start."""
+    point = faults.DiskPoint("create format", first_start=True)
+    stop = Stop(problem, POD, "start", 9, 9)
+    return record(stop=stop, disk_activity=DiskActivity(reached=((0, point),)))
+
+
+def aged(during, final, writes=9):
+    """Return a run on an aged store, with the reads ``during`` before its power cut."""
+    history = reads(*[final] * 6, before="a", during=during)
+    return record(
+        injections=(injected(faults.Kill(NODE), 8),),
+        writes=evolve(history, acknowledged_s={"a": 1, "b": 60}),
+        disk_activity=DiskActivity(writes=writes),
     )
 
 

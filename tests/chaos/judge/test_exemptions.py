@@ -8,7 +8,7 @@ from attrs import evolve
 
 from kube_actors import faults
 from kube_actors.chaos.judge import exemptions, reads_left_s
-from kube_actors.chaos.plan import READY, UNSCHEDULABLE, PodState
+from kube_actors.chaos.plan import READY, UNSCHEDULABLE, DiskActivity, PodState
 from kube_actors.chaos.plan.plan import Limits
 from kube_actors.chaos.record.events import (
     HookFails,
@@ -27,6 +27,8 @@ from tests.chaos.judge.records import (
     PLAN,
     POD,
     WEB,
+    after_first_start,
+    aged,
     down,
     ended,
     injected,
@@ -40,6 +42,7 @@ from tests.chaos.judge.records import (
 LIMITED = evolve(PLAN, limits=Limits(outage_s=5))
 GENERATED, REAL = evolve(PLAN, schedule=None), evolve(PLAN, real_time=True)
 STUCK = Stop(NotReady(0, 1, None), POD, "recovery", 99, 60)
+UNSTARTED = after_first_start(NotReady(0, 1, None))
 _REFUSAL = HookFails("execution error at (shop/a.yaml:1): give the password", (), "helm upgrade")
 REFUSED_UPGRADE = Stop(_REFUSAL, "release/shop", "faults", 4, 1)
 FAILED = {
@@ -321,6 +324,19 @@ CASES = [
         (PLAN, record(injections=(injected(faults.PodKill(POD), refusal="no"),))),
         "error",
     ),
+    (
+        "unfinished-set-up",
+        (PLAN, after_first_start(NotReady(2, 3, None))),
+        (PLAN, after_first_start(NotReady(1, 2, None))),
+        "start",
+    ),
+    (
+        "no-start-on-fuse",
+        (PLAN, evolve(UNSTARTED, group="disk-point", disk_activity=DiskActivity())),
+        (PLAN, evolve(UNSTARTED, group="disk-point")),
+        "start",
+    ),
+    ("limited-read", (PLAN, aged("a a", "a")), (PLAN, aged("ab ab", "a")), "lost-writes"),
     (
         "unreachable-pod",
         (REAL, record(withheld=UNREACHED)),
