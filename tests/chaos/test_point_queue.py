@@ -31,20 +31,18 @@ from tests.chaos.judge.records import (
 )
 from tests.chaos.test_disk_faults import CHECKED, GROUP, application
 
-APPEND = OperationKind("writes", "append log-*", "fsync")
-SYNC = OperationKind("writes", "fsync log-*", "append")
-RENAME = OperationKind("writes", "rename snapshot.tmp", "fsync")
-REMOVE = OperationKind("writes", "remove log-*", "")
-CREATE = OperationKind("first start", "create format", "")
-REPAIR = OperationKind("recovery", "truncate log-*", "")
+APPEND, SYNC = OperationKind("append log-*", "fsync"), OperationKind("fsync log-*", "append")
+RENAME, REMOVE = OperationKind("rename snapshot.tmp", "fsync"), OperationKind("remove log-*", "")
+CREATE, REPAIR = OperationKind("create format", ""), OperationKind("truncate log-*", "")
 AGED = DiskActivity(
     (
-        Sighting(CREATE, "none", 1, 0),
-        *(Sighting(APPEND, survivors, 4096, 0) for survivors in ("none", "torn", "all")),
-        Sighting(SYNC, "all", 4096, 0),
-        *(Sighting(RENAME, survivors, 2, 2000) for survivors in ("all", "none", "names")),
-        Sighting(REMOVE, "none", 2, 2000),
-        Sighting(APPEND._replace(phase="recovery"), "none", 8, 5000),
+        Sighting("first start", CREATE, "none", 1, 0),
+        *(Sighting("writes", APPEND, each, 4096, 0) for each in ("none", "torn", "all")),
+        Sighting("writes", SYNC, "all", 4096, 0),
+        *(Sighting("writes", RENAME, each, 2, 2000) for each in ("all", "none", "names")),
+        Sighting("writes", REMOVE, "none", 2, 2000),
+        Sighting("recovery", APPEND, "none", 8, 5000),
+        Sighting("recovery", REMOVE, "all", 1, 5000),
     ),
     writes=5000,
 )
@@ -70,9 +68,10 @@ def test_rare_kinds_come_first_and_a_first_start_after_the_aged_stores_kinds():
         "fsync log-* (after append), survivors: all",
         "create format in the first start, survivors: none",
         "rename snapshot.tmp (after fsync), survivors: all",
-        "append log-* (after fsync), survivors: all",
+        "remove log-* in a recovery, survivors: all",
         "rename snapshot.tmp (after fsync), survivors: none",
         "append log-* (after fsync), survivors: none",
+        "append log-* (after fsync), survivors: all",
     ]
 
 
@@ -80,13 +79,13 @@ def test_rare_kinds_come_first_and_a_first_start_after_the_aged_stores_kinds():
 def test_each_kind_has_a_turn_before_any_has_two_and_each_point_has_one(seed):
     random = Random(seed)
     sightings = {
-        (OperationKind(phase, f"remove file{random.randrange(9)}", ""), random.choice(names))
+        (phase, OperationKind(f"remove file{random.randrange(9)}", ""), random.choice(names))
         for names in [("none", "names", "torn", "all")]
         for phase in random.choices(("writes", "recovery", "first start"), k=30)
     }
     seen = tuple(Sighting(*each, 2 ** random.randrange(7), 0) for each in sorted(sightings))
     order = titles(queue_of(DiskActivity(seen)))
-    kinds = [title.partition(", survivors")[0] for title in order]
+    kinds = [title[: len("remove file0")] for title in order]
     assert len(set(order)) == len(order) == len(sightings)
     assert set(kinds[: len(set(kinds))]) == set(kinds)
 
@@ -94,13 +93,13 @@ def test_each_kind_has_a_turn_before_any_has_two_and_each_point_has_one(seed):
 def test_a_new_kind_in_a_recovery_gets_a_second_power_cut_but_never_a_third():
     queue = queue_of()
     first = queue.take()
-    queue.learn(first, reached(first, Sighting(REPAIR, "none", 1, 0)))
-    second = queue.take()
+    queue.learn(first, reached(first, Sighting("recovery", REPAIR, "none", 1, 0)))
+    second = [queue.take() for _ in range(4)][-1]
     assert second.schedule.entries[:-2] == first.schedule.entries
     assert second.schedule.entries[-2].fault.operation == REPAIR.operation
     left = len(queue)
     deeper = REPAIR._replace(operation="remove snapshot.tmp")
-    queue.learn(second, reached(second, Sighting(deeper, "none", 1, 0)))
+    queue.learn(second, reached(second, Sighting("recovery", deeper, "none", 1, 0)))
     assert len(queue) == left
     assert [point.kind for point in queue.tried] == [RENAME, REPAIR]
 
@@ -157,13 +156,16 @@ def test_a_full_disk_and_a_failed_sync_begin_before_the_calls_that_they_can_fail
         ((), "it showed no rotation of a log, no snapshot, no compaction"),
         ((RENAME,), "showed snapshot (rename snapshot.tmp); it showed no rotation of a log, no"),
         (
-            (OperationKind("writes", "create log-*", ""), REMOVE),
+            (OperationKind("create log-*", ""), REMOVE),
             "showed rotation of a log (create log-*), compaction (remove log-*); it showed no snap",
         ),
     ],
 )
 def test_the_note_on_the_ageing_says_what_the_disk_showed(kinds, text):
-    seen = (Sighting(APPEND, "all", 4096, 0), *(Sighting(kind, "all", 2, 0) for kind in kinds))
+    seen = (
+        Sighting("writes", APPEND, "all", 4096, 0),
+        *(Sighting("writes", kind, "all", 2, 0) for kind in kinds),
+    )
     run = record(group="disk-point", disk_activity=DiskActivity(seen, writes=5000))
     (note,) = ageing_notes([conclude(PLAN, run)])
     assert note.startswith("ageing: 5,000 writes; ")
@@ -244,4 +246,7 @@ def test_a_schedule_can_name_each_class_of_survivors_that_a_volume_reports():
     from kube_actors.simulation import files
 
     assert {"random", *SURVIVORS} == set(files.SURVIVORS)
-    assert len(queue_of(DiskActivity(tuple(Sighting(SYNC, s, 1, 0) for s in SURVIVORS)))) == 8
+    assert (
+        len(queue_of(DiskActivity(tuple(Sighting("writes", SYNC, s, 1, 0) for s in SURVIVORS))))
+        == 8
+    )

@@ -38,7 +38,6 @@ from kube_actors.chaos.plan.crash_points import (
     DiskActivity,
     DiskPhase,
     OperationKind,
-    PointQueue,
     Sighting,
     aged_corruptions,
     ageing_experiment,
@@ -81,6 +80,7 @@ from kube_actors.chaos.plan.plan import (
     Version,
     WriteCheck,
 )
+from kube_actors.chaos.plan.point_queue import PointQueue
 from kube_actors.chaos.plan.redundancy import (
     HOSTNAME,
     Domain,

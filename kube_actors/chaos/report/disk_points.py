@@ -33,7 +33,7 @@ def ageing_notes(results: Sequence[Result]) -> Iterator[str]:
 
 def _signs(activity: DiskActivity) -> dict[str, OperationKind | None]:
     """Find an operation that suggests each kind of maintenance. The log is the busiest file."""
-    running = [each for each in activity.sightings if each.kind.phase in ("writes", "idle")]
+    running = [each for each in activity.sightings if each.phase in ("writes", "idle")]
     kinds = [each.kind for each in running]
     log = max(running, key=lambda each: each.times).kind.pattern if running else ""
     # A file that each transaction creates and removes, such as an undo journal, is no sign.

@@ -45,7 +45,7 @@ class DiskPoints:
         self._stopped_pods: list[str] = []
         self._here = ""
         self._has_stopped = anyio.Event()
-        self._sightings: dict[tuple[OperationKind, str], Sighting] = {}
+        self._sightings: dict[tuple[DiskPhase, OperationKind, str], Sighting] = {}
         self._reached: list[tuple[float, DiskPoint]] = []
         self._missed: list[DiskPoint] = []
         self.has_separate_set_up = False
@@ -65,8 +65,8 @@ class DiskPoints:
         self.pods.add(pod)
         if news == "seen":
             phase, operation, previous, survivors, times = details
-            key = (kind := OperationKind(phase, operation, previous), survivors)
-            known = self._sightings.get(key, Sighting(kind, survivors, times, self._writes))
+            key = phase, OperationKind(operation, previous), survivors
+            known = self._sightings.get(key, Sighting(*key, times, self._writes))
             self._sightings[key] = known._replace(times=max(known.times, times))
         elif news == "reached":
             self._stopped_pods.append(pod)

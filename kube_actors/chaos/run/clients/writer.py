@@ -142,6 +142,7 @@ class Writer(DataClient):
         A read of all values is also compared with the others, the ``_unlisted`` ones. It keeps
         their counts only where those are wrong.
         """
+        self._last_response: tuple[bytes, frozenset[tuple[str, int]]] | None = None
         self._listed, self._unlisted = sample(self._earlier.values), dict[str, int]()
         if self._client.reads_all:
             others = set(self._earlier.values).difference(self._listed)
@@ -430,11 +431,17 @@ class Writer(DataClient):
         text = await self._client.read(replica, values, anew=anew)
         if isinstance(text, Rejection):
             return Read(replica, began_s, self._now_s(), None, text)
+        # The final reads of an aged store are long, and mostly the same.
+        if not self._last_response or self._last_response[0] != text:
+            self._last_response = text, self._counts_in(text)
+        return Read(replica, began_s, self._now_s(), self._last_response[1], None, requested)
+
+    def _counts_in(self, text: bytes) -> frozenset[tuple[str, int]]:
+        """Count the test's values in a response, except the unlisted values that are right."""
         counts = Counter(re.findall(f"{self._prefix}[0-9]{{8}}", text.decode("latin-1")))
         missing = dict.fromkeys(self._unlisted.keys() - counts.keys(), 0)
         pairs = (*counts.items() - self._unlisted.items(), *missing.items())
-        result = self._share(frozenset(map(self._share, pairs)))
-        return Read(replica, began_s, self._now_s(), result, None, requested)
+        return self._share(frozenset(map(self._share, pairs)))
 
     def _share(self, value: T) -> T:
         return cast(T, self._shared.setdefault(value, value))

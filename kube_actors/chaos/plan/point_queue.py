@@ -1,0 +1,150 @@
+"""Chooses the next point on a store's disk at which to inject a fault. Pure."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from kube_actors.chaos.plan.application import Application
+from kube_actors.chaos.plan.crash_points import (
+    DiskActivity,
+    OperationKind,
+    Point,
+    Sighting,
+    ageing_step,
+    point_experiment,
+    power_cut_of_volumes,
+)
+from kube_actors.chaos.plan.experiment import Experiment
+from kube_actors.faults import Entry
+
+_ROUTINE_COUNT: Final = 128
+"""An operation that the ageing shows this often serves ordinary writes, in any phase."""
+_ALLOCATING_CALLS: Final = ("append", "create", "mkdir", "allocate")
+_LIKELIEST_FIRST: Final = ("", "names", "latest", "torn", "data", "zeros", "all", "none", "hole")
+"""The survivors that leave a state which no earlier operation could have left come first."""
+_CHEAPEST_FIRST: Final = ("writes", "recovery", "idle", "first start")
+
+
+class PointQueue:
+    """The points that the runs so far have shown, and that have not been tried yet.
+
+    Each kind of operation gets one turn before any kind gets a second, and rare kinds come first.
+    ``fault_names`` are the result of ``point_faults``, and ``ageing`` is what the run of the
+    ``ageing_experiment`` saw.
+
+    Attributes:
+        tried: The points at which a fault was injected.
+    """
+
+    def __init__(self, fault_names: Sequence[str], app: Application, ageing: DiskActivity) -> None:
+        self._fault_names, self._ageing = fault_names, ageing
+        during_writes = [each for each in ageing.sightings if each.phase == "writes"]
+        self._routine = {each.kind for each in during_writes if each.times >= _ROUTINE_COUNT}
+        self._under_load = {each.kind for each in during_writes}
+        self._aged = ageing_step(max((each.writes for each in during_writes), default=0))
+        self._power_cut = power_cut_of_volumes(app)
+        self._experiments: dict[Point, Experiment] = {}
+        self._times = Counter[OperationKind]()
+        self._pending: list[Point] = []
+        self._turns = Counter[tuple[OperationKind, str]]()
+        self._missed: list[Point] = []
+        self.tried: list[Point] = []
+        self._add(ageing, [self._aged, self._power_cut])
+
+    def __len__(self) -> int:
+        """Return the number of points that are left."""
+        return len(self._pending)
+
+    @property
+    def taken(self) -> int:
+        """The number of experiments that ``take`` has returned."""
+        return self._turns.total()
+
+    @property
+    def kinds(self) -> set[OperationKind]:
+        """All kinds of operation at which a fault is planned or has been tried."""
+        return set(self._times)
+
+    @property
+    def missed(self) -> set[OperationKind]:
+        """The kinds of operation that runs have waited for, but that no run has reached."""
+        return {point.kind for point in self._missed} - {point.kind for point in self.tried}
+
+    def take(self) -> Experiment:
+        """Remove the most promising point from the queue, and return its experiment."""
+        point = min(self._pending, key=self._rank)
+        self._pending.remove(point)
+        self._turns[point.kind, point.fault] += 1
+        return self._experiments[point]
+
+    def learn(self, experiment: Experiment, activity: DiskActivity) -> None:
+        """Note whether a run reached its point, and queue the new points that it showed."""
+        points = (point for point, each in self._experiments.items() if each == experiment)
+        if (point := next(points, None)) is None:
+            return
+        if activity.missed:
+            self._missed.append(point)
+        elif any(step.operation for _, step in activity.reached):
+            self.tried.append(point)
+        # A run has at most two power cuts.
+        is_first_cut = point.fault == "kill" and point.phase in ("writes", "idle")
+        leads_to_recovery = is_first_cut and not activity.missed
+        self._add(activity, experiment.schedule.entries if leads_to_recovery else ())
+
+    def _rank(self, point: Point) -> tuple[int, ...]:
+        """Return a point's sort key."""
+        was_missed = any(each[:2] == point[:2] for each in self._missed)
+        phase, odds = _CHEAPEST_FIRST.index(point.phase), _LIKELIEST_FIRST.index(point.survivors)
+        if point.survivors == "all" and self._is_synced_next(point.kind):
+            odds = len(_LIKELIEST_FIRST)
+        if not self._turns[point.kind, point.fault]:
+            return was_missed, 0, phase, self._times[point.kind], odds
+        # After these points, the store must be installed and aged again.
+        ends_installation = point.phase == "first start" or point.fault != "kill"
+        return was_missed, 1, ends_installation, odds, phase, self._times[point.kind]
+
+    def _is_synced_next(self, kind: OperationKind) -> bool:
+        """Check whether a sync follows, whose point leaves the same files as a plain crash here."""
+        return any(
+            sync.previous == kind.operation
+            or (sync.pattern, sync.previous) == (kind.pattern, kind.call)
+            for sync in self._times
+            if sync.call == "fsync" and kind.call != "fsync"
+        )
+
+    def _add(self, activity: DiskActivity, crash: Sequence[Entry]) -> None:
+        """Queue a run's new points. The faults ``crash`` lead to the recovery that the run saw."""
+        for seen in activity.sightings:
+            if not self._is_worth_trying(seen, activity, crash):
+                continue
+            for point in self._points_at(seen):
+                self._times[seen.kind] = max(self._times[seen.kind], seen.times)
+                if point not in self._experiments:
+                    earlier = crash if point.phase == "recovery" else [self._aged]
+                    writes = 2 * self._ageing.writes
+                    experiment = point_experiment(point, earlier, self._power_cut, writes)
+                    self._experiments[point] = experiment
+                    self._pending.append(point)
+
+    def _is_worth_trying(
+        self, seen: Sighting, activity: DiskActivity, crash: Sequence[Entry]
+    ) -> bool:
+        if seen.phase == "writes":
+            return True
+        if seen.kind in self._routine:
+            return False
+        if seen.phase == "recovery":
+            return bool(crash)
+        if seen.phase == "idle":
+            return activity is self._ageing and seen.kind not in self._under_load
+        return activity is self._ageing and not activity.has_separate_set_up
+
+    def _points_at(self, seen: Sighting) -> Iterator[Point]:
+        phase, kind = seen.phase, seen.kind
+        if "kill" in self._fault_names:
+            yield Point(phase, kind, "kill", seen.survivors)
+        if phase in ("writes", "idle"):
+            if "disk-full" in self._fault_names and kind.call in _ALLOCATING_CALLS:
+                yield Point(phase, kind, "disk-full")
+            if "io-error" in self._fault_names and kind.call == "fsync":
+                yield Point(phase, kind, "io-error")
