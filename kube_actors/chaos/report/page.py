@@ -176,7 +176,9 @@ def _finding_sections(
             blocks += quoted_block(finding.log_lines or _lines_near(finding), run)
             if finding.check:
                 blocks.append(Code(replays.get(run.name, ""), "Replay", copy=True))
-            if path := reproducers.get(run.name):
+            # The worst run may have had ext4 volumes, which are not saved.
+            names = (each.name for each in (finding.check.runs if finding.check else ()))
+            if path := next(filter(None, map(reproducers.get, names)), None):
                 text = f"The volume and its last operations, for the maintainer: {path.name}"
                 blocks.append(Text(text, href=path.name))
             blocks.append(Text("Timeline and logs of this run", href=f"#{anchors[run.name]}"))

@@ -110,14 +110,15 @@ def _exists(volume: SavedVolume) -> bool:
 
 
 def _pack(plan: Plan, run: Result, top: str, tar: tarfile.TarFile) -> None:
+    saved = list(filter(_exists, run.record.saved_volumes))
     volumes = [
         _add_volume(volume, top, f"volumes/{number}-{volume.pod.rpartition('/')[2]}", tar)
-        for number, volume in enumerate(filter(_exists, run.record.saved_volumes), 1)
+        for number, volume in enumerate(saved, 1)
     ]
     files = {name: content for name, content in _files(plan, run) if content}
     losses = [f"- {describe_loss(loss)}" for loss in run.losses[:_LOSSES_MAX]]
     readme = _README.format(
-        title=f"{run.violations[0].invariant} after a disk fault or power cut",
+        title=f"The check `{run.violations[0].invariant}` failed after a power cut or disk fault",
         findings="\n\n".join(
             textwrap.indent(with_names(v.text, run), "> ") for v in run.violations
         ),
@@ -128,10 +129,12 @@ def _pack(plan: Plan, run: Result, top: str, tar: tarfile.TarFile) -> None:
         files="\n".join(f"- `{name}`: {text}" for name, text in _FILES.items() if name in files),
         versions="\n".join(f"- {line}" for line in _versions(run)),
     )
+    # The run's own clock may be ahead, since it skips idle time.
+    mtime = int(Path(saved[-1].archive).stat().st_mtime)
     for name, content in {"README.md": readme, **files}.items():
         data = content if isinstance(content, bytes) else content.encode(errors="replace")
         info = tarfile.TarInfo(f"{top}/{name}")
-        info.size, info.mtime = len(data), int(run.record.epoch_s)
+        info.size, info.mtime = len(data), mtime
         tar.addfile(info, io.BytesIO(data))
 
 

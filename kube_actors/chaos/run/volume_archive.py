@@ -1,8 +1,8 @@
 """Keeps copies of the FUSE volumes as faults left them, in case the run finds lost data."""
 
 from pathlib import Path
+from tempfile import mkdtemp
 from typing import Final
-from uuid import uuid4
 
 import anyio
 from attrs import evolve
@@ -24,7 +24,7 @@ class VolumeArchive:
         """Return the path to which a volume is to be saved now. See ``SavedVolume``."""
         if len(self._saved) == _COPIES_MAX:
             Path(self._saved.pop(0).archive).unlink(missing_ok=True)
-        path = str(self._directory / f"{uuid4().hex}.tar")
+        path = f"{mkdtemp(dir=self._directory)}/volume.tar"
         self._saved.append(SavedVolume(anyio.current_time(), pod, mounts, cause, path))
         return path
 
