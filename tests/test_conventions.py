@@ -62,8 +62,6 @@ ALLOWED = {
     # The budgets of the crash points are in real time, which is what the user waits for.
     "kube_actors/chaos/run/disk_points.py": {"time.monotonic"},
     "kube_actors/chaos/search/crash_points.py": {"time.monotonic"},
-    # Several worker processes name their temporary files in one directory.
-    "kube_actors/chaos/run/volume_archive.py": {"uuid.uuid4"},
     "kube_actors/node/runtimes/process/sandbox/launcher/pod.py": {"time.sleep"},
     # Skipped time is the machine's time plus an offset.
     "kube_actors/host/time_skipping/counter_rate.py": {"time.sleep"},

@@ -107,7 +107,7 @@ def test_the_sweep_finds_a_snapshot_that_is_synced_too_late(home):  # noqa: F811
     result, text = store(home, "snapshot", "--fault=disk-point --jobs=1 --time=1h")
     assert {found["property"] for found in result["findings"]} == {"lost-writes"}, text
     assert "ageing, then a power cut of all nodes: recovered" in text
-    assert "which ended at a half-full volume; the disk showed snapshot" in text
+    assert "which ended at a half-full volume; the disk showed signs of snapshot" in text
     assert re.search(r"power cut at .*, survivors: names: FAILED", text), text
 
 

@@ -15,6 +15,7 @@ from kube_actors.chaos.plan import (
     aged_corruptions,
     ageing_experiment,
     disk_points_of,
+    needs_new_installation,
     point_faults,
 )
 from kube_actors.chaos.record import NoFirstResponse, NotReady, Rejection
@@ -31,18 +32,23 @@ from tests.chaos.judge.records import (
 )
 from tests.chaos.test_disk_faults import CHECKED, GROUP, application
 
+
+def seen(phase, kind, survivors, times, writes, doubled_at=4000):
+    return Sighting(phase, kind, survivors, times, writes, doubled_at)
+
+
 APPEND, SYNC = OperationKind("append log-*", "fsync"), OperationKind("fsync log-*", "append")
 RENAME, REMOVE = OperationKind("rename snapshot.tmp", "fsync"), OperationKind("remove log-*", "")
 CREATE, REPAIR = OperationKind("create format", ""), OperationKind("truncate log-*", "")
 AGED = DiskActivity(
     (
-        Sighting("first start", CREATE, "none", 1, 0),
-        *(Sighting("writes", APPEND, each, 4096, 0) for each in ("none", "torn", "all")),
-        Sighting("writes", SYNC, "all", 4096, 0),
-        *(Sighting("writes", RENAME, each, 2, 2000) for each in ("all", "none", "names")),
-        Sighting("writes", REMOVE, "none", 2, 2000),
-        Sighting("recovery", APPEND, "none", 8, 5000),
-        Sighting("recovery", REMOVE, "all", 1, 5000),
+        seen("first start", CREATE, "none", 1, 0),
+        *(seen("writes", APPEND, each, 4096, 0) for each in ("none", "torn", "all")),
+        seen("writes", SYNC, "all", 4096, 0),
+        *(seen("writes", RENAME, each, 2, 2000) for each in ("all", "none", "names")),
+        seen("writes", REMOVE, "none", 2, 2000),
+        seen("recovery", APPEND, "none", 8, 5000),
+        seen("recovery", REMOVE, "all", 1, 5000),
     ),
     writes=5000,
 )
@@ -83,8 +89,8 @@ def test_each_kind_has_a_turn_before_any_has_two_and_each_point_has_one(seed):
         for names in [("none", "names", "torn", "all")]
         for phase in random.choices(("writes", "recovery", "first start"), k=30)
     }
-    seen = tuple(Sighting(*each, 2 ** random.randrange(7), 0) for each in sorted(sightings))
-    order = titles(queue_of(DiskActivity(seen)))
+    found = tuple(seen(*each, 2 ** random.randrange(7), 0) for each in sorted(sightings))
+    order = titles(queue_of(DiskActivity(found)))
     kinds = [title[: len("remove file0")] for title in order]
     assert len(set(order)) == len(order) == len(sightings)
     assert set(kinds[: len(set(kinds))]) == set(kinds)
@@ -93,13 +99,13 @@ def test_each_kind_has_a_turn_before_any_has_two_and_each_point_has_one(seed):
 def test_a_new_kind_in_a_recovery_gets_a_second_power_cut_but_never_a_third():
     queue = queue_of()
     first = queue.take()
-    queue.learn(first, reached(first, Sighting("recovery", REPAIR, "none", 1, 0)))
+    queue.learn(first, reached(first, seen("recovery", REPAIR, "none", 1, 0)))
     second = [queue.take() for _ in range(4)][-1]
     assert second.schedule.entries[:-2] == first.schedule.entries
     assert second.schedule.entries[-2].fault.operation == REPAIR.operation
     left = len(queue)
     deeper = REPAIR._replace(operation="remove snapshot.tmp")
-    queue.learn(second, reached(second, Sighting("recovery", deeper, "none", 1, 0)))
+    queue.learn(second, reached(second, seen("recovery", deeper, "none", 1, 0)))
     assert len(queue) == left
     assert [point.kind for point in queue.tried] == [RENAME, REPAIR]
 
@@ -107,18 +113,31 @@ def test_a_new_kind_in_a_recovery_gets_a_second_power_cut_but_never_a_third():
 def test_a_schedule_ages_the_store_so_that_it_replays_alone():
     ageing, point = disk_points_of(queue_of().take().schedule)
     assert (ageing.operation, ageing.writes) == ("", 2000)
-    assert (point.operation, point.writes) == (RENAME.operation, 10_000)
+    assert (point.operation, point.writes) == (RENAME.operation, 5500)
 
 
-def test_a_kind_that_did_not_recur_is_not_tried_waits_and_is_named():
+def test_a_kind_that_did_not_recur_is_named_and_moves_to_a_new_installation():
     queue = queue_of()
     first = queue.take()
     queue.learn(first, DiskActivity(missed=tuple(disk_points_of(first.schedule)[1:])))
     assert not queue.tried
-    assert all(title.startswith("rename") for title in titles(queue)[-2:])
+    renames = [e for e in (queue.take() for _ in range(len(queue))) if "rename" in e.title]
+    assert [needs_new_installation(each.schedule) for each in renames] == [True] * 3
     assert list(point_warnings(queue, [])) == [
         f"a kind of disk operation did not recur, and so got no fault: {RENAME}"
     ]
+
+
+@pytest.mark.parametrize(("doubled_at", "is_new"), [(1000, True), (2000, False)])
+def test_a_kind_that_ceased_early_in_the_ageing_is_tried_on_a_new_installation(doubled_at, is_new):
+    queue = queue_of(DiskActivity((seen("writes", REMOVE, "all", 4, 10, doubled_at),), writes=5000))
+    assert needs_new_installation(queue.take().schedule) == is_new
+
+
+def test_a_pid_file_gets_no_fault():
+    kinds = [OperationKind(f"create postmaster.{suffix}", "") for suffix in ("pid", "opts")]
+    activity = DiskActivity(tuple(seen("recovery", kind, "all", 1, 0) for kind in kinds))
+    assert queue_of(activity).kinds == {kinds[1]}
 
 
 def test_a_first_start_with_a_separate_set_up_gets_no_power_cut():
@@ -154,19 +173,22 @@ def test_a_full_disk_and_a_failed_sync_begin_before_the_calls_that_they_can_fail
     ("kinds", "text"),
     [
         ((), "it showed no rotation of a log, no snapshot, no compaction"),
-        ((RENAME,), "showed snapshot (rename snapshot.tmp); it showed no rotation of a log, no"),
+        (
+            (RENAME,),
+            "showed signs of snapshot (rename snapshot.tmp); it showed no rotation of a log, no",
+        ),
         (
             (OperationKind("create log-*", ""), REMOVE),
-            "showed rotation of a log (create log-*), compaction (remove log-*); it showed no snap",
+            "of a log (create log-*), compaction (remove log-*); it showed no snapshot",
         ),
     ],
 )
 def test_the_note_on_the_ageing_says_what_the_disk_showed(kinds, text):
-    seen = (
-        Sighting("writes", APPEND, "all", 4096, 0),
-        *(Sighting("writes", kind, "all", 2, 0) for kind in kinds),
+    found = (
+        seen("writes", APPEND, "all", 4096, 0),
+        *(seen("writes", kind, "all", 2, 0) for kind in kinds),
     )
-    run = record(group="disk-point", disk_activity=DiskActivity(seen, writes=5000))
+    run = record(group="disk-point", disk_activity=DiskActivity(found, writes=5000))
     (note,) = ageing_notes([conclude(PLAN, run)])
     assert note.startswith("ageing: 5,000 writes; ")
     assert text in note
@@ -246,7 +268,4 @@ def test_a_schedule_can_name_each_class_of_survivors_that_a_volume_reports():
     from kube_actors.simulation import files
 
     assert {"random", *SURVIVORS} == set(files.SURVIVORS)
-    assert (
-        len(queue_of(DiskActivity(tuple(Sighting("writes", SYNC, s, 1, 0) for s in SURVIVORS))))
-        == 8
-    )
+    assert len(queue_of(DiskActivity(tuple(seen("writes", SYNC, s, 1, 0) for s in SURVIVORS)))) == 8

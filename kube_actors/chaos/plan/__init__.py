@@ -43,6 +43,7 @@ from kube_actors.chaos.plan.crash_points import (
     ageing_experiment,
     disk_points_of,
     first_start_entries,
+    needs_new_installation,
     point_faults,
 )
 from kube_actors.chaos.plan.disk_faults import CORRUPTION, DAMAGING, named_disk_faults
@@ -138,6 +139,7 @@ from kube_actors.chaos.plan.workloads import (
 )
 
 __all__ = [
+    "needs_new_installation",
     "aged_corruptions",
     "SWEEP_ONLY_FAULTS",
     "ageing_experiment",

@@ -32,7 +32,8 @@ _FULL_S, _FAILING_SYNCS_S = 5.0, 0.5
 _AFTERMATH_S: Final = 5.0
 """For how long a store goes on after its disk has failed, before it is stopped."""
 
-DiskPhase = Literal["first start", "writes", "idle", "recovery"]
+DiskPhase = Literal["first start", "first writes", "writes", "idle", "recovery"]
+"""When an operation occurs. "first writes" is for one that an aged store does not repeat."""
 
 
 class OperationKind(NamedTuple):
@@ -59,7 +60,8 @@ class Sighting(NamedTuple):
     """A kind of operation that a run saw, after which a power cut could leave ``survivors``.
 
     ``times`` is rounded down to a power of two. ``writes`` is the number of writes that had been
-    sent to age the installation when the kind first appeared in the run.
+    sent to age the installation when the kind first appeared in the run, and ``doubled_at`` is that
+    number when ``times`` last grew.
     """
 
     phase: DiskPhase
@@ -67,6 +69,7 @@ class Sighting(NamedTuple):
     survivors: str
     times: int
     writes: int
+    doubled_at: int
 
 
 @frozen
@@ -127,6 +130,11 @@ def first_start_entries(schedule: Schedule) -> Sequence[Entry]:
     return schedule.entries[:2] if isinstance(first, DiskPoint) and first.first_start else ()
 
 
+def needs_new_installation(schedule: Schedule) -> bool:
+    """Check whether a schedule begins with a point of a store that has not been aged."""
+    return any(point.operation for point in disk_points_of(schedule)[:1])
+
+
 def point_faults(plan: Plan) -> list[str]:
     """Return the names of the faults to inject at each kind of operation, or of file."""
     if not (plan.write_check and plan.skip_idle):
@@ -174,7 +182,7 @@ def point_experiment(
     step = DiskPoint(
         *point.kind,
         point.survivors,
-        writes=writes if point.phase == "writes" else 0,
+        writes=writes if point.phase in ("first writes", "writes") else 0,
         wait_s={"idle": 2 * _IDLE_S, "recovery": _RECOVERY_S}.get(point.phase, 0),
         first_start=point.phase == "first start",
     )

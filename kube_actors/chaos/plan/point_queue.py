@@ -22,7 +22,9 @@ _ROUTINE_COUNT: Final = 128
 _ALLOCATING_CALLS: Final = ("append", "create", "mkdir", "allocate")
 _LIKELIEST_FIRST: Final = ("", "names", "latest", "torn", "data", "zeros", "all", "none", "hole")
 """The survivors that leave a state which no earlier operation could have left come first."""
-_CHEAPEST_FIRST: Final = ("writes", "recovery", "idle", "first start")
+_CHEAPEST_FIRST: Final = ("writes", "recovery", "idle", "first writes", "first start")
+_SPARE_WRITES: Final = 500
+"""Is added to each estimate of the writes after which an operation recurs."""
 
 
 class PointQueue:
@@ -84,12 +86,27 @@ class PointQueue:
             return
         if activity.missed:
             self._missed.append(point)
+            self._retry_on_new_store(point)
         elif any(step.operation for _, step in activity.reached):
             self.tried.append(point)
         # A run has at most two power cuts.
-        is_first_cut = point.fault == "kill" and point.phase in ("writes", "idle")
+        is_first_cut = point.fault == "kill" and point.phase not in ("first start", "recovery")
         leads_to_recovery = is_first_cut and not activity.missed
         self._add(activity, experiment.schedule.entries if leads_to_recovery else ())
+
+    def _retry_on_new_store(self, missed: Point) -> None:
+        """If the ageing saw a kind that the aged store does not repeat, move its points earlier."""
+        if missed.phase == "writes" and missed.kind in self._under_load:
+            moved = [each for each in self._pending if each[:2] == missed[:2]]
+            self._pending = [each for each in self._pending if each not in moved]
+            for point in (missed, *moved):
+                self._queue(point._replace(phase="first writes"), [], self._ageing.writes)
+
+    def _queue(self, point: Point, earlier: Sequence[Entry], writes: int) -> None:
+        if point not in self._experiments:
+            writes += _SPARE_WRITES
+            self._experiments[point] = point_experiment(point, earlier, self._power_cut, writes)
+            self._pending.append(point)
 
     def _rank(self, point: Point) -> tuple[int, ...]:
         """Return a point's sort key."""
@@ -100,7 +117,7 @@ class PointQueue:
         if not self._turns[point.kind, point.fault]:
             return was_missed, 0, phase, self._times[point.kind], odds
         # After these points, the store must be installed and aged again.
-        ends_installation = point.phase == "first start" or point.fault != "kill"
+        ends_installation = point.phase in ("first writes", "first start") or point.fault != "kill"
         return was_missed, 1, ends_installation, odds, phase, self._times[point.kind]
 
     def _is_synced_next(self, kind: OperationKind) -> bool:
@@ -117,18 +134,23 @@ class PointQueue:
         for seen in activity.sightings:
             if not self._is_worth_trying(seen, activity, crash):
                 continue
+            earlier = crash if seen.phase == "recovery" else [self._aged]
+            # Under a steady load, the count of a recurring operation would have doubled again.
+            has_ceased = 3 * seen.doubled_at + _SPARE_WRITES < self._ageing.writes
+            is_early = seen.phase == "writes" and activity is self._ageing and has_ceased
             for point in self._points_at(seen):
                 self._times[seen.kind] = max(self._times[seen.kind], seen.times)
-                if point not in self._experiments:
-                    earlier = crash if point.phase == "recovery" else [self._aged]
-                    writes = 2 * self._ageing.writes
-                    experiment = point_experiment(point, earlier, self._power_cut, writes)
-                    self._experiments[point] = experiment
-                    self._pending.append(point)
+                if is_early:
+                    self._queue(point._replace(phase="first writes"), [], self._ageing.writes)
+                else:
+                    self._queue(point, earlier, 2 * self._ageing.writes // seen.times)
 
     def _is_worth_trying(
         self, seen: Sighting, activity: DiskActivity, crash: Sequence[Entry]
     ) -> bool:
+        # An empty PID file keeps PostgreSQL from starting, by design, and endangers no data.
+        if seen.kind.pattern.endswith(".pid"):
+            return False
         if seen.phase == "writes":
             return True
         if seen.kind in self._routine:

@@ -25,7 +25,7 @@ def ageing_notes(results: Sequence[Result]) -> Iterator[str]:
     shown = [f"{name} ({kind.operation})" for name, kind in signs.items() if kind]
     text = f"ageing: {counted(activity.writes, 'write')}"
     text += ", which ended at a half-full volume" if activity.is_half_full else ""
-    text += f"; the disk showed {', '.join(shown)}" if shown else ""
+    text += f"; the disk showed signs of {', '.join(shown)}" if shown else ""
     if absent := [name for name, kind in signs.items() if not kind]:
         text += f"; it showed no {', no '.join(absent)}. Lower thresholds may reach those"
     yield text

@@ -66,8 +66,9 @@ class DiskPoints:
         if news == "seen":
             phase, operation, previous, survivors, times = details
             key = phase, OperationKind(operation, previous), survivors
-            known = self._sightings.get(key, Sighting(*key, times, self._writes))
-            self._sightings[key] = known._replace(times=max(known.times, times))
+            known = self._sightings.get(key, Sighting(*key, 0, self._writes, 0))
+            if times > known.times:
+                self._sightings[key] = known._replace(times=times, doubled_at=self._writes)
         elif news == "reached":
             self._stopped_pods.append(pod)
             self._has_stopped.set()

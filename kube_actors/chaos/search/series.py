@@ -13,9 +13,9 @@ from kube_actors.chaos.plan import (
     Application,
     Experiment,
     Plan,
-    first_start_entries,
     has_upgrade,
     needs_first_placement,
+    needs_new_installation,
     placement_of,
 )
 from kube_actors.chaos.record import Record
@@ -76,7 +76,7 @@ class _Series:
         if (
             experiment is None
             or is_damaged(record, verdict)
-            or first_start_entries(experiment.schedule)
+            or needs_new_installation(experiment.schedule)
             # The damage of one point would fail the next points too.
             or (record.disk_activity and not verdict.passed)
             or (
