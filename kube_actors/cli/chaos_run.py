@@ -278,6 +278,8 @@ class _Test:
         with suppress(*() if verdict.runs else (OSError,)):
             if self._plan:
                 self.reproducers = write_reproducers(self._plan, self.outcome.results, directory)
+            for path in sorted({*directory.glob("run-*.tar.gz")} - {*self.reproducers.values()}):
+                echo(f"note: {path} is from an earlier test, and is not a part of this report")
             return write_page(self.outcome, verdict, directory, name, self.reproducers)
         return None
 

@@ -83,7 +83,7 @@ def test_unavailable_disk_faults_are_reported_with_a_remedy_before_the_first_run
     assert warning.startswith("faults left out: power cuts")
     assert "sudo modprobe fuse" in warning
     machine("loop")
-    assert chaos.check_disks(CHECKED) == ""
+    assert chaos.check_disks(CHECKED).startswith("crash points left out; they need FUSE")
     assert "left out: disk-failure, disk-full" in chaos.check_disks(evolve(PLAN, faults=["disk"]))
     for plan in (evolve(PLAN, faults=["io-error"]), scheduled(faults.IoError("pod/db-0"))):
         with pytest.raises(ValueError, match=r"io-error cannot reach .* sudo modprobe fuse"):

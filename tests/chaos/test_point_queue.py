@@ -20,7 +20,9 @@ from kube_actors.chaos.plan import (
 )
 from kube_actors.chaos.record import NoFirstResponse, NotReady, Rejection
 from kube_actors.chaos.report.disk_points import ageing_notes, point_warnings
+from kube_actors.chaos.search.disks import check_disks
 from kube_actors.chaos.search.seeds import conclude
+from kube_actors.host.features import FUSE, Lack
 from kube_actors.serialization import Malformed
 from tests.chaos.judge.records import (
     PLAN,
@@ -29,6 +31,7 @@ from tests.chaos.judge.records import (
     outcome,
     reads,
     record,
+    refused,
 )
 from tests.chaos.test_disk_faults import CHECKED, GROUP, application
 
@@ -225,7 +228,8 @@ def test_only_a_minority_may_stay_down_after_a_cut_in_the_first_start(problem, e
     ("during", "final", "aged_writes", "expected"),
     [
         ("a a", "a", 9, []),
-        ("! !", "!", 9, []),
+        ("b b", "b", 9, []),
+        ("! !", "!", 9, ["unchecked-writes"]),
         ("a a", "a", 0, ["lost-writes"]),
         ("a ab", "a", 9, ["lost-writes"]),
         ("ab ab", "a", 9, ["lost-writes"]),
@@ -240,6 +244,35 @@ def test_a_read_that_the_ageing_outgrew_before_any_fault_is_not_measured(
     if not expected:
         assert "acknowledged writes" not in judge_run(PLAN, run).checked
         assert "fetch all pages" in conclude(PLAN, run).not_measured
+
+
+@pytest.mark.parametrize(
+    ("rejection", "expected"),
+    [
+        (Rejection("raised RpcError", "Received message larger than max"), []),
+        (Rejection("timed out"), []),
+        (Rejection("raised ConnectionError", "the index is broken"), ["unchecked-writes"]),
+    ],
+)
+def test_only_a_read_that_fails_because_of_its_size_is_excused(rejection, expected):
+    run = aged("! !", "!")
+    during = tuple(read._replace(rejection=rejection) for read in run.writes.during)
+    assert outcome(PLAN, evolve(run, writes=evolve(run.writes, during=during))) == expected
+
+
+@pytest.mark.parametrize(("members", "expected"), [(1, ["recovery"]), (3, [])])
+def test_a_full_disk_at_a_point_must_not_leave_the_whole_store_down(members, expected):
+    run = refused(members, ["ab"] * 6)
+    assert outcome(PLAN, run) == []
+    assert outcome(PLAN, evolve(run, disk_activity=DiskActivity())) == expected
+
+
+def test_points_that_cannot_be_had_are_an_error_if_they_are_named(monkeypatch):
+    monkeypatch.setattr(FUSE, "lack", lambda: Lack("there is no /dev/fuse", "sudo modprobe fuse"))
+    with pytest.raises(ValueError, match=r"disk-point needs FUSE.*modprobe"):
+        check_disks(evolve(CHECKED, faults=["disk-point"]))
+    with pytest.raises(ValueError, match="disk-point needs real pods"):
+        check_disks(evolve(CHECKED, faults=["disk-point"], requests=None))
 
 
 @pytest.mark.parametrize(

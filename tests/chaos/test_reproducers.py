@@ -86,6 +86,7 @@ def test_redis_lacks_the_lost_values_when_started_on_the_reported_volume(home): 
     assert "appendfsync" in (found / "manifests.yaml").read_text()
     assert "hunter2" not in (found / "manifests.yaml").read_text()
     readme = (found / "README.md").read_text()
+    assert "in place of the image redis" in readme
     assert "`volumes/1-redis-0/files` is `/data`" in readme
     assert "this assumes that" in readme
 

@@ -1,9 +1,16 @@
 """Excuses the failures that the ageing of a store or a cut in its first start can cause alone."""
 
+import re
+from typing import Final
+
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.exemptions import LIMITED_READ, NO_START_ON_FUSE, UNFINISHED_SET_UP
 from kube_actors.chaos.judge.findings import RunFinding, UnfinishedReads, WrongWrites
 from kube_actors.chaos.record import NoFirstResponse, NotReady, Record, Stop
+
+_TOO_LARGE: Final = re.compile(
+    r"too (large|big|long|many)|larger than|exceed|exhausted|timed? ?out|status 413", re.IGNORECASE
+)
 
 
 def excuse_at_points(record: Record, seen: RunFinding | Exempted) -> RunFinding | Exempted:
@@ -35,17 +42,23 @@ def _has_lost_only_set_up(detail: object) -> bool:
 def _was_read_limited(record: Record, detail: object) -> bool:
     """Check whether the reads had outgrown a limit before the run's first fault.
 
-    The last two of those reads then failed, or were as long as the final reads although the writes
-    went on.
+    The last two of those reads then failed because of their size, or had as many values as the
+    final reads although a write was acknowledged between the two.
     """
+    if (history := record.writes) is None:
+        return False
     first_fault_s = min((hit.begin_s for hit in record.hits), default=record.end_s)
-    reads = record.writes.during if record.writes else ()
-    last = [read.counts for read in reads if read.ended_s < first_fault_s][-2:]
+    last = [read for read in history.during if read.ended_s < first_fault_s][-2:]
     if len(last) < 2:
         return False
-    if isinstance(detail, WrongWrites) and detail.page_size:
-        return all(len(counts or ()) == detail.page_size for counts in last)
-    return isinstance(detail, UnfinishedReads) and last == [None, None]
+    if isinstance(detail, UnfinishedReads):
+        return all(each.rejection and _TOO_LARGE.search(str(each.rejection[:2])) for each in last)
+    answers = (*last, *(read for read in history.rounds[-1] if read.counts is not None))
+    sizes = {len(read.counts or ()) for read in answers}
+    acknowledged_s = history.acknowledged_s.values()
+    has_written = any(last[0].ended_s < at_s < last[1].began_s for at_s in acknowledged_s)
+    is_capped = has_written and len(sizes) == 1 and sizes != {0}
+    return isinstance(detail, WrongWrites) and last[0].asked is None and is_capped
 
 
 def _has_backlog(record: Record, detail: object) -> bool:

@@ -41,10 +41,13 @@ def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:
     """Judge each pod that failed to start again after disk faults.
 
     If a fault damaged the pod's disk, the failure is excused, and an ``Exempted`` is yielded.
-    Otherwise a finding says that the application did not recover.
+    Otherwise a finding says that the application did not recover. So it does if a brief fault at a
+    point on the disk, which changes no synced data, leaves the whole store down.
     """
+    is_brief = bool(record.disk_activity) and all(h.fault.name != CORRUPTION for h in record.hits)
+    is_store_lost = is_brief and record.lacks_majority
     for member in record.refused_starts:
-        if member.damaged_pod in damaged_pods(record):
+        if member.damaged_pod in damaged_pods(record) and not is_store_lost:
             yield Exempted(DAMAGED_MEMBER, member.pod)
         else:
             stop = Stop(NotReady(0, 1, None), member.pod, "recovery", record.end_s)

@@ -47,7 +47,8 @@ RECOVERED_CRASH: Final = Exemption(
 DAMAGED_MEMBER: Final = Exemption(
     "damaged-member",
     "A real pod refused to start after a fault had damaged its disk. If its group then had no "
-    "majority, failed requests and reads are excused too.",
+    "majority, failed requests and reads are excused too. At a point on the disk, only a minority "
+    "may refuse, unless a file was corrupted.",
 )
 CORRUPT_ONLY_COPY: Final = Exemption(
     "corrupt-only-copy",
@@ -66,9 +67,9 @@ NO_START_ON_FUSE: Final = Exemption(
 )
 LIMITED_READ: Final = Exemption(
     "limited-read",
-    "The ageing wrote more than the reads can check. Even before any fault, they failed or kept "
-    "their length while the writes went on; or the application was still working off its backlog "
-    "at the end. The run counts as not measured.",
+    "The ageing wrote more than the reads can check. Even before any fault, they timed out, "
+    "failed with an error about their size, or kept their length while the writes went on; or the "
+    "application was still working off its backlog at the end. The run counts as not measured.",
 )
 FAILED_JOB: Final = Exemption(
     "failed-job",

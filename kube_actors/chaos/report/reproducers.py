@@ -23,6 +23,8 @@ from kube_actors.chaos.report.logs import log_file
 from kube_actors.chaos.report.names import with_names
 from kube_actors.chaos.report.result import Result
 from kube_actors.client import objects_of
+from kube_actors.node.images import Catalogue
+from kube_actors.node.images.stock import describe
 from kube_actors.serialization import output_kinds, printable, write_attachment
 from kube_actors.simulation.files.fuse import FILES, OPERATIONS, VOLUME_BYTES_MAX
 
@@ -173,9 +175,17 @@ def _files(plan: Plan, run: Result) -> Iterator[tuple[str, str | bytes]]:
     yield "pods.log", log_file(run) if run.pod_logs else ""
 
 
+def _describe_image(image: str, image_id: str) -> str:
+    if not image_id.startswith("process://"):
+        return f"image {image} {image_id}".rstrip()
+    server = Catalogue().stock_server(image)
+    program = (server and describe(server)) or "the test machine's programs"
+    return f"in place of the image {image}: {program}"
+
+
 def _versions(run: Result) -> Iterator[str]:
     images = {
-        f"image {status['image']} {status.get('imageID', '')}".rstrip()
+        _describe_image(status["image"], status.get("imageID", ""))
         for pod in run.record.objects.get("pods", ())
         for status in pod.get("status", {}).get("containerStatuses", ())
     }

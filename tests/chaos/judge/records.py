@@ -50,7 +50,7 @@ def aged(during, final, writes=9):
     history = reads(*[final] * 6, before="a", during=during)
     return record(
         injections=(injected(faults.Kill(NODE), 8),),
-        writes=evolve(history, acknowledged_s={"a": 1, "b": 60}),
+        writes=evolve(history, acknowledged_s={"a": 1, "b": 4.5}),
         disk_activity=DiskActivity(writes=writes),
     )
 
