@@ -153,7 +153,8 @@ def _add_volume(volume: SavedVolume, top: str, folder: str, tar: tarfile.TarFile
             tar.addfile(moved, content)
     when = f"after the {volume.cause} at {volume.time_s:.1f} s"
     if not has_files:
-        return f"- `{folder}`, {when}: left out, since it exceeds {VOLUME_BYTES_MAX >> 20} MiB."
+        limit = f"{VOLUME_BYTES_MAX >> 20} MiB, or a quarter of the free temporary space"
+        return f"- `{folder}`, {when}: left out, since it exceeds {limit}."
     mounts = (f"`{folder}/{FILES}{part}` is `{path}`" for path, part in volume.mounts.items())
     return f"- {printable(', '.join(mounts))} of {volume.pod}, {when}."
 

@@ -8,6 +8,8 @@ from typing import BinaryIO, Final
 
 VOLUME_BYTES_MAX: Final = 512 << 20
 """If a volume's files are larger than this together, none is saved: a part would be of no use."""
+_FREE_SHARE: Final = 0.25
+"""The most that a copy takes of the free space, which the running volumes need too."""
 FILES: Final = "files"
 OPERATIONS: Final = "operations.txt"
 
@@ -32,13 +34,19 @@ def save_archive(target: str, operations: Iterable[str]) -> None:
         # A socket has no entry.
         found = [(path, tar.gettarinfo(path, FILES + path[1:])) for path in paths]
         entries = [(path, info) for path, info in found if info]
-        if sum(info.size for _, info in entries) <= VOLUME_BYTES_MAX:
+        size = sum(info.size for _, info in entries)
+        if size <= min(VOLUME_BYTES_MAX, _FREE_SHARE * _free_bytes(partial)):
             for path, info in entries:
                 info.uname = info.gname = ""  # The host's names mean nothing in the container.
                 file.write(info.tobuf())
                 if info.size:
                     _copy_data(path, info.size, file)
     os.rename(partial, target)
+
+
+def _free_bytes(path: str) -> int:
+    status = os.statvfs(path)
+    return status.f_bavail * status.f_frsize
 
 
 def _copy_data(path: str, size: int, archive: BinaryIO) -> None:

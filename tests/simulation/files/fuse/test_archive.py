@@ -44,6 +44,14 @@ def test_only_the_operations_of_a_volume_above_the_limit_are_saved(volume, tmp_p
         assert tar.getnames() == ["operations.txt"]
 
 
+def test_a_copy_leaves_the_running_volumes_their_space(volume, tmp_path, monkeypatch):
+    (volume / "log").write_bytes(b"x" * 1000)
+    monkeypatch.setattr(archive, "_free_bytes", lambda path: 2000)
+    archive.save_archive(str(tmp_path / "saved"), [])
+    with tarfile.open(tmp_path / "saved") as tar:
+        assert tar.getnames() == ["operations.txt"]
+
+
 @pytest.mark.parametrize(
     ("survivors", "marks"),
     [("none", ["LOST"] * 3), ("names", ["", "LOST", "LOST"]), ("torn", ["", "", "PART"])],
