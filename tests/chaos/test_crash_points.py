@@ -117,6 +117,7 @@ def test_the_sweep_finds_a_snapshot_that_is_synced_too_late(home):  # noqa: F811
         ("first start", [FIRST_START | {"previous": "append"}, CUT], ["start"]),
         ("none", [FIRST_START | {"previous": "fsync", "survivors": "none"}, CUT], []),
         ("none", [SNAPSHOT, CUT], []),
+        ("none", [CUT | {"targets": ["node/*"]}, SNAPSHOT | {"at_s": 20}], []),
         ("recovery", [{"fault": "disk-point", "writes": 9}, CUT, RECOVERY, CUT], ["lost-writes"]),
         ("careless", [BEFORE_SNAPSHOT, FULL, CUT | {"at_s": 3}], ["lost-writes"]),
         ("none", [BEFORE_SNAPSHOT, FULL, CUT | {"at_s": 3}], []),

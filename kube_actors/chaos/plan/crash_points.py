@@ -1,4 +1,4 @@
-"""Plans a fault at each kind of operation that a store performs on its volumes. Pure.
+"""The kinds of operation on a store's volumes, and the experiments that aim at them. Pure.
 
 A first run ages the store, and shows the kinds. Each further run stops a volume at one kind, and
 injects a fault there. Any run may show new kinds, above all in the store's recovery.
@@ -33,7 +33,7 @@ _AFTERMATH_S: Final = 5.0
 """For how long a store goes on after its disk has failed, before it is stopped."""
 
 DiskPhase = Literal["first start", "first writes", "writes", "idle", "recovery"]
-"""When an operation occurs. "first writes" is for one that an aged store does not repeat."""
+"""When an operation occurs. An aged store does not repeat those of its "first writes"."""
 
 
 class OperationKind(NamedTuple):

@@ -220,6 +220,8 @@ class FaultRun:
     async def recover(self) -> None:
         """After the faults, wait for the application to recover. Raises RunStopped."""
         assert self._recovery is not None
+        if self._is_at_point and self._installation.points:  # No fault has followed the point.
+            self._installation.points.watch("idle")
         await self.upgrader.wait()
         self.state.phase = "recovery"
         await self._recovery.wait(self.schedule)

@@ -6,7 +6,7 @@ import anyio
 
 from kube_actors.chaos.plan import first_start_entries
 from kube_actors.chaos.run.installation import Installation
-from kube_actors.faults import DiskPoint
+from kube_actors.faults import DiskPoint, UnknownTarget
 
 
 class FirstStart:
@@ -41,7 +41,10 @@ class FirstStart:
         _, *following = self._entries
         for entry in following:
             fault = points.aimed(entry.fault, installation.objects())
-            installation.cluster.faults.inject(fault, entry.for_s)
+            try:
+                installation.cluster.faults.inject(fault, entry.for_s)
+            except UnknownTarget as error:
+                raise ValueError(f"a fault could not be injected: {entry}: {error}") from None
         points.watch("recovery")
         await anyio.sleep(sum(entry.for_s or 0 for entry in following))
         healed.set()
