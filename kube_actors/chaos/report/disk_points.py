@@ -48,7 +48,9 @@ def _signs(activity: DiskActivity) -> dict[str, OperationKind | None]:
     }
 
 
-def point_warnings(queue: PointQueue, results: Sequence[Result]) -> Iterator[str]:
+def point_warnings(
+    queue: PointQueue, results: Sequence[Result], *, is_out_of_time: bool = False
+) -> Iterator[str]:
     """Say which points were not tried, and why."""
     ageing = _ageing_run(results)
     activity = ageing and ageing.record.disk_activity
@@ -59,7 +61,9 @@ def point_warnings(queue: PointQueue, results: Sequence[Result]) -> Iterator[str
         yield f"a kind of disk operation did not recur, and so got no fault: {missed[0]}{more}"
     if len(queue):
         has_failed = any(run.violation for run in results if run.group == DISK_POINT)
-        advice = f"--fault {DISK_POINT} tries all power cuts, however long that takes"
-        if has_failed or (ageing and ageing.not_measured):
+        advice = f"add --fault {DISK_POINT} to try them all, however long that takes"
+        if is_out_of_time:
+            advice = "the command was stopped first"
+        elif has_failed or (ageing and ageing.not_measured):
             advice = "they need a store that passes the runs above"
         yield f"not tried: {counted(len(queue), 'point')} on the disk; {advice}"

@@ -192,7 +192,9 @@ class Search:
             run_points(plan, baseline, jobs=options.jobs, budget=self._budget, planned=announce)
         )
         if self._outcome.points is not None:
-            self._outcome.warnings += point_warnings(self._outcome.points, self._results)
+            is_cut = bool(self._budget.reached)
+            warnings = point_warnings(self._outcome.points, self._results, is_out_of_time=is_cut)
+            self._outcome.warnings += warnings
 
     def _try_seeds(self) -> None:
         options = self._options
