@@ -119,8 +119,9 @@ def _pack(plan: Plan, run: Result, top: str, tar: tarfile.TarFile) -> None:
     ]
     files = {name: content for name, content in _files(plan, run) if content}
     losses = [f"- {describe_loss(loss)}" for loss in run.losses[:_LOSSES_MAX]]
+    cause = printable(run.record.title) or "a power cut or disk fault"
     readme = _README.format(
-        title=f"The check `{run.violations[0].invariant}` failed after a power cut or disk fault",
+        title=f"The check `{run.violations[0].invariant}` failed after: {cause}",
         findings="\n\n".join(
             textwrap.indent(with_names(v.text, run), "> ") for v in run.violations
         ),

@@ -59,7 +59,7 @@ class DiskPoints:
         self._stopped_pods, self._has_stopped = [], anyio.Event()
         point = point or DiskPoint()
         watch = VolumeWatch(phase, point.operation, point.previous, point.survivors, self._hear)
-        self._cluster.faults.watch_volumes(watch)
+        self._cluster.faults.real_volumes.follow(watch)
 
     def _hear(self, pod: str, news: str, *details: Any) -> None:
         self.pods.add(pod)

@@ -88,7 +88,7 @@ class FaultRun:
         self._containers = installation.containers.new_events()
         self._archive = self._plan.volume_copies and VolumeArchive(self._plan.volume_copies)
         if self._archive:
-            installation.cluster.faults.save_volumes(self._archive.add)
+            installation.cluster.faults.real_volumes.save_after_faults(self._archive.add)
         self._recovery: Recovery | None = None
         self._withheld: list[Withheld] = []
         self._last_objects: Objects = {}

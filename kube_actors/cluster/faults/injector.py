@@ -56,7 +56,6 @@ from kube_actors.faults import (
     require_system,
     select,
 )
-from kube_actors.node.runtimes import VolumeWatch
 from kube_actors.raft import MAJORITY
 from kube_actors.serialization import Duration, checked, seconds_of, warn_caller
 
@@ -109,7 +108,7 @@ class Injector:
         self._links = Links(network, system.timers)
         self._probes = ScriptedProbes(network, self.pod_started)
         self._pods = Pods(self.machines)
-        self._volumes = RealVolumes(system.seed, self.machines, self._active.values)
+        self.real_volumes = RealVolumes(system.seed, self.machines, self._active.values)
         self.disks = Disks(system.seed, self._processes.restart)
         self.clocks = Clocks(system.clock, self._clock_stepped)
         system.clock_at = self.clocks.at
@@ -122,12 +121,7 @@ class Injector:
         """Let this seed, and not the cluster's, choose what faults take from real pods' files."""
         self._check_running()
         self._processes.power_seed = seed
-        self._volumes.reseed(seed)
-
-    def watch_volumes(self, watch: VolumeWatch) -> None:
-        """Have real pods' FUSE volumes report their operations. ``chaos run`` calls this."""
-        self._volumes.watch = watch
-        self._volumes.apply()
+        self.real_volumes.reseed(seed)
 
     def connect(self, tasks: TaskGroup, client: Client, leader: Callable[[], int]) -> None:
         """Give the injector an API client and a function that finds the store's leader.
@@ -135,12 +129,7 @@ class Injector:
         They are not constructor arguments because they exist only once the masters are running.
         """
         self._operations = Operations(tasks, client, self.machines, self._system.clock)
-        self._volumes.tasks, self.leader = tasks, leader
-
-    def save_volumes(self, archive: Callable[[str, dict[str, str], str], str]) -> None:
-        """Have real pods' FUSE volumes saved after each fault. ``chaos run`` calls this."""
-        self._volumes.archive = archive
-        self._volumes.apply()
+        self.real_volumes.tasks, self.leader = tasks, leader
 
     def connect_programs(self, runs_program: Callable[[Object], bool]) -> None:
         """Say which pods run code on the simulated machine. The cluster calls this."""
@@ -486,7 +475,7 @@ class Injector:
                 handle.affected += self._pods.end_containers(fault, name, clock)
             elif isinstance(fault, DiskCorrupt):
                 pod = self._pods.known[name]
-                self._volumes.corrupt(handle, pod)
+                self.real_volumes.corrupt(handle, pod)
                 clock = self.clocks.at(f"node/{pod['spec']['nodeName']}")
                 self._pods.end_containers(ContainerExit(name), name, clock)
             else:
@@ -505,9 +494,9 @@ class Injector:
             self._processes.apply(active)
         elif group == "disk":
             self.disks.apply(active)
-            self._volumes.apply()
+            self.real_volumes.apply()
         elif group == "io":
-            self._volumes.apply()
+            self.real_volumes.apply()
         elif group == "clock":
             self.clocks.apply(active)
             skew_real_pods(self.machines.values(), self.clocks, active)

@@ -64,8 +64,6 @@ class RealVolumes:
 
     Attributes:
         tasks: Runs the tasks that answer the volumes' servers; the injector sets it.
-        archive: See ``VolumeFaults``; call ``apply`` after a change.
-        watch: What the volumes are to report; call ``apply`` after a change.
     """
 
     def __init__(
@@ -77,19 +75,29 @@ class RealVolumes:
         self._machines, self._active = machines, active
         self._random = Random(f"{seed}/volumes")
         self.tasks: TaskGroup | None = None
-        self.archive: Callable[[str, dict[str, str], str], str] | None = None
-        self.watch: VolumeWatch | None = None
+        self._archive: Callable[[str, dict[str, str], str], str] | None = None
+        self._watch: VolumeWatch | None = None
 
     def reseed(self, seed: int) -> None:
         """Restart the random choices of disk and I/O faults from ``seed``."""
         self._random.seed(f"{seed}/volumes")
+
+    def follow(self, watch: VolumeWatch) -> None:
+        """Have the FUSE volumes report their operations from now on."""
+        self._watch = watch
+        self.apply()
+
+    def save_after_faults(self, archive: Callable[[str, dict[str, str], str], str]) -> None:
+        """Have the FUSE volumes saved after each fault, as ``VolumeFaults.archive`` describes."""
+        self._archive = archive
+        self.apply()
 
     def apply(self) -> None:
         """Tell the nodes that the faults have changed."""
         for machine in self._machines.values():
             if self.tasks is not None and not machine.is_simulated:
                 machine.volume_faults = VolumeFaults(
-                    self._faults_of, self.tasks.start_soon, self.archive, self.watch
+                    self._faults_of, self.tasks.start_soon, self._archive, self._watch
                 )
                 runtime: object = machine.runtime
                 if isinstance(runtime, ProvidesDisks):

@@ -22,4 +22,4 @@ def test_the_range_covers_the_unsynced_writes_and_leaves_synced_files_out(tmp_pa
         for offset in (first, last):
             os.pwrite(file.fileno(), b"x", offset)
     end = last - last % mmap.PAGESIZE + mmap.PAGESIZE
-    assert list(unsynced_ranges(tmp_path)) == [("/changed", "write", first, end - first)]
+    assert list(unsynced_ranges(tmp_path)) == [("/changed", "write", first, end - first, "")]

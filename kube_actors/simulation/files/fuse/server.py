@@ -133,8 +133,10 @@ class Server:
         # Most servers never save, and importing tarfile would slow their start.
         from kube_actors.simulation.files.fuse.archive import save_archive
 
-        with suppress(OSError):  # The run matters more than its copy.
+        try:
             save_archive(archive, self._journal.history.lines())
+        except OSError:  # The run matters more than its copy, and needs the space.
+            Path(f"{archive}.part").unlink(missing_ok=True)
 
     def _disconnect(self) -> None:
         """Close the device, so that every further access to the volume fails at once."""
