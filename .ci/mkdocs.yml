@@ -13,7 +13,7 @@ nav:
   - How-to guides:
       - troubleshooting.md
       - Use a cluster: [embedding.md, pytest.md, connecting.md]
-      - Inject faults: [faults.md, upgrades.md, virtual-time.md, skipped-time.md, pod-faults.md, histories.md, chaos-mesh.md]
+      - Inject faults: [faults.md, upgrades.md, virtual-time.md, skipped-time.md, pod-faults.md, crash-points.md, histories.md, chaos-mesh.md]
       - Test operators: [operator-suites.md, operator-setup.md, operator-scenarios.md]
       - Run pods: [runtimes.md, simulated-pods.md, python-pods.md, coroutine-pods.md, networking.md]
       - Extend the cluster: [actors.md, controllers.md, plugins.md]
