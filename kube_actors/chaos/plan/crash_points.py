@@ -44,7 +44,7 @@ class OperationKind(NamedTuple):
 
     @property
     def call(self) -> str:
-        """The name of the call, such as ``rename``."""
+        """The file system call of this disk operation, such as ``rename``."""
         return self.operation.partition(" ")[0]
 
     @property
@@ -57,7 +57,7 @@ class OperationKind(NamedTuple):
 
 
 class Sighting(NamedTuple):
-    """A kind of operation that a run saw, after which a power cut could leave ``survivors``.
+    """A kind of disk operation that a run saw, and which unsynced changes could survive it.
 
     ``times`` is rounded down to a power of two. ``writes`` is the number of writes that had been
     sent to age the installation when the kind first appeared in the run, and ``doubled_at`` is that

@@ -109,7 +109,7 @@ class PointQueue:
             self._pending.append(point)
 
     def _rank(self, point: Point) -> tuple[int, ...]:
-        """Return a point's sort key."""
+        """Return a crash point's priority as a sort key. The lowest key is tried next."""
         was_missed = any(each[:2] == point[:2] for each in self._missed)
         phase, odds = _CHEAPEST_FIRST.index(point.phase), _LIKELIEST_FIRST.index(point.survivors)
         if point.survivors == "all" and self._is_synced_next(point.kind):

@@ -100,7 +100,7 @@ class DiskPoints:
             await self._await_replies()
 
     async def await_stop(self) -> None:
-        """Wait until a volume has stopped at the point that was given to ``watch``."""
+        """Wait until a volume performs the awaited disk operation, and blocks further changes."""
         await self._has_stopped.wait()
         await anyio.sleep(_REPLY_S)
 
@@ -124,7 +124,7 @@ class DiskPoints:
                 return
 
     def note(self, point: DiskPoint, now_s: float) -> None:
-        """Record whether a volume has stopped at ``point``, and which pod ``here`` is now."""
+        """Record whether the awaited disk operation occurred, and on which pod's volume."""
         self._here = next(iter(self._stopped_pods), None) or min(self.pods, default="")
         if self._stopped_pods or not point.operation:
             self._reached.append((now_s, point))
@@ -132,7 +132,7 @@ class DiskPoints:
             self._missed.append(point)
 
     def aimed(self, fault: Fault, objects: Objects) -> Fault:
-        """Replace a fault's target ``here`` by the pod of the latest point, or by its node."""
+        """Replace the placeholder target ``here`` by the pod whose volume stopped, or its node."""
         if not (isinstance(fault, TargetedFault) and HERE in fault.targets and self._here):
             return fault
         nodes = {name_of(pod): state_of(pod).node for pod in objects.get("pods", ())}

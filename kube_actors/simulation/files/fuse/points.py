@@ -66,7 +66,7 @@ class Points:
         self.is_stopped = False
 
     def watch(self, phase: str, operation: str, previous: str, survivors: str) -> None:
-        """Begin to count anew under the name ``phase``, and choose the kind at which to stop.
+        """Reset the counts of disk operations, and choose the operation that stops the volume.
 
         With ``survivors``, the volume stops after an operation of that kind, at a moment when a
         power cut can leave these survivors. Without, it stops before the operation.
