@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from kube_actors.node.runtimes import PropertyViolation
     from kube_actors.testing import BlockingCluster
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 __all__ = [
     "BlockingCluster",

@@ -6,7 +6,16 @@ from pathlib import Path
 import pytest
 
 FOLDER = Path(__file__).parent / "releases"
-RELEASES = ["96f4fcb8", "5208e456", "ebf3a89b", "23a51a1a", "5ce229a0", "ed526687", "2ce96dc7"]
+RELEASES = [
+    "96f4fcb8",
+    "5208e456",
+    "ebf3a89b",
+    "23a51a1a",
+    "5ce229a0",
+    "ed526687",
+    "2ce96dc7",
+    "f41aba39",
+]
 """The oldest first."""
 
 

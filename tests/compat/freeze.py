@@ -1,11 +1,10 @@
-"""Record a release for the compatibility tests: its surface, and a sample of each stored format.
+"""Record a release for the compatibility tests: a sample of each stored format.
 
     git worktree add ../release COMMIT
     PYTHONPATH=../release python tests/compat/freeze.py COMMIT
 
-It adds lines to ``released.txt`` and writes ``COMMIT.tar.xz`` in ``releases``, ``releases/lab``
-and ``releases/operators``. The keys in there protect nothing. Add the commit to ``RELEASES`` in
-``conftest.py``.
+It writes ``COMMIT.tar.xz`` in ``releases``, ``releases/lab`` and ``releases/operators``. The keys
+in there protect nothing. Add the commit to ``RELEASES`` in ``conftest.py``.
 """
 
 import json
@@ -19,7 +18,6 @@ from pathlib import Path
 
 import anyio
 import lab_samples
-import surface
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import find_scenario
 
@@ -119,7 +117,7 @@ set -e
 echo '{"apiVersion": "example.com/v1", "kind": "Database", "metadata": {"name": "shop"}}' |
   kubectl create -f -
 until kubectl get secret shop-login; do sleep 1; done
-kubectl delete database main
+kubectl delete database main --cascade=foreground
 kubectl patch database shop --type merge -p '{"spec": {"size": 3}}'
 kubectl patch database shop --type merge --subresource status -p '{"status": {"phase": "Old"}}'
 """
@@ -204,6 +202,11 @@ def write_files(out):
     subprocess.run([*COMMAND, *search], cwd=out, check=False)
     for page in out.glob("finding/*.html"):
         page.unlink()
+    # A protocol that reads its clock gives a trace in which time advances.
+    shutil.copy(HERE.parents[1] / "examples" / "lab" / "leased_raft.py", out)
+    search = "lab explore leased_raft.py:LeasedRaft --option lease_s=0.2 --walks 300"
+    subprocess.run([*COMMAND, *search.split(), "--trace", "lease.json"], cwd=out, check=False)
+    shutil.rmtree(out / "__pycache__", ignore_errors=True)
     topology = Topology(3, ("node-1", "node-2"), ("pod[app=web]",))
     schedule = Schedule(e for seed in range(40) for e in generate(seed, topology, 300).entries)
     (out / "catalogue.schedule").write_text(schedule.to_text())
@@ -245,10 +248,6 @@ def pack(out, target):
 
 
 def main(commit):
-    released = HERE / "released.txt"
-    known = released.read_text().splitlines() if released.exists() else []
-    lines = {*known, *surface.python_lines(), *surface.command_lines(), *surface.pytest_lines()}
-    released.write_text("".join(f"{line}\n" for line in sorted(lines)))
     with tempfile.TemporaryDirectory() as directory:
         out = Path(directory)
         anyio.run(fill, out)

@@ -88,10 +88,19 @@ def test_a_trace_replays_to_its_violation(stored):
     assert "violates linearizability" in result.output
 
 
+@pytest.mark.parametrize("texts", since("f41aba39"), indirect=True)
+def test_a_trace_in_which_time_advances_replays_to_its_violation(texts, monkeypatch):
+    monkeypatch.chdir(texts)
+    assert json.loads((texts / "lease.json").read_text())["version"] == 3
+    result = CliRunner().invoke(main, ["lab", "step", "--trace", "lease.json", "--print"])
+    assert result.exit_code == 1
+    assert "violates linearizability" in result.output
+
+
 @pytest.fixture(scope="module", params=since("ebf3a89b"))
 def texts(request, tmp_path_factory):
     """The files that users write, without the 200 MB of preallocated logs."""
-    suffixes = (".yaml", ".schedule", ".py")
+    suffixes = (".yaml", ".schedule", ".py", "lease.json")
     return unpack(f"lab/{request.param}", tmp_path_factory.mktemp("lab"), suffixes)
 
 
