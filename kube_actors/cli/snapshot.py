@@ -145,15 +145,14 @@ def status(file: Path) -> None:
     "--bump-revision",
     default=0,
     metavar="N",
-    help="Make the restored revision N higher than the revision in FILE.",
+    type=click.IntRange(min=0),
+    help="Make the restored revision at least N higher than the revision in FILE.",
 )
 @click.option(
     "--mark-compacted",
     is_flag=True,
-    help=(
-        "Discard all old revisions, "
-        "so that clients that watch from an old revision list everything again."
-    ),
+    expose_value=False,
+    help="As in etcdutl, discard all old revisions. Every restore does so.",
 )
 @click.option(
     "--one",
@@ -169,12 +168,17 @@ def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
     """
     import anyio
 
+    from kube_actors.actor import Clock
+    from kube_actors.api import RESTORE_STEP
     from kube_actors.cluster import restoring_store
-    from kube_actors.store import DiskError, restore_directories
+    from kube_actors.store import DiskError, bump_to_clock, restore_directories
 
     saved = _read(file)
     if masters not in (1, 3, 5):
         raise click.UsageError(f"a cluster must have 1, 3 or 5 masters, not {masters}")
+    # Each `--one` must write the same files, so the masters add the clock's part when they start.
+    bump = RESTORE_STEP if options["alone"] else bump_to_clock(saved, Clock.of_machine().epoch_s)
+    options["bump_revision"] = max(options["bump_revision"], bump)
     with as_failure(OSError, ValueError), restoring_store(data_dir, masters) as store:
         try:
             anyio.run(partial(restore_directories, saved, store, masters, **options))

@@ -20,8 +20,7 @@ from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.node import kwok_child
 from kube_actors.node.images import PythonImage
-from kube_actors.serialization import warn_ignored
-from kube_actors.store import Disk, disks_from_snapshot
+from kube_actors.store import Disk, bump_to_clock, decode_saved, disks_from_snapshot
 
 if TYPE_CHECKING:
     from kube_actors.consensus import OrderSource, Protocol
@@ -86,14 +85,15 @@ def plan_cluster(
     if engine is not None and protocol is not None:
         raise InvalidConfig("a protocol runs under the embedded store: omit it or engine")
     if engine is not None and disk is not None:
-        warn_ignored("disk", "an engine keeps its own data")
+        raise InvalidConfig("disk holds the embedded store: omit it or engine")
     chosen: tuple[Protocol | None, OrderSource] = (None, "apply")
     if protocol is not None:
         from kube_actors.cluster.custom_consensus import choose_protocol
 
         chosen = choose_protocol(protocol, config)
     seed = int.from_bytes(os.urandom(8)) if config.seed is None else config.seed
-    restored = _restore(snapshot, config.masters, seed, others=(config.data_dir, disk, engine))
+    others = (config.data_dir, disk, engine)
+    restored = _restore(snapshot, config.masters, seed, clock, others=others)
     return ClusterPlan(
         config=config,
         seed=seed,
@@ -111,7 +111,12 @@ def plan_cluster(
 
 
 def _restore(
-    snapshot: bytes | None, masters: int, seed: int, *, others: Sequence[object]
+    snapshot: bytes | None,
+    masters: int,
+    seed: int,
+    clock: Clock | None,
+    *,
+    others: Sequence[object],
 ) -> dict[int, Disk]:
     """Return the store members' disks, restored from a snapshot if there is one.
 
@@ -124,5 +129,7 @@ def _restore(
             "snapshot cannot be combined with data_dir, disk or engine: a snapshot is restored "
             "into memory"
         )
+    saved = decode_saved(snapshot)
+    bump = bump_to_clock(saved, (clock or Clock.of_machine()).epoch_s)
     # Two clusters from one snapshot are two groups; one seed makes the same twice.
-    return {**disks_from_snapshot(snapshot, masters, token=str(seed))}
+    return {**disks_from_snapshot(saved, masters, token=str(seed), bump_revision=bump)}

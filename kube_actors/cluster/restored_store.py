@@ -88,12 +88,15 @@ async def _read_or_record(store: Store, clock: Clock) -> Restore | None:
         # An empty member does not know yet which group it joins.
         return Restore() if status.applied_index else None
     earlier = revision = 0
-    for kv in (await store.range(Range(RESTORE_KEY, serializable=True))).kvs:
+    found = await store.range(Range(RESTORE_KEY, serializable=True))
+    for kv in found.kvs:
         group, _, stored = bytes(kv.value).partition(b" ")
         earlier, revision = int(stored) if stored.isdigit() else 0, kv.mod_revision
         if group == b"%d" % status.group:
             return Restore(earlier, earlier + revision)
-    offset = max(earlier + RESTORE_STEP, (int(clock.now()) - _EPOCH_S) * RESTORE_STEP)
+    # The sum must follow the clock, although earlier restores have raised the store's revision too.
+    steps = int(clock.now()) - _EPOCH_S - found.revision // RESTORE_STEP
+    offset = max(earlier + RESTORE_STEP, steps * RESTORE_STEP)
     unchanged = Compare(RESTORE_KEY, CompareTarget.MOD, CompareResult.EQUAL, revision)
     record = Put(RESTORE_KEY, Blob(b"%d %d" % (status.group, offset)))
     done = await store.txn(Txn((unchanged,), (record,)))

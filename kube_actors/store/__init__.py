@@ -108,6 +108,7 @@ if TYPE_CHECKING:
     from kube_actors.store.backup import (
         NotAMember,
         SavedSnapshot,
+        bump_to_clock,
         decode_saved,
         disks_from_snapshot,
         encode_saved,
@@ -122,6 +123,7 @@ else:
             "kube_actors.store.backup": [
                 "NotAMember",
                 "SavedSnapshot",
+                "bump_to_clock",
                 "decode_saved",
                 "disks_from_snapshot",
                 "encode_saved",
@@ -226,6 +228,7 @@ __all__ = [
     "WatchSessionClient",
     "WholeRevisions",
     "Watched",
+    "bump_to_clock",
     "decode_saved",
     "disks_from_snapshot",
     "encode_saved",

@@ -140,6 +140,26 @@ def test_a_restore_for_another_kind_of_start_is_not_taken_for_an_empty_directory
         check_store_layout(stopped.data, one_member=True)
 
 
+def restored_state(name, *options):
+    """Restore the file ``f`` into a directory, and return what a member finds there."""
+    assert snapshot("restore", "f", "--data-dir", name, *options).exit_code == 0
+    assert snapshot("save", f"{name}.snapshot", "--data-dir", name).exit_code == 0
+    return decode_saved(Path(f"{name}.snapshot").read_bytes())
+
+
+def test_each_restore_begins_above_every_revision_that_came_before(stopped):
+    Path("f").write_bytes(stopped.early)
+    first, second = restored_state("first"), restored_state("second")
+    assert decode_saved(stopped.late).revision < first.revision < second.revision - 1000
+    assert second.compact_revision == second.revision
+
+
+def test_masters_that_are_restored_one_by_one_begin_at_the_same_higher_revision(stopped):
+    Path("f").write_bytes(stopped.early)
+    first, second = restored_state("first", "--one"), restored_state("second", "--one")
+    assert decode_saved(stopped.late).revision < first.revision == second.revision
+
+
 def test_a_restore_refuses_a_members_directory_and_a_revision_that_would_overflow(stopped):
     Path("f").write_bytes(stopped.late)
     restore = ("restore", "f", "--data-dir")

@@ -6,7 +6,7 @@ from typing import Any
 import anyio
 import pytest
 
-from kube_actors import Cluster, InvalidConfig
+from kube_actors import Cluster, InvalidConfig, StatusError
 from kube_actors.store import CorruptLog
 
 pytestmark = pytest.mark.anyio
@@ -40,6 +40,22 @@ async def test_a_new_cluster_goes_on_where_the_snapshot_was_taken() -> None:
         again.faults.kill("master/1")
         await anyio.sleep(5)
         assert await again.client.get("configmaps", "c-99", "default")
+
+
+async def test_a_restored_cluster_reuses_no_revision_of_the_original_or_of_another_restore():
+    async with simulated() as cluster:
+        data = await cluster.snapshot()
+        for number in range(30):
+            lost = await cluster.client.create(configmap(number))
+    for _ in range(2):
+        seen = lost["metadata"]["resourceVersion"]
+        async with simulated(snapshot=data) as again:
+            lost = await again.client.create(configmap(99))
+            assert int(seen) < int(lost["metadata"]["resourceVersion"]) < 2**53
+            with pytest.raises(StatusError) as caught:
+                async with again.client.watch("configmaps", resource_version=seen) as watch:
+                    await anext(aiter(watch))
+            assert caught.value.code == 410
 
 
 async def test_a_damaged_snapshot_is_refused_before_anything_starts() -> None:

@@ -63,6 +63,11 @@ class Clock:
         """Return a clock that starts at the machine's current time."""
         return cls(time.time())
 
+    @property
+    def epoch_s(self) -> float:
+        """The Unix time at which the clock starts. Unlike ``now``, it needs no event loop."""
+        return self._epoch_s
+
     def at(self, address: str) -> "Clock":
         """Return the wall clock that the actor at ``address`` sees.
 

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from kube_actors.store.backup.snapshot_file import (
         SAVED_PATTERN,
         SavedSnapshot,
+        bump_to_clock,
         decode_saved,
         disks_from_snapshot,
         encode_saved,
@@ -37,6 +38,7 @@ else:
             "kube_actors.store.backup.snapshot_file": [
                 "SAVED_PATTERN",
                 "SavedSnapshot",
+                "bump_to_clock",
                 "decode_saved",
                 "disks_from_snapshot",
                 "encode_saved",
@@ -51,6 +53,7 @@ __all__ = [
     "salvage_snapshot",
     "NotAMember",
     "SavedSnapshot",
+    "bump_to_clock",
     "decode_saved",
     "disks_from_snapshot",
     "encode_saved",

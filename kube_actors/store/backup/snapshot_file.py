@@ -52,6 +52,7 @@ _MAGIC_BEHIND = b"kube-actors behd"
 """Replaces ``_MAGIC`` if no majority has confirmed that the state is current."""
 SAVED_PATTERN = rb".{0,64}?(" + _MAGIC + b"|" + _MAGIC_BEHIND + b")"
 """Matches the start of a saved snapshot."""
+_EPOCH_S = 1_700_000_000
 _REVISION_MAX = (1 << 63) - (1 << 32)
 """Revisions are 64-bit integers, and a restored store needs room for more."""
 _END = b"end of saved snapshot "
@@ -235,6 +236,16 @@ def restored(
     return StateSnapshot(SnapshotMetadata(1, 1, config), initial_state)
 
 
+def bump_to_clock(saved: SavedSnapshot, now_s: float) -> int:
+    """Return the ``bump_revision`` with which a restore reuses no revision that a client has seen.
+
+    A snapshot knows neither the writes nor the restores that came after it. So the restored
+    revision is the time in microseconds, which grows faster than any store's revision. It stays
+    below 2**53 for 285 years, so that JavaScript and jq read it exactly.
+    """
+    return max(int((now_s - _EPOCH_S) * 1e6) - saved.revision, 1)
+
+
 def _bump_revision(frozen: FrozenKeyspace, increment: int) -> FrozenKeyspace:
     """Keep only the newest versions, raise the revision by ``increment`` and compact at it."""
     newest = tuple(_newest(frozen))
@@ -247,7 +258,7 @@ FIRST_STATE = HardState(1, 0, 1)
 
 
 def disks_from_snapshot(
-    data: bytes | FrozenState,
+    data: bytes | SavedSnapshot | FrozenState,
     members: int = 3,
     *,
     token: str = "",
@@ -271,7 +282,7 @@ def disks_from_snapshot(
     Raises:
         CorruptLog: ``data`` is not a valid snapshot file.
     """
-    saved = data if isinstance(data, FrozenState) else decode_saved(data)
+    saved = data if isinstance(data, SavedSnapshot | FrozenState) else decode_saved(data)
     snapshot = restored(
         saved,
         members,
