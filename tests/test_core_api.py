@@ -1,7 +1,6 @@
 """Every mistake in a call of the core API is answered at once, with the argument's name.
 
 The cases are generated from the signatures, so a new parameter or method is tested by itself.
-Warnings are errors here, so a warning counts as an answer.
 """
 
 import inspect
@@ -21,7 +20,6 @@ from kube_actors.actor import ActorEnded
 from kube_actors.cluster import NotRunning
 from kube_actors.faults import Delay, Entry, Kill
 from kube_actors.lab import LabError, Limits, Node, load_protocol
-from kube_actors.operators import Program
 from kube_actors.plugins import Result
 from tests.support.core_api import (
     CONFIG_MAP,
@@ -96,7 +94,7 @@ async def test_each_wrong_argument_is_named(tmp_path):
                 for kind, make in mistakes(parameter):
                     tried[kind] += 1
                     error = await answer(function, valid | {parameter.name: (value := make())})
-                    is_refusal = isinstance(error, TypeError | ValueError | RuntimeWarning)
+                    is_refusal = isinstance(error, TypeError | ValueError)
                     if not (is_refusal and parameter.name in str(error)):
                         unanswered.append(f"{label}({parameter.name}={kind}): {error!r}")
                     if inspect.iscoroutine(value):
@@ -192,8 +190,7 @@ async def test_a_cluster_that_does_not_run_says_so(has_run, tmp_path):
             error = await answer(function, valid_arguments(label, function, values))
             if label == "Faults.partition":
                 error = await answer(partial(function, "leader"), {})
-            is_warning = isinstance(error, RuntimeWarning) and "has stopped" in str(error)
-            if not (is_warning or isinstance(error, NotRunning | ActorEnded)):
+            if not isinstance(error, NotRunning | ActorEnded):
                 answered[label.partition(".")[2]] = error
     harmless = {
         *("pod", "kind", "kind_of", "acting_as", "with_timeouts", "logging_warnings"),
@@ -207,67 +204,64 @@ async def test_a_cluster_that_does_not_run_says_so(has_run, tmp_path):
 @pytest.mark.parametrize(
     ("make", "text"),
     [
-        (lambda: Cluster(nodes=[NodeSpec("simulated")], runtime="process"), "runtime='process' is"),
-        (lambda: Cluster(nodes=[NodeSpec("simulated")], isolation="none"), "isolation='none' is"),
-        (lambda: Cluster(nodes=0, engine=lambda actor: 0, disk=lambda n: 0), "disk is ignored"),
-        (lambda: Cluster(nodes=0, data_dir=""), "is the working directory"),
+        (lambda: Cluster(nodes=[NodeSpec("simulated")], runtime="process"), "'process' applies"),
+        (lambda: Cluster(nodes=[NodeSpec("simulated")], isolation="none"), "'none' applies"),
+        (lambda: Cluster(nodes=0, engine=lambda actor: 0, disk=lambda n: 0), "omit it or engine"),
+        (lambda: Cluster(nodes=0, data_dir=""), "data_dir is empty"),
         (lambda: Cluster(nodes=0, timings=Timings(node_grace_s=5)), "turn NotReady"),
+        (lambda: Timings(restart_backoff_s=-1), "restart_backoff_s takes 0 or more"),
+        (lambda: Timings(shutdown_grace_s=-1), "shutdown_grace_s takes 0 or more"),
     ],
 )
-def test_a_setting_that_cannot_have_its_effect_warns_at_the_callers_line(make, text):
-    with pytest.warns(RuntimeWarning, match=text) as caught:
+def test_a_setting_that_cannot_have_its_effect_is_refused(make, text):
+    with pytest.raises(InvalidConfig, match=text):
         make()
-    assert [each.filename for each in caught] == [__file__]
 
 
-async def test_an_argument_that_a_request_ignores_warns():
+async def test_apply_writes_nothing_if_an_object_names_another_namespace():
+    elsewhere = CONFIG_MAP | {"metadata": {"name": "b", "namespace": "kube-public"}}
+    shared = {"apiVersion": "v1", "kind": "Namespace", "metadata": elsewhere["metadata"]}
+    async with simulated() as cluster:
+        before = await cluster.client.items("configmaps", "default")
+        with pytest.raises(ValueError, match="'b' is in the namespace 'kube-public', not in"):
+            await cluster.client.apply([CONFIG_MAP, elsewhere], namespace="default")
+        assert await cluster.client.items("configmaps", "default") == before
+        assert len(await cluster.client.apply([CONFIG_MAP, shared], namespace="default")) == 2
+
+
+async def test_an_argument_that_a_request_would_ignore_is_refused():
     async with simulated() as cluster:
         client = cluster.client
-        elsewhere = CONFIG_MAP | {"metadata": {"name": "a", "namespace": "kube-public"}}
-        with pytest.warns(RuntimeWarning, match="namespace='default' is ignored"):
-            await client.apply(elsewhere, namespace="default")
-        await client.apply([elsewhere, CONFIG_MAP], namespace="default")
-        with pytest.raises(ValueError, match="would delete all"):
-            await client.delete_collection("clusterroles", "view")
-        assert await client.items("clusterroles")
-        with pytest.warns(RuntimeWarning, match="namespace is ignored"):
-            await client.delete_collection("storageclasses", "default")
-        assert not await client.items("storageclasses")
+        patch = partial(client.patch, "cm", "a", CONFIG_MAP, type="apply", manager="m")
         for call, text in (
-            (partial(client.delete_collection, "pv", "a", label_selector="a"), "namespace is"),
+            (partial(client.delete_collection, "storageclasses", "default"), "in no namespace"),
+            (partial(client.delete_collection, "pv", "a", label_selector="a"), "in no namespace"),
+            (partial(client.wait_for, "cm/default/a", namespace="shop"), "not in namespace='shop'"),
+            (partial(patch, validation="Ignore"), "always rejects unknown fields"),
+            (partial(patch, dry_run="false"), "dry_run takes True or False"),
+            (partial(client.list, "namespaces", limit="1"), "limit takes an integer"),
             (partial(client.items, "pods", "*"), "no namespace can be called"),
             (partial(client.wait_for, "cm/a,b", "delete"), "names nothing"),
             (partial(cluster.eventually, "cm/a/default", "delete"), "is no namespace 'a'"),
             (partial(client.wait_for, "cm/defualt/a", "delete"), "did you mean 'default'"),
             (partial(cluster.faults.is_up, "node-1"), "did you mean 'node/node-1'"),
-            (partial(cluster.faults.pause("node/node-1").release, "node-1"), "'node-1' is ignored"),
+            (partial(cluster.faults.pause("node/node-1").release, "node-1"), "not among the"),
         ):
-            assert text in str(await answer(call, {}))
-        with pytest.warns(RuntimeWarning, match="namespace='shop' is ignored"):
-            await client.wait_for("configmap/default/a", "create", namespace="shop")
-        with pytest.warns(RuntimeWarning, match="validation='Ignore' is ignored"):
-            await client.patch(
-                "cm", "a", CONFIG_MAP, type="apply", manager="m", validation="Ignore"
-            )
+            error = await answer(call, {})
+            assert isinstance(error, ValueError)
+            assert text in str(error)
+        assert await client.items("storageclasses")
 
 
-async def test_a_fault_after_the_stop_gets_a_warning():
+async def test_a_fault_after_the_stop_is_refused():
     async with simulated() as cluster:
         faults = cluster.faults
     for call in (faults.pause, faults.kill):
-        with pytest.warns(RuntimeWarning, match="has stopped"):
+        with pytest.raises(NotRunning, match="has stopped"):
             call("node/node-1")
 
 
-@pytest.mark.parametrize("name", ["restart_backoff_s", "shutdown_grace_s"])
-async def test_a_cluster_runs_with_a_negative_wait_and_warns(name):
-    with pytest.warns(RuntimeWarning, match=f"{name} takes 0 or more"):
-        timings = Timings(**{name: -1})
-    async with Cluster(1, 1, listen=None, timings=timings) as cluster:
-        await cluster.wait_for("node/node-1", "Ready")
-
-
-async def test_odd_values_that_worked_in_a_release_still_do():
+async def test_values_of_a_related_type_are_accepted():
     async with simulated() as cluster:
         client = cluster.client
         created = await client.create(CONFIG_MAP, dry_run=0)
@@ -275,19 +269,10 @@ async def test_odd_values_that_worked_in_a_release_still_do():
         assert NodeSpec(cpu=0.5, memory=1024) == NodeSpec(cpu="0.5", memory="1024")
         assert len(await client.apply([[CONFIG_MAP], [CONFIG_MAP]])) == 2
         assert await client.wait_for("cm/a", wraps(lambda obj, extra: 0)(lambda obj: True))
-        with pytest.warns(RuntimeWarning, match="env takes a dict"):
-            Program(idle, env=[("MODE", "test")])
-        with pytest.warns(RuntimeWarning, match="timeout_s takes 0 or more"):
-            assert await client.wait_for("cm/a", "create", timeout_s=-0.1)
         result = Result(children=iter([CONFIG_MAP]))
         assert [*result.children] == [*result.children] == [CONFIG_MAP]
         version = int(created["metadata"]["resourceVersion"])
         assert await client.get("cm", "a", None, subresource=None, resource_version=version)
-        with pytest.warns(RuntimeWarning, match="limit takes an integer, not '1'"):
-            assert len((await client.list("namespaces", limit="1"))["items"]) == 1
-        with pytest.warns(RuntimeWarning, match="dry_run takes True or False, not 'All'"):
-            await client.patch("cm", "a", {"data": {"k": "v"}}, dry_run="All")
-        assert "data" not in await client.wait_for("cm/a", "create", timeout_s=None)
 
 
 @pytest.mark.parametrize(

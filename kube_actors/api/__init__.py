@@ -78,7 +78,7 @@ from kube_actors.api.names import decimal_of
 from kube_actors.api.node_labels import restricted_labels
 from kube_actors.api.quantities import MalformedQuantity, is_quantity, parse_quantity
 from kube_actors.api.resource_versions import RESTORE_STEP, restored_between
-from kube_actors.api.script_annotations import annotation_problem, annotation_seconds
+from kube_actors.api.script_annotations import annotation_seconds
 from kube_actors.api.sharing import remembered, shared_condition, shared_labels
 from kube_actors.api.simulated import (
     KWOK_NODE,
@@ -112,7 +112,6 @@ __all__ = [
     "KWOK_NODE",
     "RUNTIME_LABEL",
     "SIMULATE_PREFIX",
-    "annotation_problem",
     "annotation_seconds",
     "HEALTHY_CONDITIONS",
     "untwinned",

@@ -4,6 +4,7 @@ import math
 from collections.abc import Callable
 from typing import Final
 
+from kube_actors._base.near_miss import did_you_mean
 from kube_actors.api.quantities import is_quantity
 from kube_actors.api.simulated import SIMULATE_PREFIX, VOLUME_KINDS
 from kube_actors.serialization import Malformed, parse_duration
@@ -52,29 +53,33 @@ _PLACES: Final = {"load-balancer": "Service", "hosts": "Service", "volumes": "St
 _WEBHOOK_KINDS: Final = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
 
 
-def annotation_problem(kind: str, key: str, text: str) -> str:
-    """Say why an annotation on an object of this kind scripts nothing, or return "".
+def annotation_problem(kind: str | None, key: str, text: str) -> str:
+    """Say why an annotation on an object of this kind would script nothing, or return "".
 
-    A pod template counts as a Pod. Annotations that do not resemble the prefix have no problem.
+    A pod template counts as a Pod, and the kind None takes every annotation. Annotations that do
+    not resemble ours have no problem.
     """
     prefix, _, name = key.rpartition("/")
-    if not prefix.startswith("simulate.kube"):
-        return ""
     if f"{prefix}/" != SIMULATE_PREFIX:
-        return f"the annotation {key} is ignored: its prefix must be {SIMULATE_PREFIX}"
+        return f"its prefix must be {SIMULATE_PREFIX}" if _is_misspelt(prefix, name) else ""
     if name not in _VALUES:
-        from difflib import get_close_matches
-
-        close = get_close_matches(name, _VALUES, 1)
-        advice = f"did you mean {close[0]}?" if close else f"choose from {', '.join(_VALUES)}"
-        return f"the annotation {key} is not known; {advice}"
+        return f"it is not known{did_you_mean(name, _VALUES) or f'; use {", ".join(_VALUES)}'}"
     kinds: tuple[str, ...] = (_PLACES.get(name, "Pod"),)
     if name.startswith("webhook"):
         kinds += ("Service", *_WEBHOOK_KINDS)
-    if kind not in kinds:
+    if kind not in (None, *kinds):
         place = f"a {_PLACES[name]}" if name in _PLACES else "a pod or its template"
-        return f"the annotation {key} is ignored on a {kind}: put it on {place}"
+        return f"it has no effect on a {kind}: put it on {place}"
     is_valid, expected = _VALUES[name]
-    if is_valid(text):
-        return ""
-    return f"the annotation {key} is not valid: expected {expected}, got {text[:40]!r}"
+    return "" if is_valid(text) else f"expected {expected}"
+
+
+def _is_misspelt(prefix: str, name: str) -> bool:
+    if prefix.startswith(("simulate.kube-actors", "simulate.kubeactors", "simulate.kube_actors")):
+        return True
+    if name not in _VALUES or not prefix:
+        return False
+    from difflib import SequenceMatcher
+
+    is_similar = SequenceMatcher(None, f"{prefix}/", SIMULATE_PREFIX).ratio() > 0.8
+    return is_similar or prefix == "kube-actors.dev"

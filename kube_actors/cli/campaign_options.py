@@ -65,11 +65,7 @@ class CampaignOptions:
         self.time_s: float | None = given.get("time")
         self.jobs: int | None = given.get("jobs")
         if self.jobs and self.jobs > _JOBS_MAX:
-            echo(
-                f"note: --jobs {self.jobs} is above the limit; using {_JOBS_MAX} parallel runs",
-                err=True,
-            )
-            self.jobs = _JOBS_MAX
+            raise click.UsageError(f"--jobs takes at most {_JOBS_MAX}, not {self.jobs}")
         self.faults = tuple(" ".join(given.get("fault", ())).replace(",", " ").split())
         self.mutant: str | None = given.get("mutant")
         self.report: Path | None = given.get("report")

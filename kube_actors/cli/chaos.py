@@ -282,16 +282,6 @@ def add_rule(kubeconfig: Kubeconfig, fault: str | None, file: Path | None, **fla
     response = _request_rules(kubeconfig, add=rules)
     for added in response["rules"][-len(rules) :]:
         echo(f"rule {added['rule']['name']} added")
-        _warn_of_filters(added["rule"])
-
-
-def _warn_of_filters(data: dict[str, Any]) -> None:
-    from kube_actors.admin_api import REQUESTS
-    from kube_actors.apiserver.faults import check_filters
-    from kube_actors.faults import FaultRule
-
-    for text in check_filters(REQUESTS.read(FaultRule, data), ()):
-        echo(f"warning: rule {data['name']}: {text}", err=True)
 
 
 def _plain(given: dict[str, Any]) -> dict[str, Any]:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors._base.near_miss import did_you_mean
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import NODES, Duration, InputPath, Limit, Share, is_given
 from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP, protocol_of
@@ -161,6 +162,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     from kube_actors.cli.application_versions import read_versions
     from kube_actors.cli.image_catalogue import read_images
 
+    _check_faults(faults)
     if faults and options["schedule"]:
         raise ValueError("--fault selects generated faults and cannot be used with --schedule")
     if options["client"] and options["requests"]:
@@ -216,6 +218,16 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
             "because this workload's model checks the reads"
         )
     return choose_pods(plan, options)
+
+
+def _check_faults(words: Sequence[str]) -> None:
+    """Raise ValueError for a word of ``--fault`` that names no fault or group of faults."""
+    from kube_actors.faults import CATALOGUE
+
+    known = {*CATALOGUE, *(spec.group for spec in CATALOGUE.values())}
+    for word in words:
+        if word not in known:
+            raise ValueError(f"--fault {word} is not a fault or group{did_you_mean(word, known)}")
 
 
 def _build_suite(command: str) -> "list[TestCase]":
@@ -275,11 +287,17 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     )
     _check_choice(choice, options, real)
     options["chosen_flags"] = choice.flags
+    hooks = [hook for chart in plan.charts for hook in chart.hooks]
+    pod_programs.check_entries([*objects, *hooks], plan.cluster["images"])
+    if choice.time == "virtual":
+        pod_programs.check_scripts(objects, {u.image for u in usages if u.kind == "python"})
+    elif "simulated" not in runtimes:
+        pod_programs.check_scripts(objects, {usage.image for usage in usages})
     if runtimes == {"simulated"} or choice.time == "virtual":
         plan = _without_hooks(plan, choice)
     elif plan.charts:
         plan = with_upgrade(plan)
-        objects += (hook for chart in plan.charts for hook in chart.hooks)
+        objects += hooks
         usages = pod_programs.survey([*objects, *plan.upgrade_objects], images)
     if asks_for_upgrade(plan) and not (plan.upgrade_from or plan.upgrades_to_itself):
         raise ValueError("the fault upgrade needs --upgrade-from, or a Helm chart and real pods")
@@ -296,8 +314,6 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         usages, choice, runtimes, **paths, is_fetching=bool(runtime)
     )
     echo(*lines, err=True)
-    unused = [] if need else pod_programs.unused_entries(usages, images)
-    echo(*(f"warning: the manifests do not use the image {key!r}" for key in unused), err=True)
     cluster = _read_cluster(options, choice.pod_network, is_virtual=choice.time == "virtual")
     if runtime:
         plan, cluster["local_images"] = _fetch_images(plan, objects, images)

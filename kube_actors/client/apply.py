@@ -5,6 +5,7 @@ sets. Unknown fields are rejected, not dropped.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -98,16 +99,21 @@ async def apply_all(
     namespace: str | None,
     *,
     force: bool = True,
+    rejects_others: bool = False,
 ) -> list[Object]:
     """Apply the objects in order, stopping at the first failure without rolling back.
 
-    Errors for objects from a file start with the file and line.
+    Errors for objects from a file start with the file and line. With ``rejects_others``, nothing is
+    applied if an object names another namespace than ``namespace``.
     """
     if isinstance(manifest, str | Path) and work_takes_time():
         # Importing PyYAML, or parsing a long file, would hold the host's loop.
         objects = await run_in_thread_or_inline(partial(read_manifest, manifest))
     else:
         objects = read_manifest(manifest)
+    if namespace and rejects_others:
+        for each in objects:
+            await _check_namespace(client, each, namespace)
     applied = []
     for each in objects:
         try:
@@ -123,6 +129,22 @@ async def apply_all(
                 error.args = (f"{location}: {error}",)
             raise
     return applied
+
+
+async def _check_namespace(client: Verbs, source: ManifestObject, namespace: str) -> None:
+    """Raise ValueError if an object would be written to another namespace."""
+    metadata = source.value.get("metadata") or {}
+    own = metadata.get("namespace") or namespace
+    if own == namespace:
+        return
+    with suppress(UnknownKind):  # An earlier object of the manifest may define the kind.
+        if not (await client.kind_of(source.value)).namespaced:
+            return
+    problem = (
+        f"{source.value.get('kind')} {metadata.get('name', '')!r} is in the namespace {own!r}, not "
+        f"in namespace={namespace!r}: leave out the argument, or change the object"
+    )
+    raise ValueError(": ".join(filter(None, (source.location(), problem))))
 
 
 async def _apply(

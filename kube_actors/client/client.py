@@ -26,7 +26,7 @@ from kube_actors.client.waiting import (
     wait_for_instance,
 )
 from kube_actors.client.warning_log import WarningLog
-from kube_actors.serialization import Duration, checked, warn_ignored
+from kube_actors.serialization import Duration, checked
 
 T = TypeVar("T")
 Objects = list[Object]
@@ -218,7 +218,8 @@ class Client(Verbs, Jobs):
         Args:
             manifest: An object, a list of objects, a multi-document YAML or JSON string, or the
                 path of a file or directory. An object may be a ``custom_resource`` instance.
-            namespace: For the objects that name none; defaults to the client's.
+            namespace: For the objects that name none; defaults to the client's. As with
+                ``kubectl apply -n``, no object may name another.
             force: Take over fields that other managers own. If False, a conflict is a 409.
 
         Returns:
@@ -227,12 +228,9 @@ class Client(Verbs, Jobs):
         Raises:
             MalformedManifest: The manifest cannot be parsed.
             TypeError: ``manifest`` has an unsupported type.
+            ValueError: An object names another namespace than ``namespace``; nothing is applied.
         """
-        applied = await apply_all(self, manifest, namespace, force=force)
-        places = {obj["metadata"].get("namespace") for obj in applied} - {None}
-        if namespace and places and namespace not in places:
-            warn_ignored(f"namespace={namespace!r}", "each object names a namespace of its own")
-        return applied
+        return await apply_all(self, manifest, namespace, force=force, rejects_others=True)
 
     @overload
     async def wait_for(

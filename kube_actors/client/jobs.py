@@ -13,7 +13,7 @@ from kube_actors.api import BUILTIN, Object, StatusError, errors, has_condition
 from kube_actors.client.conditions import Condition, pod_unready_reason
 from kube_actors.client.streaming import PodStreaming, run_shielded
 from kube_actors.client.waiting import wait_for
-from kube_actors.serialization import Duration, checked, warn_ignored
+from kube_actors.serialization import Duration, checked
 
 _REMOVE_S: Final = 5.0
 _LOG_ATTEMPTS: Final = 30
@@ -73,7 +73,8 @@ class Jobs(PodStreaming):
 
         Raises:
             TimeoutError: The Job did not finish in time; the message describes its state.
-            StatusError: The Job is invalid or was deleted, or its image cannot be pulled.
+            StatusError: The Job is invalid or was deleted, its image cannot be pulled, or its pod
+                is simulated and runs no program.
         """
         created: list[Object] = []
 
@@ -87,8 +88,11 @@ class Jobs(PodStreaming):
         finally:
             for job in created:
                 await run_shielded(partial(self._remove, job["metadata"]), _REMOVE_S)
-        if command and result.log.startswith(f"simulated {image} started"):
-            warn_ignored("command", "a simulated node runs no programs; leave out runtime=")
+        if result.log.startswith(f"simulated {image} started"):
+            raise errors.bad_request(
+                f"no command has run, because the pod of {image} is simulated: use a cluster with "
+                'real pods (runtime="process"), or name the image\'s program in images'
+            )
         return result
 
     @checked

@@ -11,7 +11,6 @@ from kube_actors._base.near_miss import closest
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
 from kube_actors.api.selectors import LabelSelector, parse_label_selector
 from kube_actors.client.verbs import Verbs
-from kube_actors.serialization import warn_caller, warn_ignored
 
 _TARGET: Final = re.compile(r"(?P<path>[^\[/][^\[]*(?<!/))(?:\[(?P<labels>[^\[\]]+)\])?")
 _VERSION: Final = re.compile(r"v[0-9]+((alpha|beta)[0-9]+)?")
@@ -124,11 +123,11 @@ async def find_target(
     if own and not re.fullmatch("[a-z0-9*?-]+", own):
         raise ValueError(f"a target must be {_FORMS}, not {text!r}")
     if kind.group not in _ANY_NAMES and re.search(r"[\s,A-Z]", name):
-        warn_caller(f"the target {text!r} names nothing: a name has no blank, comma or capital")
+        raise ValueError(f"the target {text!r} names nothing: it has a blank, comma or capital")
     if own and is_absent and not _is_glob(own):
         await _check_namespace(client, text, own, name)
     if own and namespace and own != namespace:
-        warn_ignored(f"namespace={namespace!r}", f"the target {text!r} has its own")
+        raise ValueError(f"the target {text!r} is not in namespace={namespace!r}: give only one")
     place = own or namespace or ("*" if labels and not name else default)
     try:
         selector = parse_label_selector(labels) if labels else None
@@ -138,12 +137,12 @@ async def find_target(
 
 
 async def _check_namespace(client: Verbs, text: str, namespace: str, name: str) -> None:
-    """Warn if there is no such namespace, but a similar one, or one that is called as the name."""
+    """Raise ValueError if a missing namespace looks misspelt, or swapped with the name."""
     with suppress(StatusError):
         known = [each["metadata"]["name"] for each in (await client.list("namespaces"))["items"]]
         meant = name if name in known else closest(namespace, known)
         if meant and namespace not in known:
-            warn_caller(
+            raise ValueError(
                 f"the target {text!r} is kind/namespace/name, and there is no namespace "
                 f"{namespace!r}; did you mean {meant!r}?"
             )

@@ -30,7 +30,6 @@ from kube_actors.client.errors import api_error
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.servers import GONE_S, SILENT_S, ServerSelector
 from kube_actors.client.warning_log import WarningLog
-from kube_actors.serialization import warn_ignored
 
 _NOT_RECEIVED = (Unreachable, Overloaded)
 _UNKNOWN = (ActorCrashed, DeadlineExceeded)
@@ -128,7 +127,10 @@ class FailoverTransport:
     def acting_as(self, user: str, groups: Sequence[str]) -> "FailoverTransport":
         """Return a copy for another user; both share what they learn about server health."""
         if self.has_fixed_user:
-            warn_ignored("user", "this client acts as the user of its kubeconfig")
+            raise ValueError(
+                f"this client acts as the user of its kubeconfig, and cannot act as {user!r}: "
+                "connect with a kubeconfig for that user"
+            )
         transport = copy.copy(self)
         transport.user, transport.groups = user, tuple(groups)
         return transport

@@ -34,7 +34,7 @@ from kube_actors.client.pager import PAGE_SIZE, list_pages, with_item_types
 from kube_actors.client.paths import object_path, path_of
 from kube_actors.client.transport import FailoverTransport, status_of
 from kube_actors.client.watch import Watch
-from kube_actors.serialization import checked, warn_caller, warn_ignored
+from kube_actors.serialization import checked
 
 T = TypeVar("T")
 M = TypeVar("M", bound=Model)
@@ -511,7 +511,9 @@ class Verbs:
         if type not in _PATCH_TYPES:
             raise ValueError(f"type takes one of {', '.join(_PATCH_TYPES)}, not {type!r}")
         if type == "apply" and validation == "Ignore":
-            warn_ignored("validation='Ignore'", "server-side apply always rejects unknown fields")
+            raise ValueError(
+                "server-side apply always rejects unknown fields: leave out validation='Ignore'"
+            )
         found = await self._kind(kind)
         path = object_path(found, self._place(found, namespace), name, subresource)
         query = query_of(fieldManager=manager, force=force)
@@ -568,14 +570,10 @@ class Verbs:
         query = query_of(labelSelector=label_selector, fieldSelector=field_selector)
         options = delete_options(grace_period_s, propagation, None, None)
         if namespace and not found.namespaced:
-            # A caller who gives an object's name in place of the namespace means only that object.
-            with suppress(StatusError):
-                if not query and await self.get(found, namespace):
-                    raise ValueError(
-                        f"{found.plural} are in no namespace, so this would delete all of them, "
-                        f"not only {namespace!r}: use delete, or leave out namespace"
-                    )
-            warn_ignored("namespace", f"{found.plural} are in none")
+            raise ValueError(
+                f"{found.plural} are in no namespace, so this would delete them in the whole "
+                f"cluster: leave out namespace={namespace!r}, or use delete for a single object"
+            )
         path = _collection(found, self._place(found, namespace))
         answer = await self._send("DELETE", path, options, query)
         return with_item_types(answer) if "items" in answer else answer
@@ -693,7 +691,7 @@ def _lost_nulls(sent: Object, stored: Object) -> Iterator[str]:
 def _collection(kind: Kind, namespace: str | None) -> str:
     """Return the path of a collection. The server answers for any namespace, with no objects."""
     if namespace and not _NAMESPACE.fullmatch(namespace):
-        warn_caller(f"no namespace can be called {namespace!r}: pass a name, or None")
+        raise ValueError(f"no namespace can be called {namespace!r}: pass a name, or None")
     return path_of(kind, namespace)
 
 

@@ -66,8 +66,8 @@ from kube_actors.cluster.running import Memory, RunningCluster
 from kube_actors.cluster.simulated import (
     DEFAULT_LISTEN,
     DEFAULT_RUNTIME,
+    check_node_defaults,
     resolve_defaults,
-    warn_of_node_defaults,
 )
 from kube_actors.cluster.spawning import ActorFunction, RestartPolicy, SpawnedActor, user_actor
 from kube_actors.controllers import CustomController
@@ -205,7 +205,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         local_images: bool | ImagePolicy | None = None,
     ) -> None:
         super().__init__()
-        warn_of_node_defaults(nodes, runtime, isolation)
+        check_node_defaults(nodes, runtime, isolation)
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         specs = node_specs(nodes, runtime, isolation)
         commands, programs = split_images(images, specs)

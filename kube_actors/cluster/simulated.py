@@ -16,7 +16,6 @@ from anyio.abc import TaskGroup
 
 from kube_actors.actor import Clock
 from kube_actors.cluster.config import InvalidConfig, Isolation, NodeSpec, RuntimeName
-from kube_actors.serialization import warn_ignored
 
 if TYPE_CHECKING:
     from kube_actors.apiserver.http import AsgiApp
@@ -105,17 +104,16 @@ def default_runtime() -> RuntimeName:
     return "process" if _RUN.get() is None else "simulated"
 
 
-def warn_of_node_defaults(nodes: object, runtime: RuntimeName, isolation: Isolation) -> None:
-    """Warn if ``runtime`` or ``isolation`` was given beside node specifications that differ."""
+def check_node_defaults(nodes: object, runtime: RuntimeName, isolation: Isolation) -> None:
+    """Raise InvalidConfig if a ``NodeSpec`` contradicts the given ``runtime`` or ``isolation``."""
     if not isinstance(nodes, list | tuple):
         return
     given = {"runtime": runtime} if runtime is not DEFAULT_RUNTIME else {}
     for name, value in (given | ({"isolation": isolation} if isolation != "auto" else {})).items():
         for own in {getattr(spec, name, value) for spec in nodes} - {value}:
-            warn_ignored(
-                f"{name}={value!r}",
-                f"it applies only if nodes is a number, and a NodeSpec has {own!r}: write "
-                f"NodeSpec({name}={value!r})",
+            raise InvalidConfig(
+                f"{name}={value!r} applies only if nodes is a number, and a NodeSpec has {own!r}: "
+                f"write NodeSpec({name}={value!r})"
             )
 
 

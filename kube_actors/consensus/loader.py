@@ -1,13 +1,11 @@
 """Loads a protocol by name or from a file, and validates its options."""
 
 import inspect
-import logging
 import os
 import runpy
 import traceback
 from collections.abc import Iterator, Mapping
 from difflib import get_close_matches
-from functools import cache
 from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
@@ -16,7 +14,7 @@ from weakref import WeakKeyDictionary
 import anyio
 from attrs import frozen
 
-from kube_actors.consensus.neighbours import activate, warn_of_hidden
+from kube_actors.consensus.neighbours import activate, check_imports
 from kube_actors.consensus.node import LabError, Node
 from kube_actors.serialization import checked_as
 
@@ -69,7 +67,7 @@ class Protocol:
         if directory := _DIRECTORIES.get(self.node):
             activate(directory)  # A handler may import too.
         if self.node.workload == "register":
-            _warn_of_unknown_functions(self.node)
+            _check_functions(self.node)
         try:
             self.node.validate(tuple(range(1, nodes + 1)), self.options)
         except ValueError as error:
@@ -78,28 +76,26 @@ class Protocol:
             raise LabError(describe_error(error)) from error
 
 
-def _warn_of_unknown_functions(node: type[Node]) -> None:
+def _check_functions(node: type[Node]) -> None:
     for name in node.functions:
         if name not in ("read", "write", "cas"):
-            _warn_once(
+            raise LabError(
                 f"{node.__name__}.functions has {name!r}, which is not a function of a register "
-                "and is never sent; list some of read, write and cas"
+                "and would never be sent; list some of read, write and cas"
             )
 
 
-def _warn_of_misspellings(node: type[Node]) -> None:
-    """Warn of names such as ``invariant``, which would leave a check or a handler unused."""
+def _check_spelling(node: type[Node]) -> None:
+    """Reject names such as ``invariant``, which would leave a check or a handler unused."""
     own = {name for base in node.__mro__ if base not in Node.__mro__ for name in vars(base)}
     unset = {name for name in dir(Node) if not name.startswith("_")} - own
-    unset.discard("recovers")  # Many protocols have a method `recover`.
+    unset -= {"recovers", "validate"}  # Many protocols have their own `recover` or `validates`.
     for name in sorted(own.difference(dir(Node))):
         if not name.startswith("_") and (meant := get_close_matches(name, unset, 1, 0.9)):
-            _warn_once(f"{node.__name__}.{name} means nothing to the lab; did you mean {meant[0]}?")
-
-
-@cache
-def _warn_once(text: str) -> None:
-    logging.getLogger(__name__).warning("warning: %s", text)
+            raise LabError(
+                f"{node.__name__}.{name} means nothing to the lab; did you mean {meant[0]}? "
+                f"If not, rename it, as to _{name}"
+            )
 
 
 def describe_error(error: BaseException) -> str:
@@ -145,7 +141,7 @@ def load_protocol(source: str | type[Node], options: Mapping[str, Any] | None = 
     for name in ("invariants", "sometimes", "eventually", "functions", "excluded_faults"):
         if isinstance(getattr(node, name, ()), Iterator):
             raise LabError(f"{node.__name__}.{name} can be read only once: make it a list")
-    _warn_of_misspellings(node)
+    _check_spelling(node)
     for name, value in (options or {}).items():
         if name not in node.defaults:
             known = ", ".join(node.defaults) or "none"
@@ -184,7 +180,7 @@ def load_from_file(path: str, name: str) -> Any:
     except USER_ERRORS as error:
         raise LabError(describe_error(error)) from error
     if path.endswith(".py"):
-        warn_of_hidden(Path(path).resolve())
+        check_imports(Path(path).resolve())
     if isinstance(loaded, type):
         _DIRECTORIES[loaded] = directory
     return loaded

@@ -5,12 +5,13 @@ directory of another file, and those are kept for that file's next turn.
 """
 
 import ast
-import logging
 import sys
 from importlib.machinery import PathFinder
 from pathlib import Path
 from types import ModuleType
 from typing import Final
+
+from kube_actors.consensus.node import LabError
 
 _SET_ASIDE: Final[dict[str, dict[str, ModuleType]]] = {}
 """For each directory that was added to ``sys.path``, its modules that others have replaced."""
@@ -34,19 +35,17 @@ def activate(directory: str) -> None:
     own.clear()
 
 
-def warn_of_hidden(path: Path) -> None:
-    """Warn if a file has imported another module than its neighbour of that name."""
+def check_imports(path: Path) -> None:
+    """Raise LabError if a file has imported another module than its neighbour of that name."""
     directory = str(path.parent)
     for node in ast.walk(ast.parse(path.read_bytes())):
         names = [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
         names += [node.module or ""] if isinstance(node, ast.ImportFrom) else []
         for top in (name.partition(".")[0] for name in names):
             if (home := _home(top)) not in ("", directory) and _has(directory, top):
-                logging.getLogger(__name__).warning(
-                    "warning: %s imports %s from %s, not the module beside it; rename one of them",
-                    path,
-                    top,
-                    home,
+                raise LabError(
+                    f"{path} imports {top} from {home}, not the module beside it; "
+                    "rename one of them"
                 )
 
 

@@ -21,8 +21,6 @@ from kube_actors.serialization.arguments import (
     BadArgument,
     checked,
     checked_as,
-    warn_caller,
-    warn_ignored,
 )
 from kube_actors.serialization.converter import StrictConverter, camel_case
 from kube_actors.serialization.documents import (
@@ -95,8 +93,6 @@ __all__ = [
     "StrictConverter",
     "checked",
     "checked_as",
-    "warn_caller",
-    "warn_ignored",
     "seconds_of",
     "camel_case",
     "Document",

@@ -15,9 +15,9 @@ def marker_arguments(item: pytest.Item, name: str, parameters: Sequence[str]) ->
     marker = item.get_closest_marker(name)
     if marker is None:
         return {}
-    values = _positional(marker)
-    if values != marker.args:
-        warn(item, f"the marker {name} ignores {marker.args[0]!r}: give its arguments by keyword")
+    values = marker.args
+    if values and isinstance(values[0], str):
+        reject(name, f"it takes no label such as {values[0]!r}: give its arguments by keyword")
     if len(values) > len(parameters):
         reject(name, f"{len(values)} positional arguments are too many: use keywords")
     positional = dict(zip(parameters, values, strict=False))
@@ -32,21 +32,11 @@ def marker_arguments(item: pytest.Item, name: str, parameters: Sequence[str]) ->
     outer = {
         key
         for each in item.iter_markers(name)
-        for key in (*parameters[: len(_positional(each))], *each.kwargs)
+        for key in (*parameters[: len(each.args)], *each.kwargs)
     }
     if lost := sorted(outer - arguments.keys()):
-        warn(item, f"only the closest marker {name} counts: repeat {', '.join(lost)} in it")
+        reject(name, f"only the closest marker counts: repeat {', '.join(lost)} in it")
     return arguments
-
-
-def _positional(marker: pytest.Mark) -> tuple[Any, ...]:
-    """Return the positional arguments, or none if they begin with a label such as "smoke"."""
-    return () if marker.args and isinstance(marker.args[0], str) else marker.args
-
-
-def warn(item: pytest.Item, text: str) -> None:
-    """Warn, at a test's own line, of something that it asks for and does not get."""
-    item.warn(RuntimeWarning(text))
 
 
 def reject(name: str, problem: object) -> NoReturn:

@@ -16,7 +16,7 @@ import pytest
 
 from kube_actors.testing import asyncio_fixtures
 from kube_actors.testing.coexistence import is_own_marker, rank_lowest
-from kube_actors.testing.markers import marker_arguments, reject, warn
+from kube_actors.testing.markers import marker_arguments, reject
 from kube_actors.testing.options import (
     SCOPES,
     SEARCH,
@@ -267,9 +267,13 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     marker = item.get_closest_marker("virtual_time")
     is_unittest = hasattr(getattr(item, "cls", None), "addCleanup")
     if marker and is_unittest and is_own_marker(item, marker, KEYWORDS):
-        warn(item, "virtual_time is ignored on a unittest method: call kube_actors.run in it")
+        reject("virtual_time", "it cannot run a unittest method: call kube_actors.run in it")
     if {"_kube_actors_clusters", "async_cluster", "kubeconfig"} <= fixtures:
-        warn(item, "kubeconfig leads to the fixture cluster: use async_cluster.write_kubeconfig()")
+        pytest.fail(
+            "the fixture kubeconfig leads to the fixture cluster, not to async_cluster: "
+            "use async_cluster.write_kubeconfig()",
+            pytrace=False,
+        )
     marker = item.get_closest_marker("cluster")
     if marker is None or not (marker.args or marker.kwargs):
         return

@@ -186,7 +186,6 @@ async def test_faults_of_one_chaos_mesh_experiment_hit_the_same_pod(read: Read) 
         (f"'* * * * *', {KILL}", [60, 120]),
         (f"'5,45 */2 * * * *', {KILL}", [5, 45, 125]),
         (f"'CRON_TZ=Asia/Tokyo 1 9 * * *', {KILL}", [60]),
-        (f"'@daily', {KILL}", [0]),
         (f"'@every 20s', {FAIL}", [20, 70, 120]),
         (f"'@every 20s', {FAIL}, startingDeadlineSeconds: 5", [20, 80]),
         (f"'@every 40s', {FAIL}, concurrencyPolicy: Allow", [40, 80, 120]),
@@ -214,20 +213,19 @@ def workflow(**templates: str) -> str:
 
 
 def test_a_chaos_mesh_workflow_runs_its_steps_in_order_and_deadlines_cut_them_short(
-    read: Read, warnings: list[str]
+    read: Read,
 ) -> None:
     spec = workflow(
-        main="Serial, deadline: 60s, children: [kill, wait, both, stress, skew, kill]",
+        main="Serial, deadline: 60s, children: [kill, wait, both, rest, skew, kill]",
         kill=f"PodChaos, deadline: 2s, {KILL}",
         wait="Suspend, deadline: 8s",
         both="Parallel, children: [skew, cron]",
         skew=f"TimeChaos, deadline: 30s, timeChaos: {{{ONE}, timeOffset: 1s}}",
         cron=f"Schedule, deadline: 9s, schedule: {{schedule: '@every 4s', type: PodChaos, {KILL}}}",
-        stress="StressChaos, deadline: 5s, stressChaos: {}",
+        rest="Suspend, deadline: 5s",
     )
     times = [(entry.at_s, entry.for_s) for entry in read("Workflow", spec)]
     assert times == [(0, None), (10, 30), (14, None), (18, None), (45, 15)]
-    assert "templates[6].stressChaos: this step only waits" in warnings[0]
     repeated = read("Schedule", f"schedule: '@every 50s', type: Workflow, workflow: {{{spec}}}")
     assert [entry.at_s for entry in repeated[::5]] == [50, 110]
 
@@ -245,6 +243,18 @@ DOUBLING = {f"t{n}": f"Parallel, children: [t{n + 1}, t{n + 1}]" for n in range(
         ("NetworkChaos", f"{ONE}, action: netem", "netem needs one of"),
         ("IOChaos", f"{ONE}, action: fault, errno: 0, volumePath: /d", "errno: must be from 1"),
         ("Schedule", f"type: PodChaos, {KILL}, schedule: '0 0 31 2 *'", "matches no date"),
+        ("Schedule", f"type: PodChaos, {KILL}, schedule: '@daily'", "raise --duration"),
+        ("PodChaos", f"{ONE}, action: pod-kill, remoteCluster: a", "spec.remoteCluster: "),
+        ("NetworkChaos", f"{ONE}, action: partition, {TARGET}, externalTargets: [a]", "outside it"),
+        ("NetworkChaos", f"{ONE}, action: loss, loss: {{loss: '5', correlation: '9'}}", "remove"),
+        ("TimeChaos", f"{ONE}, timeOffset: 1s, containerNames: [c]", "all containers"),
+        ("TimeChaos", f"{ONE}, timeOffset: 1s, clockIds: [CLOCK_REALTIME, X]", "only CLOCK_REAL"),
+        (
+            "IOChaos",
+            f"{ONE}, action: latency, delay: 1s, volumePath: /d, methods: [write, flush]",
+            "flush",
+        ),
+        ("Workflow", workflow(main="StressChaos, stressChaos: {}"), "make it a Suspend"),
         ("Workflow", workflow(main="Serial, children: [main]"), "contains itself"),
         ("Workflow", workflow(main="Serial, children: [x]"), 'no template "x"'),
         ("Workflow", workflow(main="Suspend, deadline: 1s"), "injects no fault"),

@@ -6,10 +6,8 @@ from benchmarks.simulation.verdicts import judge
 from kube_actors import chaos, faults
 from kube_actors.chaos.plan.application import standby_services
 from kube_actors.chaos.record.traffic import WAITED, Failure, Traffic
-from kube_actors.chaos.report.annotations import ignored_annotations
 from tests.chaos.test_verdict import SLEEP, app, plan_of
 
-PREFIX = "simulate.kube-actors.dev/"
 WEB = "service/default/web"
 
 
@@ -77,34 +75,6 @@ def test_a_probe_that_never_succeeds_fails_the_run_before_any_fault_is_injected(
 def test_a_request_that_stalls_during_an_outage_adds_to_the_outage_but_is_not_a_failure():
     traffic = Traffic.of((), 9, 1, {3: Failure("timed out", 1), 4: Failure(WAITED, 1)})
     assert (traffic.outage_s, traffic.failed) == (2, 1)
-
-
-@pytest.mark.parametrize(
-    ("key", "text", "warning"),
-    [
-        (f"{PREFIX}ready-s", "1m30s", ""),
-        (f"{PREFIX}ready-s", "soon", "ready-s is not valid"),
-        (f"{PREFIX}stop-s", "-1", "stop-s is not valid"),
-        (f"{PREFIX}exit-code", "1s", "expected an integer"),
-        (f"{PREFIX}pull-failure", "yes", "pull-failure is not valid"),
-        (f"{PREFIX}memory", "1 GB", "expected a quantity"),
-        (f"{PREFIX}ready", "3", "did you mean ready-s"),
-        ("simulate.kube-actors.io/ready-s", "3", "its prefix must be"),
-        ("example.com/ready-s", "soon", ""),
-    ],
-)
-def test_an_invalid_annotation_for_simulating_a_pod_gets_a_warning(key, text, warning):
-    found = list(ignored_annotations(app("web", annotations={key: text}), lambda _: False))
-    assert [warning in each for each in found] == ([True] if warning else [])
-
-
-def test_an_annotation_for_simulating_a_pod_gets_a_warning_if_it_has_no_effect():
-    annotations = {f"{PREFIX}ready-s": "3"}
-    deployment, _ = app("web", annotations=annotations)
-    deployment["metadata"]["annotations"] = annotations
-    misplaced, unread = ignored_annotations([deployment], lambda _: True)
-    assert "ignored on a Deployment" in misplaced
-    assert "no effect on a real program" in unread
 
 
 @pytest.mark.system

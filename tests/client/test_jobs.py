@@ -9,15 +9,25 @@ from kube_actors.node.runtimes.simulated import Script, Stage
 pytestmark = pytest.mark.anyio
 
 SCRIPTS = {
-    "slow": Script(run=Stage(30), stop_exit_code=143),
-    "failing": Script(exit_code=3),
-    "obedient": Script(run=Stage(30), stop_exit_code=0),
     "missing": Script(pull=Stage(failure_rate=1)),
 }
 
 
+async def slow(container):
+    await anyio.sleep(30)
+
+
+async def failing(container):
+    return 3
+
+
+async def obedient(container):
+    await container.wait_for_stop()
+
+
 def cluster_of():
-    return Cluster(masters=1, nodes=[NodeSpec("simulated", image_scripts=SCRIPTS)])
+    nodes = [NodeSpec("simulated", image_scripts=SCRIPTS)]
+    return Cluster(1, nodes, images={"slow": slow, "failing": failing, "obedient": obedient})
 
 
 def job(pod, **spec):
@@ -92,10 +102,12 @@ async def test_a_program_that_exits_with_0_at_its_eviction_has_not_succeeded():
     assert result.problem
 
 
-async def test_a_command_that_a_simulated_node_does_not_run_gives_a_warning():
+@pytest.mark.parametrize("command", [["false"], []])
+async def test_a_job_whose_pod_runs_no_program_raises_and_is_deleted(command):
     async with cluster_of() as cluster:
-        with pytest.warns(RuntimeWarning, match="command is ignored"):
-            await cluster.client.run_job("fine", ["false"])
+        with pytest.raises(StatusError, match="no command has run"):
+            await cluster.client.run_job("fine", command)
+        await assert_nothing_is_left(cluster)
 
 
 async def test_an_evicted_pod_is_replaced():

@@ -151,10 +151,10 @@ def test_a_list_of_files_is_not_taken_for_one_file(work, names, monkeypatch):
     assert os.listdir() == ["work"]
 
 
-def test_a_name_that_only_begins_like_an_existing_file_is_one_file_with_a_warning(work):
-    with pytest.warns(RuntimeWarning, match="name of one file"):
-        assert write_kubeconfig(work.with_name(listing("work", "v2")), ours("a")).is_file()
-    assert work.read_text() == WORK
+def test_a_name_that_begins_with_an_existing_file_and_the_separator_is_a_list(work):
+    with pytest.raises(OutputError, match="list of kubeconfig files"):
+        write_kubeconfig(work.with_name(listing("work", "v2")), ours("a"))
+    assert os.listdir() == ["work"]
 
 
 def test_absolute_paths_are_a_list_even_if_no_file_exists(work):

@@ -145,7 +145,6 @@ async def test_a_webhook_admits_with_a_warning_unless_annotations_script_otherwi
     failed = (
         'Internal error occurred: failed calling webhook "op.example.com": failed to call webhook: '
     )
-    ignored = f'; {SCRIPT}webhook must be allow, deny or fail, not "Deny"'
     late = "context deadline exceeded (simulated)"
     steps: list[tuple[str, dict[str, Any], tuple[int, str], float]] = [
         ("pods", {}, (201, admits), 0),
@@ -154,7 +153,6 @@ async def test_a_webhook_admits_with_a_warning_unless_annotations_script_otherwi
         ("services", {"webhook": "fail"}, (500, failed + "no secrets"), 0),
         (configurations, {"webhook": "allow", "webhook-s": "3"}, (201, admits), 3),
         (configurations, {"webhook-s": "inf"}, (500, failed + late), 10),
-        (configurations, {"webhook": "Deny", "webhook-s": "soon"}, (201, admits + ignored), 0),
     ]
     async with with_backend(ip_family=family) as cluster:
         await apply(cluster, webhook(BEHIND, sort))
@@ -196,6 +194,35 @@ async def test_a_conversion_webhook_changes_only_the_version(dialled: list[str])
         status, found, _ = await request(cluster, f"{path}/w")
         assert (status, found["message"].rpartition(": ")[2]) == (500, "simulated failure")
     assert dialled == []
+
+
+async def test_a_write_that_a_simulated_conversion_would_cut_short_is_refused() -> None:
+    def version(name: str, own_field: str) -> Object:
+        fields = {"size": {"type": "integer"}, own_field: {"type": "string"}}
+        schema = {"openAPIV3Schema": {"type": "object", "properties": fields}}
+        return {"name": name, "served": True, "storage": name == "v1", "schema": schema}
+
+    hook = {"conversionReviewVersions": ["v1"], "clientConfig": BEHIND}
+    spec = {
+        "group": "example.com",
+        "scope": "Cluster",
+        "names": {"kind": "Widget", "plural": "widgets"},
+        "versions": [version("v1", "old"), version("v2", "new")],
+        "conversion": {"strategy": "Webhook", "webhook": hook},
+    }
+    kind = "CustomResourceDefinition"
+    async with with_backend() as cluster:
+        await apply(
+            cluster, named("apiextensions.k8s.io/v1", kind, "widgets.example.com", spec=spec)
+        )
+        with pytest.raises(StatusError, match=r"would lose new: .* as example\.com/v1"):
+            await cluster.client.create(named("example.com/v2", "Widget", "a", new="x"))
+        stored = await cluster.client.create(named("example.com/v1", "Widget", "b", old="x"))
+        _, seen, _ = await request(cluster, "/apis/example.com/v2/widgets/b")
+        with pytest.raises(StatusError, match="would lose old"):
+            await cluster.client.update(seen | {"size": 2})
+        _, listed, _ = await request(cluster, "/apis/example.com/v1/widgets")
+    assert listed["items"] == [stored]
 
 
 async def test_no_made_up_address_is_dialled_by_any_route(dialled: list[str]) -> None:

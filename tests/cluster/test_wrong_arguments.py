@@ -72,7 +72,7 @@ ASKED: list[tuple[Ask, type[Exception], str]] = [
     (lambda c: c.client.create({}), ValueError, "Object 'apiVersion' is missing"),
     (lambda c: c.client.create({**MAP, "metadata": 3}), TypeError, "must be a dict, not 3"),
     (lambda c: c.client.update({**MAP, "metadata": {}}), ValueError, "may not be empty"),
-    (lambda c: c.client.patch("cm", "a", {}, type="foo"), RuntimeWarning, "'merge', 'json'"),  # type: ignore[arg-type]
+    (lambda c: c.client.patch("cm", "a", {}, type="foo"), ValueError, "'merge', 'json'"),  # type: ignore[arg-type]
     (lambda c: c.client.get("cm", ""), ValueError, "resource name may not be empty"),
     (lambda c: c.client.get("cm", 3), TypeError, "name takes a string"),  # type: ignore[arg-type]
     (lambda c: c.client.get("cm", "a/b"), ValueError, "may not contain '/'"),

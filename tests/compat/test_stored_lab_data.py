@@ -92,7 +92,8 @@ def test_a_trace_replays_to_its_violation(stored):
 def test_a_trace_in_which_time_advances_replays_to_its_violation(texts, monkeypatch):
     monkeypatch.chdir(texts)
     assert json.loads((texts / "lease.json").read_text())["version"] == 3
-    result = CliRunner().invoke(main, ["lab", "step", "--trace", "lease.json", "--print"])
+    command = "lab step leased_raft.py:LeasedRaft --trace lease.json --print"
+    result = CliRunner().invoke(main, command.split())
     assert result.exit_code == 1
     assert "violates linearizability" in result.output
 

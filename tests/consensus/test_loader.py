@@ -2,7 +2,7 @@
 
 import pytest
 
-from kube_actors.consensus import SHIPPED, Node, load_protocol
+from kube_actors.consensus import LabError, Node, load_protocol
 
 
 @pytest.mark.parametrize(
@@ -14,22 +14,14 @@ from kube_actors.consensus import SHIPPED, Node, load_protocol
         ("excluded_fault", "excluded_faults"),
     ],
 )
-def test_a_misspelt_name_gets_a_warning_also_in_a_base_class(name, meant, caplog):
-    load_protocol(type("Mine", (type("Base", (Node,), {name: []}),), {}))
-    assert caplog.messages == [
-        f"warning: Mine.{name} means nothing to the lab; did you mean {meant}?"
-    ]
+def test_a_misspelt_name_is_rejected_also_in_a_base_class(name, meant):
+    with pytest.raises(LabError, match=f"Mine.{name} means nothing .* did you mean {meant}"):
+        load_protocol(type("Mine", (type("Base", (Node,), {name: []}),), {}))
 
 
 @pytest.mark.parametrize(
     "names", ["recover", "state", "_invariants", "on_timeout", "invariant invariants"]
 )
-def test_a_helper_with_a_similar_name_gets_no_warning(names, caplog):
-    load_protocol(type("Quiet", (Node,), dict.fromkeys(names.split(), ())))
-    assert caplog.messages == []
-
-
-def test_no_shipped_protocol_gets_a_warning(caplog):
-    for name in SHIPPED:
-        load_protocol(name)
-    assert caplog.messages == []
+def test_a_helper_with_a_similar_name_is_accepted(names):
+    helper = type("Helper", (Node,), dict.fromkeys(names.split(), ()))
+    assert load_protocol(helper).node is helper

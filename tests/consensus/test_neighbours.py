@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from kube_actors.consensus import load_protocol, neighbours
+from kube_actors.consensus import LabError, load_protocol, neighbours
 
 PROTOCOL = """
 import core_of_mine
@@ -49,8 +49,9 @@ def test_protocols_get_their_own_neighbours_of_the_same_name(write, caplog):
     assert caplog.text == ""
 
 
-def test_a_module_of_the_program_that_hides_a_neighbour_is_named(write, tmp_path, caplog):
+def test_a_module_of_the_program_that_hides_a_neighbour_is_an_error(write, tmp_path):
     (tmp_path / "core_of_mine.py").write_text("QUORUM = 1")
     sys.path.insert(0, str(tmp_path))
-    assert load_protocol(write(2)).options == {"quorum": 1}
-    assert f"imports core_of_mine from {tmp_path.resolve()}, not the module beside" in caplog.text
+    with pytest.raises(LabError) as caught:
+        load_protocol(write(2))
+    assert f"imports core_of_mine from {tmp_path.resolve()}, not the module" in str(caught.value)

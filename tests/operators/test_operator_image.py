@@ -119,18 +119,21 @@ def test_a_non_root_user_can_run_an_operator_image_and_find_its_crash_recovery_b
         assert re.search("kube-actors test --operator-image .*--runtime oci.* --inject", output)
 
 
-def test_a_charts_sample_resource_is_tested_even_if_the_image_of_its_pod_is_missing() -> None:
-    code, output = search(
-        "--runtime=oci", "--scenario=steps", "--runs=0", "--set=sidecar=none:1", "--json"
-    )
+def test_real_pods_are_not_replaced_by_simulated_ones_if_an_image_is_missing() -> None:
+    code, output = search("--runtime=oci", "--scenario=steps", "--runs=0")
+    assert code == 2, output
+    assert "the image never-built:1 of the pod offered could not be fetched" in output
+    assert "without --runtime" in output
+
+
+def test_a_charts_sample_resource_is_tested_even_if_a_sidecars_image_is_missing() -> None:
+    options = ("--scenario=steps", "--runs=0", "--set=sidecar=none:1", "--json")
+    code, output = search("--operator-image", *options)
     assert code == 0, output
     assert "apply widget/offered" in output
-    assert "the image never-built:1 of the pod offered could not be fetched" in output
-    assert "every pod except the operator's is simulated" in output.partition("\nverdict: ")[2]
     assert "the sidecar proxy is not run, as the image none:1 could not be fetched" in output
-    assert "the test ran without the sidecar proxy and the other pods' images" in output
+    assert "the test ran without the sidecar proxy" in output
     assert re.search("\nverdict: .*, but an image was missing", output)
-    assert re.search("\nnext, .*\n.*--runtime oci", output)
 
 
 def test_a_missing_sidecar_image_fails_the_test_in_strict_mode() -> None:

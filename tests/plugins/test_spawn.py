@@ -53,7 +53,7 @@ async def test_wrong_arguments_are_rejected_before_anything_starts():
         for name, why in (("store/9", "reserved"), ("two words", "look like")):
             with pytest.raises(ValueError, match=why):
                 cluster.spawn(name, divider)
-        with pytest.raises(TypeError, match=r"function\(actor, client\)"):
+        with pytest.raises(TypeError, match="it must take 2 arguments"):
             cluster.spawn("mine", lambda actor: None)
 
 

@@ -16,6 +16,7 @@ from kube_actors.cluster.processes import (
     NodeOptions,
     NodeProcess,
     PkiDirectory,
+    PkiError,
     parse_endpoint,
     parse_join,
 )
@@ -213,8 +214,12 @@ def test_a_quota_that_is_none_is_refused(tmp_path: Path, pki: PkiDirectory, size
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_a_node_waits_for_masters_and_says_for_whom(pki: PkiDirectory) -> None:
-    pki.issue("n2", now_s=time.time(), entropy=os.urandom)
+    pki.issue("n2", now_s=time.time(), entropy=os.urandom, node=True)
+    pki.issue("n3", now_s=time.time(), entropy=os.urandom)
     join = parse_join([f"m1=127.0.0.1:{free_ports(1)[0]}"])
+    with pytest.raises(PkiError, match="n3 has a master's certificate"):
+        async with NodeProcess(NodeOptions(name="n3", join=join, pki=pki, runtime="simulated")):
+            pass
     node = NodeProcess(NodeOptions(name="n2", join=join, pki=pki, runtime="simulated"))
     async with node:
         with anyio.move_on_after(0.2):

@@ -41,6 +41,7 @@ from kube_actors.api.validation.networking import addresses, ingresses, policies
 from kube_actors.api.validation.numbers import immutable
 from kube_actors.api.validation.pods import pods
 from kube_actors.api.validation.pods import updates as pod_updates
+from kube_actors.api.validation.script_annotations import script_annotations
 
 _RBAC = "rbac.authorization.k8s.io"
 _ADMISSION = "admissionregistration.k8s.io"
@@ -197,6 +198,7 @@ def validate_create(kind: Kind, obj: Object) -> list[Cause]:
     """
     metadata = obj.get("metadata") or {}
     causes = list(metadata_on_create(kind, metadata)) if "get" in kind.verbs else []
+    causes += script_annotations(kind, obj)
     if kind.definition is not None:
         return [*causes, *custom_on_create(kind, obj)]
     causes += _known_finalizers(kind, metadata)
@@ -220,6 +222,8 @@ def validate_update(
     """
     key = (kind.group, kind.kind)
     causes = list(metadata_on_update(new.get("metadata") or {}, old.get("metadata") or {}))
+    if not subresource:
+        causes += script_annotations(kind, new, old)
     if kind.definition is not None:
         collected_warnings = [] if warnings is None else warnings
         return [*causes, *custom_on_update(kind, new, old, subresource, collected_warnings)]

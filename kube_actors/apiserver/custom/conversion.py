@@ -6,7 +6,7 @@ webhook is called ahead of time and in batches, by ``Conversion.prepare``, so th
 object never has to wait.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 
 import attrs
 import orjson
@@ -45,6 +45,8 @@ class Conversion:
     uid: Callable[[], str]
     warnings: list[str] = attrs.field(factory=list)
     _converted: dict[bytes, bytes] = attrs.field(factory=dict, repr=False)
+    _dropped: set[str] = attrs.field(factory=set, repr=False)
+    """The paths of the fields that this request's simulated conversions have dropped."""
 
     @property
     def waits(self) -> bool:
@@ -99,7 +101,8 @@ class Conversion:
     async def to_stored(self, obj: Object) -> bytes:
         """Convert a custom resource from the requested to the storage version, and encode it.
 
-        Raises ``StatusError`` 500 if the conversion webhook fails.
+        Raises ``StatusError`` 500 if the conversion webhook fails, or if it is simulated and the
+        write would lose a field of the new or of the stored object.
         """
         if self.kind.api_version == self.storage.api_version:
             return encode_value(obj)
@@ -107,6 +110,14 @@ class Conversion:
             return encode_value(self._coerced({**obj, "apiVersion": self.storage.api_version}))
         metadata = {key: value for key, value in obj["metadata"].items() if key != _REVISION}
         (made,) = await self._ask([{**obj, "metadata": metadata}], self.storage.api_version)
+        if self._dropped:
+            raise StatusError(
+                500,
+                "",
+                f"conversion webhook for {self.kind.plural}.{self.kind.group} is simulated, so "
+                f"this write would lose {', '.join(sorted(self._dropped))}: write the object as "
+                f"{self.storage.api_version}, or run the webhook in a real pod",
+            )
         value = encode_value(self._coerced(made))
         # Convert back for the response, so that it shows what a later read would return.
         back = await self.converted(decode_value(value, 0), self.kind.api_version)
@@ -144,6 +155,8 @@ class Conversion:
             except SimulatedBackend as backend:
                 await self._simulate(backend)
                 made = [{**each, "apiVersion": wanted} for each in objects]
+                for each in made:
+                    self._dropped.update(_missing_paths(each, self._coerced(each, defaults=False)))
         except WebhookFailed as error:
             raise StatusError(500, "", f"{prefix} failed: {error}") from None
         except BadReview as error:
@@ -157,7 +170,7 @@ class Conversion:
             raise WebhookFailed(script.message)
         text = (
             f"conversion webhook for {self.kind.plural}.{self.kind.group} was not called, so only "
-            "apiVersion is changed and fields unknown to that version are dropped: "
+            "apiVersion is changed and fields unknown to that version are not shown: "
             f"pod {backend.pod} is simulated{script.remark}"
         )
         if text not in self.warnings:
@@ -165,6 +178,19 @@ class Conversion:
 
 
 _REVISION = "resourceVersion"
+
+
+def _missing_paths(whole: object, pruned: object, path: str = "") -> Iterator[str]:
+    """Yield the paths of the fields of ``whole`` that ``pruned`` lacks."""
+    if isinstance(whole, dict) and isinstance(pruned, dict):
+        for key, value in whole.items():
+            if key in pruned:
+                yield from _missing_paths(value, pruned[key], f"{path}.{key}")
+            elif value is not None:
+                yield f"{path}.{key}".lstrip(".")
+    elif isinstance(whole, list) and isinstance(pruned, list):
+        for index, items in enumerate(zip(whole, pruned, strict=False)):
+            yield from _missing_paths(*items, f"{path}[{index}]")
 
 
 def _head(kind: Kind) -> bytes:

@@ -27,8 +27,8 @@ class Resource(NamedTuple):
     aliases: tuple[str, ...]
 
 
-def check_filters(rule: FaultRule, definitions: Iterable[Object]) -> list[str]:
-    """Return a warning for each entry of a filter that can match nothing."""
+def check_filters(rule: FaultRule, definitions: Iterable[Object]) -> None:
+    """Raise ValueError for an entry of a filter that can match nothing."""
     known = _known(definitions)
     checks: dict[str, Callable[[str], str]] = {
         "verbs": partial(_verb_problem, rule),
@@ -36,12 +36,10 @@ def check_filters(rule: FaultRule, definitions: Iterable[Object]) -> list[str]:
         "resources": partial(_resource_problem, rule, known),
         "namespaces": _namespace_problem,
     }
-    warnings = []
     for name, check in checks.items():
-        entries = getattr(rule, name)
-        found = [f"{name}: {e!r} can match nothing: {why}" for e in entries if (why := check(e))]
-        warnings += found
-    return warnings
+        for entry in getattr(rule, name):
+            if problem := check(entry):
+                raise ValueError(f"{name}: {entry!r} can match nothing: {problem}")
 
 
 def unknown_resources(rule: FaultRule, definitions: Iterable[Object]) -> list[str]:

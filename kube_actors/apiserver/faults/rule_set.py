@@ -69,7 +69,6 @@ class ActiveRule:
         self.struck = 0
         self.added_s = added_s
         self.healed = False
-        self.warnings: list[str] = []
         self.on_hit: Callable[[], None] = lambda: None
         self._gate: anyio.Event | None = None
         self._labels = labels
@@ -162,7 +161,8 @@ class FaultRuleSet:
     def add(self, *rules: FaultRule) -> tuple[str, ...]:
         """Activate fault rules, and return their names, by which ``heal`` removes them.
 
-        Raises ValueError, and adds none, for a duplicate name or an invalid label selector.
+        Raises ValueError, and adds none, for a duplicate name, an invalid label selector or a
+        filter that can match nothing.
         """
         from kube_actors.apiserver.faults.filters import check_filters
 
@@ -175,10 +175,9 @@ class FaultRuleSet:
                 labels = parse_label_selector(rule.labels)
             except StatusError as error:
                 raise ValueError(f"labels: {error}") from None
-            warnings = check_filters(rule, self.definitions() if rule.resources else ())
+            check_filters(rule, self.definitions() if rule.resources else ())
             name = rule.name or self._new_name(rule)
             added[name] = ActiveRule(attrs.evolve(rule, name=name), self.elapsed_s(), labels)
-            added[name].warnings = warnings
         self.standing.update(added)
         self.on_change()
         return tuple(added)

@@ -4,13 +4,13 @@ import json
 import re
 import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
 from kube_actors.campaign.charts.renderers import renderer_output
-from kube_actors.serialization import parse_document, read_document, warn_caller
+from kube_actors.serialization import parse_document, read_document
 
 _LOCAL = "file://"
 _ANY_VERSION = ">=0.0.0-0"
@@ -70,24 +70,23 @@ def _assemble(chart: Path, target: Path, parents: tuple[Path, ...]) -> None:
     for folder in (target, target / "charts"):
         folder.mkdir(exist_ok=True)
         folder.chmod(0o700)  # The original may be read-only.
-    optional, mismatched = [], []
+    optional = []
     for dependency in _missing(chart):
         if str(dependency.get("repository", "")).startswith(_LOCAL):
-            if not _pack(chart, dependency, target / "charts", (*parents, chart.resolve())):
-                mismatched.append(_name(dependency))
+            _pack(chart, dependency, target / "charts", (*parents, chart.resolve()))
             _stop_ignoring_archives(target)
         elif "condition" in dependency or "tags" in dependency:
             optional.append(_name(dependency))
     _add_placeholders(chart, target, optional)
-    if optional or mismatched:
-        _allow_any_version(chart, target, optional + mismatched)
+    if optional:
+        _allow_any_version(chart, target, optional)
 
 
-def _pack(chart: Path, dependency: dict[str, Any], charts: Path, parents: tuple[Path, ...]) -> bool:
+def _pack(chart: Path, dependency: dict[str, Any], charts: Path, parents: tuple[Path, ...]) -> None:
     """Let Helm pack a local dependency of ``chart`` into the directory ``charts``.
 
     Helm is given a chart that declares only this dependency. Given the whole chart, it would also
-    download the remote dependencies. Returns False, with a warning, if the dependency does not have
+    download the remote dependencies. Raises ValueError, as for a dependency that does not have
     the declared version.
     """
     name = _name(dependency)
@@ -100,23 +99,12 @@ def _pack(chart: Path, dependency: dict[str, Any], charts: Path, parents: tuple[
             source = Path(scratch, "source")
         parent = Path(scratch, "parent")
         parent.mkdir()
-
-        def pack(version: str) -> None:
-            only = {"name": name, "version": version, "repository": f"{_LOCAL}{source.resolve()}"}
-            _write_json(parent / "Chart.yaml", _metadata("parent") | {"dependencies": [only]})
-            renderer_output(chart, "helm", ["dependency", "update", "--skip-refresh", str(parent)])
-            for archive in parent.glob("charts/*.tgz"):
-                shutil.copyfile(archive, charts / archive.name)
-
-        with suppress(ValueError):  # If the version is not the reason, the next attempt fails too.
-            pack(dependency.get("version") or _ANY_VERSION)
-            return True
-        pack(_ANY_VERSION)
-    warn_caller(
-        f"{chart}: `helm dependency build` would fail, because the dependency {name} does not have "
-        f"the version {dependency.get('version')}"
-    )
-    return False
+        version = dependency.get("version") or _ANY_VERSION
+        only = {"name": name, "version": version, "repository": f"{_LOCAL}{source.resolve()}"}
+        _write_json(parent / "Chart.yaml", _metadata("parent") | {"dependencies": [only]})
+        renderer_output(chart, "helm", ["dependency", "update", "--skip-refresh", str(parent)])
+        for archive in parent.glob("charts/*.tgz"):
+            shutil.copyfile(archive, charts / archive.name)
 
 
 def _stop_ignoring_archives(chart: Path) -> None:

@@ -134,11 +134,6 @@ ABSENT_FILE: Final = Exemption(
     "The run without faults had a kind of file, but the run that was to corrupt it had none with "
     "data. That run counts as not measured.",
 )
-UNREACHABLE_POD: Final = Exemption(
-    "unreachable-pod",
-    "A network or clock fault cannot reach real pods in this set-up, but other faults were "
-    "injected.",
-)
 UNTESTED_UPGRADE: Final = Exemption(
     "untested-upgrade",
     "You did not ask for an upgrade, and the chart's templates refused its upgrade to itself, or "
@@ -174,6 +169,5 @@ EXEMPTIONS: Final = (
     UNANSWERED_DEQUEUE,
     MISSED_FAULT,
     ABSENT_FILE,
-    UNREACHABLE_POD,
     UNTESTED_UPGRADE,
 )

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.chaos.judge.disks import absent_file
-from kube_actors.chaos.judge.exemptions import ABSENT_FILE, MISSED_FAULT, UNREACHABLE_POD
+from kube_actors.chaos.judge.exemptions import ABSENT_FILE, MISSED_FAULT
 from kube_actors.chaos.judge.own_events import is_probe_under_fault, pod_of
 from kube_actors.chaos.plan import CORRUPTION, Plan
 from kube_actors.chaos.record import Exit, Hit, Record, Withheld
@@ -43,24 +43,20 @@ def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[list[Ex
     for withheld in record.withheld:
         if absent and withheld.entry.fault.name == CORRUPTION:
             continue
-        exemption = MISSED_FAULT if may_miss else _excuse(withheld, record, plan.real_time)
+        exemption = MISSED_FAULT if may_miss else _excuse(withheld, record)
         if not (exemption and record.injections):
             return exempted, f"{withheld.entry}: {withheld.message}"
         exempted.append(Exempted(exemption, withheld.entry.fault.name))
     return exempted, ""
 
 
-def _excuse(withheld: Withheld, record: Record, real_time: bool) -> Exemption | None:
+def _excuse(withheld: Withheld, record: Record) -> Exemption | None:
     """Return the excuse for not injecting a scheduled fault; without one, the test is in error."""
     fault = withheld.entry.fault
     # A recurring fault may find that its targets have not recovered from the last time.
     if _without_draws(fault) in (_without_draws(hit.fault) for hit in record.hits):
         return MISSED_FAULT
-    # Earlier releases accepted these faults although they cannot reach real pods. Keep doing so.
-    sides = (*getattr(fault, "targets", ()), *getattr(fault, "peers", ()))
-    of_pods = [side for side in sides if parse_selectors(side)[0].pattern.startswith("pod/")]
-    is_released = fault.spec.group in ("network", "clock") and len(of_pods) == 1
-    return UNREACHABLE_POD if real_time and withheld.is_unsupported and is_released else None
+    return None
 
 
 def _without_draws(fault: Fault) -> dict[str, Any]:

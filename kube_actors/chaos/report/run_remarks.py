@@ -31,7 +31,6 @@ from kube_actors.chaos.record import (
     Unloaded,
     UnreadWorkload,
 )
-from kube_actors.chaos.report.annotations import ignored_annotations
 from kube_actors.chaos.report.missed_points import describe_miss
 from kube_actors.chaos.report.wording import (
     UNDECIDED,
@@ -41,7 +40,6 @@ from kube_actors.chaos.report.wording import (
     describe_test,
     longest_starvation,
 )
-from kube_actors.client import objects_of
 
 _REAL_VOLUMES: Final = {
     "disk": "disk volumes, each on the node of its first pod",
@@ -121,10 +119,6 @@ def _on_the_machine(record: Record, verdict: RunVerdict) -> Iterator[str]:
 def _on_the_plan(plan: Plan, record: Record) -> Iterator[str]:
     if plan.rate and plan.rate != plan.load_rate:
         yield f"--rate {plan.rate:g} could miss an outage, so --max-outage sends 1 request a second"
-    yield from ignored_annotations(
-        objects_of(plan.manifests),
-        lambda image: bool(record.real_nodes) or image in record.programs,
-    )
     is_one_read = record.writes and not any(read.replica for read in record.writes.before)
     if plan.client and record.groups and is_one_read:
         yield "read() may reach only one member: add read_member(address) to check each member"

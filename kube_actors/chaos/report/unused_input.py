@@ -1,7 +1,6 @@
 """Messages about the faults and limits that a chaos test was given, but did not use. Pure."""
 
 from collections.abc import Collection, Sequence
-from difflib import get_close_matches
 from typing import Final
 
 from attrs import evolve
@@ -41,21 +40,7 @@ def unused_faults(wanted: Collection[str], results: Sequence[Result]) -> list[st
     names = {hit.fault.name for result in results for hit in result.hits}
     names |= {DISK_POINT} & {result.group for result in results}
     used = names | {CATALOGUE[name].group for name in names}
-    return [
-        _unknown_fault(word) or f"--fault {word}: no run injected this fault"
-        for word in wanted
-        if word not in used
-    ]
-
-
-def _unknown_fault(word: str) -> str:
-    """Return a message if ``word`` names no fault or fault group; otherwise ""."""
-    known = {*CATALOGUE, *(spec.group for spec in CATALOGUE.values())}
-    if word in known:
-        return ""
-    close = get_close_matches(word, known, 1)
-    advice = f"; did you mean {close[0]}?" if close else ""
-    return f"--fault {word} is not a fault or group{advice}"
+    return [f"--fault {word}: no run injected this fault" for word in wanted if word not in used]
 
 
 def describe_empty_sweep(plan: Plan, baseline: Result) -> str:
@@ -63,15 +48,13 @@ def describe_empty_sweep(plan: Plan, baseline: Result) -> str:
     app, scripted, inside = baseline.application, baseline.scripted, baseline.real_pod_faults
     possible = sweep(evolve(plan, faults=()), app, scripted, inside, groups=baseline.groups)
     names = sorted({entry.fault.name for each in possible for entry in each.schedule.entries})
-    reasons = list(filter(None, map(_unknown_fault, plan.faults)))
-    if not names:
-        reasons.append(_NO_POD)
-    elif known := [word for word in plan.faults if not _unknown_fault(word)]:
-        reasons.append(
-            f"--fault {', '.join(known)} is not in this application's sweep, which has "
-            f"{', '.join(names)}"
+    reason = _NO_POD
+    if names:
+        wanted = ", ".join(plan.faults)
+        reason = (
+            f"--fault {wanted} is not in this application's sweep, which has {', '.join(names)}"
         )
-    return f"there is no single fault to try: {'; '.join(reasons)}"
+    return f"there is no single fault to try: {reason}"
 
 
 def describe_gap(gap: Gap) -> str:

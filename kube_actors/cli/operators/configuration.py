@@ -18,8 +18,8 @@ from kube_actors.cli.operators.deployment import make_deployment
 from kube_actors.cli.operators.error_report import OUTDATED_REPORT, reporting_errors
 from kube_actors.cli.operators.file_options import copy_pipes, repeat_file_options
 from kube_actors.cli.operators.once import RESULTS, once
-from kube_actors.cli.operators.runner import DROPPED_RUNTIME, make_runner
-from kube_actors.cli.operators.stand_ins import SIMULATED, fetch_images_of
+from kube_actors.cli.operators.runner import make_runner
+from kube_actors.cli.operators.stand_ins import fetch_images_of
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.sections import SectionedCommand
@@ -199,16 +199,12 @@ class ConfiguredCommand(SectionedCommand):
         for name in ("config", "discover", "save_config", "dry_run"):
             del ctx.params[name]
             ctx.set_parameter_source(name, ParameterSource.DEFAULT)
-        options = dict(ctx.params)
         try:
             return super().invoke(ctx)
         except click.UsageError as error:
-            if not (options["operator_image"] and _lacks_image(error)):
-                raise
-            echo(f"warning: {error.message}", f"warning: {SIMULATED}", err=True)
-        ctx.params = options | {"runtime": None}
-        ctx.meta[DROPPED_RUNTIME] = options["runtime"]
-        return super().invoke(ctx)
+            if ctx.params["operator_image"] and _lacks_image(error):
+                error.message += "; without --runtime, all pods but the operator's are simulated"
+            raise
 
 
 def _lacks_image(error: click.UsageError) -> bool:

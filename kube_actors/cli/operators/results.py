@@ -12,8 +12,7 @@ from click.core import ParameterSource
 
 from kube_actors.cli.campaign_options import CampaignOptions
 from kube_actors.cli.operators.error_report import OUTDATED_REPORT
-from kube_actors.cli.operators.runner import DROPPED_RUNTIME
-from kube_actors.cli.operators.stand_ins import SIMULATED, suggest_stand_ins
+from kube_actors.cli.operators.stand_ins import suggest_stand_ins
 from kube_actors.cli.output import echo, echo_report, show_progress
 from kube_actors.cli.progress import ProgressBar
 
@@ -34,7 +33,6 @@ class SearchOutput:
     def __init__(self, context: click.Context, deadline_s: float = math.inf) -> None:
         self.verdict: Verdict | None = None
         self._context, self._options = context, dict(context.params)
-        self._options["runtime"] = context.meta.get(DROPPED_RUNTIME, self._options["runtime"])
         self._bar: ProgressBar | None = None
         # With an example, the limit counts from the end of the build, and bounds the planned runs.
         self._deadline_s = math.inf if self._options["example"] else deadline_s
@@ -84,11 +82,8 @@ class SearchOutput:
             warnings=list(map(self._with_commands, self.verdict.warnings)),
             accepted=list(map(self._with_commands, self.verdict.accepted)),
         )
-        is_dropped = DROPPED_RUNTIME in self._context.meta
-        left_out = [f"not measured: the real pods: {SIMULATED}"] if is_dropped else []
         shared = evolve(
             verdict.for_campaign(campaign.ending),
-            not_measured=[*verdict.not_measured, *left_out],
             error=error,
             suggestion=self._next_command(verdict),
         )
@@ -103,9 +98,7 @@ class SearchOutput:
         echo(injected, *verdict.advice)
         if (test := verdict.test) and not (error or campaign.interrupted):
             has_stand_ins = bool(test.stand_ins or test.images)
-            suggest_stand_ins(
-                verdict.fault_free, has_stand_ins=has_stand_ins, has_runtime=is_dropped
-            )
+            suggest_stand_ins(verdict.fault_free, has_stand_ins=has_stand_ins)
         echo_report("".join(f"\n{detail}" for detail in verdict.details))
         files: list[str] = []
         try:

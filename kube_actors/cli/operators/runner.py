@@ -15,7 +15,6 @@ if TYPE_CHECKING:
     from kube_actors.api import Object
     from kube_actors.operators import Command, Program
 
-DROPPED_RUNTIME = "kube_actors.dropped_runtime"
 """The key in ``Context.meta`` for the user's ``--runtime``, once a missing image rules it out."""
 
 
@@ -130,7 +129,6 @@ def make_runner(
             env=env or None, args=arguments, pace=pace, skip_idle=skip_idle, copies=copies or None
         )
         image.find_image = _find_image
-        image.is_runtime_dropped = DROPPED_RUNTIME in click.get_current_context().meta
         return image
     line = f"{operator} {shlex.join(arguments)}" if arguments else operator
     return operators.Command(

@@ -323,7 +323,7 @@ def _search(options: dict[str, Any], campaign: CampaignOptions) -> dict[str, Any
     is_directed = place or explore or options["inject"]
     seeds = () if is_directed and not campaign.seeds_given else campaign.seeds
     if explore and campaign.seeds_given and not seeds:
-        echo("note: --explore injects faults even with --runs 0; leave it out for none", err=True)
+        raise click.UsageError("--explore injects faults, and --runs 0 asks for none: give one")
     if options["inject"] and (place or explore or len(seeds) > 1):
         raise click.UsageError(
             "--inject makes one run, so it cannot be combined with --explore, --point or "

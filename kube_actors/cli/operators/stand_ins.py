@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from kube_actors.api import Object
     from kube_actors.operators import OperatorTest, Record
 
-SIMULATED = "a pod's image is unavailable, so every pod except the operator's is simulated"
 stand_in_options = together(
     click.option(
         "--runtime",
@@ -43,16 +42,12 @@ stand_in_options = together(
 """Adds ``--stand-ins`` and its related options to a command."""
 
 
-def suggest_stand_ins(
-    fault_free: "Record", *, has_stand_ins: bool, has_runtime: bool = False
-) -> None:
+def suggest_stand_ins(fault_free: "Record", *, has_stand_ins: bool) -> None:
     """Name the options that help an operator whose calls found no server without any fault."""
     from kube_actors.operators.judge import outside_calls
 
     is_simulated = fault_free.images is None
-    advice = (
-        "--runtime oci runs the pods' real images, and " if is_simulated and not has_runtime else ""
-    )
+    advice = "--runtime oci runs the pods' real images, and " if is_simulated else ""
     advice += "--save-stand-ins FILE drafts scripted responses"
     if fault_free.refusals:
         echo(f"the operator could not reach {fault_free.refusals[0][1]}: {advice}", err=True)

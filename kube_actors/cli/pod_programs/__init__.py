@@ -11,17 +11,18 @@ from kube_actors.cli.pod_programs.fetching import fetch_images
 from kube_actors.cli.pod_programs.machine import THIS_MACHINE
 from kube_actors.cli.pod_programs.planning import apply_choice, explain_choice
 from kube_actors.cli.pod_programs.suggestions import suggest_entry
-from kube_actors.cli.pod_programs.usage import survey, unused_entries
+from kube_actors.cli.pod_programs.usage import check_entries, check_scripts, survey
 
 __all__ = [
     "THIS_MACHINE",
     "Choice",
     "apply_choice",
+    "check_entries",
+    "check_scripts",
     "choose_time",
     "explain_choice",
     "fetch_images",
     "suggest_entry",
     "survey",
     "unsupported_program",
-    "unused_entries",
 ]

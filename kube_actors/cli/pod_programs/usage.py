@@ -1,15 +1,20 @@
 """Finds the images that manifests use, and what stands for each."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, Literal
 
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import SIMULATE_PREFIX, Object
 from kube_actors.node.images import Catalogue, Image, PythonImage
 from kube_actors.node.images.stock import describe, missing_program
 
 Kind = Literal["python", "program", "server", "tool", "unknown"]
+_SCRIPT_ANNOTATIONS = {
+    SIMULATE_PREFIX + name
+    for name in ("ready-s", "live-s", "stop-s", "run-s", "exit-code", "unhealthy-after-s")
+}
+"""The annotations that script what a container does."""
 _TEMPLATE_PATHS = {
     "Pod": (),
     "CronJob": ("spec", "jobTemplate", "spec", "template"),
@@ -97,11 +102,36 @@ def survey(objects: Sequence[Object], images: Mapping[str, Image]) -> list[Usage
     ]
 
 
-def unused_entries(usages: Sequence[Usage], images: Mapping[str, Image]) -> list[str]:
-    """Return the keys of the user's entries that stand for none of the manifests' images."""
+def check_entries(objects: Sequence[Object], images: Mapping[str, Image]) -> None:
+    """Raise ValueError for an entry of ``--images`` that stands for none of the objects' images."""
     catalogue = Catalogue().with_images(images)
-    used = {catalogue.key_for(usage.image) for usage in usages}
-    return [key for key in images if key not in used]
+    names = sorted({container["image"] for _, container in containers_in(objects)})
+    used = {catalogue.key_for(name) for name in names}
+    for key in images:
+        if key not in used:
+            raise ValueError(
+                f"--images: the manifests do not use the image {key!r}, only "
+                f"{', '.join(names) or 'none'}; correct or remove the entry. The images of pods "
+                "that an operator creates go into the cluster file (--config)"
+            )
+
+
+def check_scripts(objects: Sequence[Object], running: Collection[str]) -> None:
+    """Raise ValueError for a ``simulate`` annotation on a pod whose images are all ``running``."""
+    for obj in objects:
+        template = template_of(obj)
+        images = [
+            each.get("image") for each in objects_at(field_at(template, "spec"), "containers")
+        ]
+        if not images or not all(isinstance(each, str) and each in running for each in images):
+            continue
+        for key in field_at(template, "metadata", "annotations"):
+            if key in _SCRIPT_ANNOTATIONS:
+                name = f"{obj['kind'].lower()}/{field_at(obj, 'metadata').get('name', '')}"
+                raise ValueError(
+                    f"{name}: the annotation {key} has no effect, because a program runs in this "
+                    "pod; remove the annotation"
+                )
 
 
 def containers_in(objects: Sequence[Object]) -> Iterator[tuple[Object, dict[str, Any]]]:

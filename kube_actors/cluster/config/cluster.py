@@ -27,7 +27,7 @@ from kube_actors.controllers import (
 from kube_actors.node.images import Image, ImagePolicy
 from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration
-from kube_actors.serialization import expand_home, seconds_of, warn_caller
+from kube_actors.serialization import expand_home, seconds_of
 
 MASTER_COUNTS = (1, 3, 5)
 PodNetworkName = Literal["loopback", "namespaces", "private", "reserved", "auto"]
@@ -87,7 +87,7 @@ def _tuple(value: Any) -> Any:
 def _path(value: Any) -> Path | None:
     check_argument(value is None or isinstance(value, str | Path), "data_dir", "a path", value)
     if value == "":
-        warn_caller("data_dir='' is the working directory: pass None to keep the data in memory")
+        raise InvalidConfig("data_dir is empty: pass a directory, or None to keep data in memory")
     return None if value is None else expand_home(value).resolve()
 
 

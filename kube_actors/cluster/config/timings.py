@@ -10,11 +10,16 @@ from kube_actors.controllers import (
     NODE_MONITOR_PERIOD_S,
 )
 from kube_actors.raft import RaftOptions
-from kube_actors.serialization import checked_as, warn_caller
+from kube_actors.serialization import checked_as
 
-_MAY_BE_ZERO = ("default_toleration_s", "restart_backoff_max_s", "node_grace_s", "endpoint_lag_s")
-_MAY_BE_NEGATIVE = ("restart_backoff_s", "shutdown_grace_s")
-"""Waits that a negative value skips, as 0 does."""
+_MAY_BE_ZERO = (
+    "default_toleration_s",
+    "endpoint_lag_s",
+    "node_grace_s",
+    "restart_backoff_max_s",
+    "restart_backoff_s",
+    "shutdown_grace_s",
+)
 
 
 @checked_as(InvalidConfig)
@@ -55,9 +60,7 @@ class Timings:
                 continue
             is_number = isinstance(value, int | float) and not isinstance(value, bool)
             check_argument(is_number, name, "a number", value)
-            if name in _MAY_BE_NEGATIVE and value < 0:
-                warn_caller(f"{name} takes 0 or more, not {value}")
-            elif name in (*_MAY_BE_ZERO, *_MAY_BE_NEGATIVE):
+            if name in _MAY_BE_ZERO:
                 check_argument(value >= 0, name, "0 or more", value)
             else:
                 check_argument(value > 0, name, "more than 0", value)
@@ -65,14 +68,14 @@ class Timings:
         check_argument(0 <= lag_s <= 3600, "endpoint_lag_s", "from 0 to 3600 seconds", lag_s)
 
     def check_together(self) -> None:
-        """Raise InvalidConfig if no leader can be elected; warn if nodes would keep timing out."""
+        """Raise InvalidConfig if no leader can be elected, or nodes would keep timing out."""
         try:
             _ = self.election
         except ValueError as error:
             raise InvalidConfig(f"timings: {error}") from None
         if self.node_grace_s < self.node_heartbeat_s:
-            warn_caller(
-                f"timings: healthy nodes will turn NotReady: make node_grace_s "
+            raise InvalidConfig(
+                f"timings: healthy nodes would turn NotReady: make node_grace_s "
                 f"({self.node_grace_s:g}) longer than node_heartbeat_s ({self.node_heartbeat_s:g})",
             )
 

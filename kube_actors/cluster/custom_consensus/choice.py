@@ -32,10 +32,8 @@ def choose_protocol(given: object, config: ClusterConfig) -> tuple[Protocol, Ord
     except LabError as error:
         raise InvalidConfig(f"{given.name} cannot serve as the store: {error}") from None
     if config.data_dir is not None and not given.node.recovers:
-        logger.warning(
-            "%s does not survive a stop of all its nodes, so the cluster in %s cannot be started "
-            "again: save a snapshot to keep its objects",
-            given.name,
-            config.data_dir,
+        raise InvalidConfig(
+            f"{given.name} does not survive a stop of all its nodes, so it cannot keep a cluster "
+            f"in {config.data_dir}: leave out the data directory, and save a snapshot instead"
         )
     return given, order

@@ -8,7 +8,7 @@ import anyio
 
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.faults import Fault, FaultHit, FileLoss
-from kube_actors.serialization import checked, warn_ignored
+from kube_actors.serialization import checked
 
 _OUTSIDE_MASTERS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
 _UNITS: Final = {
@@ -138,7 +138,8 @@ class FaultHandle(_HealedOnExit):
     def release(self, *targets: str) -> None:
         """Heal this fault on the given targets only. The fault ends once no target is left."""
         for name in (name for name in targets if name not in self.targets):
-            warn_ignored(repr(name), f"the targets of this fault are {', '.join(self.targets)}")
+            targets_text = ", ".join(self.targets)
+            raise ValueError(f"{name!r} is not among the targets of this fault: {targets_text}")
         self.discard(*targets)
 
     def discard(self, *targets: str) -> None:

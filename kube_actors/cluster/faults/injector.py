@@ -29,6 +29,7 @@ from kube_actors.cluster.faults.processes import Processes
 from kube_actors.cluster.faults.reach import link_problem, needs_program, no_effect, volume_problem
 from kube_actors.cluster.faults.real_pods import skew_real_pods, warn_of_unreached_pods
 from kube_actors.cluster.faults.real_volumes import RealVolumes
+from kube_actors.cluster.host_loop import NotRunning
 from kube_actors.faults import (
     BUILTIN_FAULTS,
     WORKLOAD_KINDS,
@@ -57,7 +58,7 @@ from kube_actors.faults import (
     select,
 )
 from kube_actors.raft import MAJORITY
-from kube_actors.serialization import Duration, checked, seconds_of, warn_caller
+from kube_actors.serialization import Duration, checked, seconds_of
 
 _log = logging.getLogger(__name__)
 _RECENT_S: Final = 60.0
@@ -153,12 +154,12 @@ class Injector:
             self._check_effect(handle)
 
     def ended(self) -> None:
-        """Warn of further faults, which can affect nothing. The cluster calls this."""
+        """Refuse further faults, which could affect nothing. The cluster calls this."""
         self._has_ended = True
 
     def _check_running(self) -> None:
         if self._has_ended:
-            warn_caller("the cluster has stopped: inject faults inside its `with` block")
+            raise NotRunning("the cluster has stopped: inject faults inside its `with` block")
 
     @property
     def active(self) -> tuple[FaultHandle, ...]:
@@ -216,8 +217,6 @@ class Injector:
                 self._pods.known.clear()
             warn_of_unreached_pods(handle, self.machines)
             self.disks.warn(handle)
-            if problem := link_problem(fault):
-                handle.warn(f"it can match nothing: {problem}")
         return self._expire(handle, for_s)
 
     def _expire(self, handle: FaultHandle, for_s: float | None) -> FaultHandle:
@@ -261,11 +260,12 @@ class Injector:
             # A fault that only pods can have still takes any peer.
             like = Partition(fault.targets) if fault.spec.targets == ("pod",) else fault
             peers = self._select(like, fault.peers)
+        if problem := link_problem(fault):
+            raise UnknownTarget(f"{fault.name} can match nothing: {problem}")
         names = [name for group in groups for name in group]
         if isinstance(fault, IoFault):
             pods = {name: self._pods.known[name] for name in names}
-            has_files = any(self._pods.runs_code(pod) for pod in pods.values())
-            if has_files and (problem := volume_problem(fault, pods)):
+            if pods and (problem := volume_problem(fault, pods)):
                 raise UnknownTarget(f"{fault.name} can match nothing: {problem}")
         if isinstance(fault, ERASING) and not self.quorum.is_majority:
             raise UnsupportedFault(
@@ -427,20 +427,9 @@ class Injector:
         return handle
 
     def _count_targets(self, handle: FaultHandle) -> None:
-        """Count the targets of a fault that acts on them whole, and warn of those out of reach."""
-        fault, pods = handle.fault, self._pods
-        scripted = [
-            name
-            for name in (handle.targets if needs_program(fault) else ())
-            if (pod := pods.known.get(name)) and not pods.runs_code(pod)
-        ]
-        if scripted:
-            handle.warn(
-                f"it cannot reach {', '.join(scripted)}: a scripted pod runs no code; "
-                "give its image a coroutine or a PythonImage"
-            )
-        if fault.spec.group in ("process", "clock") or counts_pods(handle):
-            handle.affected = len(handle.targets) - len(scripted)
+        """Count the targets of a fault that acts on them whole."""
+        if handle.fault.spec.group in ("process", "clock") or counts_pods(handle):
+            handle.affected = len(handle.targets)
 
     def _check_effect(self, handle: FaultHandle) -> None:
         if text := no_effect(handle):
@@ -516,8 +505,6 @@ class Injector:
             if name not in self._rules:
                 handle = self._rules[name] = self._begin(ApiRule(standing.rule), ((name,),))
                 standing.on_hit = handle.count
-                for text in standing.warnings:
-                    handle.warn(text)
 
     def _clock_stepped(self, machine: str) -> None:
         # As after a step of the host's clock: these keep deadlines in wall time.

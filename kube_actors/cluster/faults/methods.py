@@ -22,7 +22,7 @@ from kube_actors.faults import (
     UnknownTarget,
     select,
 )
-from kube_actors.serialization import Duration, checked, in_unit, seconds_of, warn_caller
+from kube_actors.serialization import Duration, checked, in_unit, seconds_of
 
 _log = logging.getLogger(__name__)
 
@@ -62,20 +62,8 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
 
     @checked
     def pause(self, target: Targets, *, for_s: Duration | None = None) -> FaultHandle:
-        """Freeze the target like SIGSTOP, holding back its messages; a node's pods stop too.
-
-        Unlike ``inject``, this accepts a node with a CRI runtime, and warns that its pods run on.
-        """
-        fault = kinds.Pause(target)
-        kinds.check_duration(fault, for_s := seconds_of(for_s))
-        selectors = (found for text in fault.targets for found in kinds.parse_selectors(text))
-        if any(selector.pattern.startswith("pod/") for selector in selectors):
-            return self.inject(fault, for_s)
-        groups, _ = self._resolve(kinds.Kill(target))
-        for name in (name for group in groups for name in group):
-            if obstacle := self._obstacle(fault, name):
-                log_event(_log, logging.WARNING, "chaos", "fault-partial", on=name, why=obstacle)
-        return self._expire(self._begin(fault, groups, (), for_s), for_s)
+        """Freeze the target like SIGSTOP, holding back its messages; a node's pods stop too."""
+        return self.inject(kinds.Pause(target), for_s)
 
     @checked
     def shutdown(self, target: Targets, *, for_s: Duration | None = None) -> FaultHandle:
@@ -243,7 +231,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
         found = self.machines.get(machine)
         if found is None and not re.fullmatch(r"master/[0-9]+|node/[^*?,\[]+", machine):
             hint = did_you_mean(machine, self.machines)
-            warn_caller(f"machine takes master/NUMBER or node/NAME, not {machine!r}{hint}")
+            raise ValueError(f"machine takes master/NUMBER or node/NAME, not {machine!r}{hint}")
         return found is not None and found.supervisor is not None
 
     @property

@@ -7,6 +7,7 @@ from kube_actors.actor import Clock
 from kube_actors.api import Object, containers_of
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine, cached
+from kube_actors.cluster.faults.reach import needs_program
 from kube_actors.cluster.faults.real_pods import real_pod_obstacle
 from kube_actors.cluster.faults.real_volumes import volume_obstacle
 from kube_actors.faults import (
@@ -73,6 +74,8 @@ class Pods:
                 return problem
         elif isinstance(fault, DiskCorrupt):
             return "this fault reaches only real pods; io-mistake damages the data of a Python pod"
+        elif needs_program(fault) and not self.runs_code(pod):
+            return "a scripted pod runs no code; give its image a coroutine or a PythonImage"
         names = [container["name"] for container in containers_of(pod["spec"])]
         if isinstance(fault, ContainerFault | IoFault) and fault.container not in ("", *names):
             return f"it has no container {fault.container!r}, only {', '.join(names)}"

@@ -7,7 +7,7 @@ from glob import escape, glob
 from pathlib import Path
 
 from kube_actors.cluster.kubeconfig.merge import NamesElsewhere
-from kube_actors.serialization import OutputError, warn_caller
+from kube_actors.serialization import OutputError
 
 _SUFFIXES = ("", ".yaml", ".yml", ".json", ".conf", ".config", ".kubeconfig")
 _BYTES_MAX = 1 << 20
@@ -16,8 +16,8 @@ _BYTES_MAX = 1 << 20
 def reject_list(path: Path) -> None:
     """Raise OutputError if a path is a list of files, as in ``$KUBECONFIG``.
 
-    Any other name may contain the list's separator, as a time of day does. It gets a warning if
-    one of its parts is an existing file, as in ``config:v2`` beside ``config``.
+    Any other name may contain the list's separator, as a time of day does. It counts as a list
+    if one of its parts is an existing file.
     """
     names = str(path).split(os.pathsep)
     if len(names) == 1:
@@ -25,13 +25,10 @@ def reject_list(path: Path) -> None:
     is_variable = path == Path(os.environ.get("KUBECONFIG", ""))
     has_file = any(os.path.isfile(os.path.expanduser(name)) for name in names)
     has_second_root = any(name.startswith(("/", "~/")) for name in names[1:])
-    is_all_files = all(os.path.isfile(os.path.expanduser(name)) for name in names if name)
-    if is_variable or is_all_files or has_second_root:
+    if is_variable or has_file or has_second_root:
         first = next(filter(None, names), "kubeconfig")
         problem = f"this is a list of kubeconfig files; name a single file, such as {first}"
         raise OutputError(errno.EINVAL, problem, str(path))
-    if has_file:
-        warn_caller(f"{path} is taken as the name of one file, not as a list of kubeconfig files")
 
 
 def is_listed_with_others(path: Path) -> bool:

@@ -46,7 +46,7 @@ from kube_actors.cluster.node import NodePlan, run_node
 from kube_actors.cluster.processes.chaos import run_agent
 from kube_actors.cluster.processes.discovery import KnownMasters, discovery_address
 from kube_actors.cluster.processes.join import Join
-from kube_actors.cluster.processes.pki_directory import MASTER_HOST, PkiDirectory
+from kube_actors.cluster.processes.pki_directory import MASTER_HOST, PkiDirectory, PkiError
 from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.cluster.shutdown import ShutdownRecord, stopping_containers
 from kube_actors.node.images import Image, ImagePolicy
@@ -119,10 +119,9 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
         name = options.name
         tls = options.pki.tls(name)
         if MASTER_HOST in options.pki.hosts(name):
-            logging.getLogger(__name__).warning(
-                "%s has a master's certificate, whose key gives access to the store: issue it "
-                "again with `kube-actors pki issue --node`",
-                name,
+            raise PkiError(
+                f"{name} has a master's certificate, whose key gives access to the store: issue it "
+                "again with `kube-actors pki issue --node`"
             )
         if options.data_dir is None and options.runtime != "simulated":
             logging.getLogger(__name__).warning(

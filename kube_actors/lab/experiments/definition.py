@@ -235,8 +235,7 @@ def _parse(data: Any, directory: Path, protocols: Sequence[str] = ()) -> Experim
                 f"{name} is not measured on the default store, whose members' histories are not "
                 "compared: remove it, or use the protocol raft",
             )
-    for warning in dict.fromkeys(_check_regions(points, settings)):
-        logger.warning("warning: %s", warning)
+    _check_regions(points, settings)
     return Experiment(str(data.get("title") or ""), seeds, tuple(points), metrics, plot)
 
 
@@ -444,8 +443,8 @@ def _locations(settings: _Settings) -> tuple[list[str], list[str]]:
     return list(nodes), [name for name, count in counts.items() for _ in range(count)]
 
 
-def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -> Iterator[str]:
-    """Yield a warning for each region that is referred to, but that no setting defines."""
+def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -> None:
+    """Raise Malformed for a region that is referred to, but that no setting defines."""
     node_regions = {region for point in points for region in point.setup.regions}
     client_regions = {region for settings in all_settings for region in _locations(settings)[1]}
     pairs = {pair for settings in all_settings for pair in matrix_pairs(settings["latency_ms"][0])}
@@ -453,12 +452,10 @@ def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -
         clients, path = settings["clients"]
         if isinstance(clients, dict):
             for region in clients:
-                yield from check_region(region, node_regions.union(*pairs), f"{path}.{region}")
-        yield from check_matrix(
-            *settings["latency_ms"], point.setup.regions, node_regions | client_regions
-        )
+                check_region(region, node_regions.union(*pairs), f"{path}.{region}")
+        check_matrix(*settings["latency_ms"], point.setup.regions, node_regions | client_regions)
         for entry in point.schedule.entries:
-            yield from check_selectors(entry.fault, settings["faults"][1], node_regions)
+            check_selectors(entry.fault, settings["faults"][1], node_regions)
 
 
 def _rate_per_s(settings: _Settings, clients: int, duration_s: float) -> float:

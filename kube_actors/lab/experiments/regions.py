@@ -1,23 +1,23 @@
-"""Warns of misspelt regions, which would otherwise change an experiment silently."""
+"""Rejects misspelt regions, which would otherwise change an experiment silently."""
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from difflib import get_close_matches
 from typing import Any, Final
 
 from kube_actors.faults import Fault
-from kube_actors.serialization import shown
+from kube_actors.serialization import Malformed, shown
 
 _REQUIREMENT: Final = re.compile(r"([\w./-]+)\s*(?:[!=]?=\s*([^,\s]*)|\s(?:not)?in\s*\(([^)]*)\))")
 
 
-def check_region(name: object, known: Collection[str], path: str) -> Iterator[str]:
-    """Yield a warning unless a region is one of ``known``."""
+def check_region(name: object, known: Collection[str], path: str) -> None:
+    """Raise Malformed unless a region is one of ``known``."""
     if name not in known:
         names = sorted(map(str, filter(None, set(known))))
         close = get_close_matches(str(name), names, 1)
         hint = f"did you mean {close[0]}?" if close else f"known are {', '.join(names) or 'none'}"
-        yield f"{path}: unknown region {shown(name)}; {hint}"
+        raise Malformed(path, f"unknown region {shown(name)}; {hint}")
 
 
 def matrix_pairs(latency: Any) -> list[tuple[str, str]]:
@@ -26,10 +26,8 @@ def matrix_pairs(latency: Any) -> list[tuple[str, str]]:
     return [(source, target) for source, row in rows if isinstance(row, dict) for target in row]
 
 
-def check_matrix(
-    latency: Any, path: str, nodes: Collection[str], used: Collection[str]
-) -> Iterator[str]:
-    """Yield a warning for each region of a latency matrix that is probably misspelt.
+def check_matrix(latency: Any, path: str, nodes: Collection[str], used: Collection[str]) -> None:
+    """Raise Malformed for a region of a latency matrix that is probably misspelt.
 
     A region is suspect if it is not in ``used``, and the matrix also lacks its latency to at least
     one of the nodes' regions (``nodes``).
@@ -38,11 +36,11 @@ def check_matrix(
     for source, target in pairs:
         for region in (source, target):
             if not all((region, node) in pairs or (node, region) in pairs for node in nodes):
-                yield from check_region(region, used, f"{path}.{source}")
+                check_region(region, used, f"{path}.{source}")
 
 
-def check_selectors(fault: Fault, path: str, used: Collection[str]) -> Iterator[str]:
-    """Yield a warning for each unknown region or label in a fault's node selectors.
+def check_selectors(fault: Fault, path: str, used: Collection[str]) -> None:
+    """Raise Malformed for an unknown region or label in a fault's node selectors.
 
     A negated selector would otherwise accept the misspelling silently.
     """
@@ -50,7 +48,6 @@ def check_selectors(fault: Fault, path: str, used: Collection[str]) -> Iterator[
     requirements = ",".join(re.findall(r"\[(.*?)]", selectors))
     for label, value, values in _REQUIREMENT.findall(requirements):
         if label != "region":
-            yield f"{path}: unknown label {shown(label)}; nodes have only region"
-            continue
+            raise Malformed(path, f"unknown label {shown(label)}; nodes have only region")
         for region in (value or values).split(","):
-            yield from check_region(region.strip(), used, path)
+            check_region(region.strip(), used, path)

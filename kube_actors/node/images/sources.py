@@ -69,6 +69,11 @@ class Fetch:
             return self.without_registry(policy)
         if stored is None or step is not Step.KEEP:
             return ""
+        if local is None and stored.origin.source == "engine":
+            raise BadImage(
+                f"the image was copied from Docker or Podman, and may have been rebuilt since: "
+                f"{'; '.join(self.problems)}; start that engine"
+            )
         if stored.origin.source == "load":
             self._note_overridden(stored, local)
             return "from `images load`"

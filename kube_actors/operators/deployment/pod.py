@@ -267,8 +267,6 @@ class Pod:
         yield from (Incident(IncidentType.SIDECAR_CRASHING, name) for name in crashing)
         if isinstance(self._operator, OperatorImage) and self._stage.pod:
             missing = [f"the sidecar {name}" for name in self._stage.pod.left_out()]
-            if self._operator.is_runtime_dropped:
-                missing.append("the other pods' images")
             if missing:
                 yield Incident(IncidentType.IMAGE_MISSING, " and ".join(missing))
 

@@ -87,7 +87,6 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
         files.stamps,
         sorted(test.image_policy.fetched),
         getattr(test.operator, "image_ids", None),
-        getattr(test.operator, "is_runtime_dropped", False),
     )
     return hashlib.sha256(ascii(parts).encode()).hexdigest()[:32]
 

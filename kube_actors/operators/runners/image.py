@@ -28,7 +28,8 @@ class OperatorImage(Command):
     Attributes:
         find_image: Returns the ID of a container's image in the store, or raises ValueError.
         image_ids: In an ``OperatorTest``, the image of each container that runs, by its name.
-        is_runtime_dropped: Whether the other pods are simulated although real ones were wanted.
+        is_runtime_dropped: Whether this is a trial that simulates the other pods, although the
+            test will run real ones.
     """
 
     is_runtime_dropped = False

@@ -5,7 +5,6 @@ import math
 import os
 import reprlib
 import sys
-import warnings
 from collections import ChainMap, defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -13,15 +12,13 @@ from datetime import timedelta
 from enum import Enum
 from functools import cached_property, partial, reduce, wraps
 from operator import or_
-from types import NoneType
 from typing import Any, Final, ForwardRef, NamedTuple, TypeVar, cast, get_args
 
 from kube_actors._base.near_miss import did_you_mean
 from kube_actors.serialization.arguments.fitting import (
-    Fit,
     Unresolved,
     alternatives,
-    fit,
+    fits,
     remedy,
     words,
 )
@@ -41,7 +38,6 @@ class BadArgument(TypeError, ValueError):
 class _Problem(NamedTuple):
     name: str
     text: str
-    is_fatal: bool
 
 
 def checked[F: Callable[..., Any]](function: F) -> F:
@@ -54,7 +50,7 @@ def checked_as(error: Callable[[str], Exception]) -> Callable[[F], F]:
 
     def decorate(target: F) -> F:
         if isinstance(target, type):
-            init = _function(cast("Any", target).__init__, error, is_harmless=True)
+            init = _function(cast("Any", target).__init__, error, is_constructor=True)
             type.__setattr__(target, "__init__", init)
             return target
         is_async = inspect.iscoroutinefunction(target)
@@ -64,34 +60,28 @@ def checked_as(error: Callable[[str], Exception]) -> Callable[[F], F]:
 
 
 def _function(
-    function: Callable[..., Any], error: Callable[[str], Exception], *, is_harmless: bool = False
+    function: Callable[..., Any], error: Callable[[str], Exception], *, is_constructor: bool = False
 ) -> Any:
-    """A method's own error for an argument is the more specific one, so it gets its turn.
-
-    Only one that ``is_harmless``, as a constructor is, runs with a value that cannot work. A
-    function may run for long, so its warnings come first.
+    """A constructor changes nothing, so it runs even with a bad argument: its own error for that
+    argument is the more specific one.
     """
-    signature, is_method = _Signature(function), function.__code__.co_varnames[:1] == ("self",)
+    signature = _Signature(function)
 
     @wraps(function)
     def call(*args: Any, **keywords: Any) -> Any:
         if signature.is_plain(args, keywords):
             return function(*args, **keywords)
         args, problems = signature.read(args, keywords)
-        if not (is_method or is_harmless):
-            _report(problems, error)
+        if not problems:
             return function(*args, **keywords)
-        if not is_harmless:
-            _refuse(problems, error)
         try:
-            result = function(*args, **keywords)
+            if is_constructor:
+                function(*args, **keywords)
         except Exception as failure:
             is_own = isinstance(failure, ValueError | TypeError)
-            if not (is_own and any(each.name in str(failure) for each in problems)):
-                _report(problems, error)
-            raise
-        _report(problems, error)
-        return result
+            if is_own and any(each.name in str(failure) for each in problems):
+                raise
+        raise error(problems[0].text)
 
     return call
 
@@ -103,21 +93,11 @@ def _coroutine(function: Callable[..., Any], error: Callable[[str], Exception]) 
     async def call(*args: Any, **keywords: Any) -> Any:
         if not signature.is_plain(args, keywords):
             args, problems = signature.read(args, keywords)
-            _report(problems, error)
+            if problems:
+                raise error(problems[0].text)
         return await function(*args, **keywords)
 
     return call
-
-
-def _refuse(problems: list[_Problem], error: Callable[[str], Exception]) -> None:
-    for problem in (each for each in problems if each.is_fatal):
-        raise error(problem.text) from None
-
-
-def _report(problems: list[_Problem], error: Callable[[str], Exception]) -> None:
-    _refuse(problems, error)
-    for problem in problems:
-        warn_caller(problem.text)
 
 
 class _Parameter:
@@ -147,21 +127,15 @@ class _Parameter:
         if kind is tuple and self._takes_words and all(type(each) is str for each in given):
             return given
         value = self._converted(given)
-        fits = fit(value, self.annotation)
-        if fits is Fit.YES:
+        if fits(value, self.annotation):
             if self._is_unsigned and isinstance(value, int | float) and value < 0:
-                text = f"{self.name} takes 0 or more, not {given!r}"
-                problems.append(_Problem(self.name, text, is_fatal=False))
+                problems.append(_Problem(self.name, f"{self.name} takes 0 or more, not {given!r}"))
             return value
         if value is None and self.default in ("", 0, ()):
             return self.default
         wanted = _SECONDS if self._is_seconds else words(self.annotation)
         text = f"{self.name} takes {wanted}, not {_SHORT.repr(given)}"
-        # Code that tests for truth has taken these for an argument that is left out.
-        is_empty = type(value) in (NoneType, str, bool, int, tuple, list, dict) and not value
-        is_omitted = is_empty and self.default is not inspect.Parameter.empty
-        is_fatal = fits is Fit.NO and not is_omitted
-        problems.append(_Problem(self.name, text + remedy(value, self.annotation), is_fatal))
+        problems.append(_Problem(self.name, text + remedy(value, self.annotation)))
         if inspect.iscoroutine(value):
             value.close()  # Its "never awaited" would repeat this error.
         return value
@@ -174,7 +148,7 @@ class _Parameter:
             return math.ceil(value) if math.isfinite(value) else value
         if isinstance(value, Enum) and isinstance(value, str) and str in self._kinds:
             return value.value  # In a format string it would be its class and name.
-        if str in self._kinds and not fit(value, self.annotation):
+        if str in self._kinds and not fits(value, self.annotation):
             if isinstance(value, os.PathLike):
                 return os.fspath(value)
             if self.name.endswith("_version") and type(value) is int and value:
@@ -240,16 +214,3 @@ def _resolved(annotation: Any, module: dict[str, Any]) -> Any:
         return annotation
     unknown: dict[str, Any] = defaultdict(partial(cast, type, Unresolved))
     return eval(text, {}, ChainMap(module, vars(sys.modules["builtins"]), unknown))
-
-
-def warn_ignored(name: str, reason: str) -> None:
-    """Warn of an argument without effect. Refusing it would break a program that works."""
-    warn_caller(f"{name} is ignored: {reason}")
-
-
-def warn_caller(text: str) -> None:
-    """Warn at the innermost caller outside this package."""
-    level, frame = 1, inspect.currentframe()
-    while frame and frame.f_back and frame.f_globals.get("__name__", "").startswith("kube_actors."):
-        level, frame = level + 1, frame.f_back
-    warnings.warn(text, RuntimeWarning, stacklevel=level)

@@ -2,9 +2,8 @@
 
 import inspect
 import os
-import re
 from collections.abc import Callable, Iterable, Mapping
-from enum import Enum, IntEnum
+from enum import Enum
 from numbers import Integral, Number
 from pathlib import Path
 from types import NoneType, UnionType
@@ -40,14 +39,6 @@ class Unresolved:
     """Stands for a name that a module imports only for type checkers. Every value fits it."""
 
 
-class Fit(IntEnum):
-    """The degree to which a value fits. A doubtful one is of another type, but may work."""
-
-    NO = 0
-    DOUBTFUL = 1
-    YES = 2
-
-
 def alternatives(annotation: Any) -> tuple[Any, ...]:
     """Return the members of a union, or else the annotation alone."""
     if get_origin(annotation) in (Union, UnionType):
@@ -55,44 +46,33 @@ def alternatives(annotation: Any) -> tuple[Any, ...]:
     return (NoneType if annotation is None else getattr(annotation, "__supertype__", annotation),)
 
 
-def fit(value: object, annotation: Any) -> Fit:
-    """Return how well a value fits. A coroutine object fits nothing: it lacks an ``await``."""
+def fits(value: object, annotation: Any) -> bool:
+    """Check a value against an annotation. A coroutine object fits nothing: it lacks ``await``."""
     if inspect.iscoroutine(value):
-        return Fit.NO
-    return max(_fit(value, each) for each in alternatives(annotation))
+        return False
+    return any(_fits(value, each) for each in alternatives(annotation))
 
 
-def _fit(value: Any, annotation: Any) -> Fit:
+def _fits(value: Any, annotation: Any) -> bool:
     origin, parameters = get_origin(annotation) or annotation, get_args(annotation)
     if origin is Literal:
-        return (
-            Fit.YES if value in parameters else Fit.DOUBTFUL if isinstance(value, str) else Fit.NO
-        )
+        return value in parameters
     if origin in (Any, object, Unresolved) or not isinstance(origin, type):
-        return Fit.YES
+        return True
     if origin is bool:
-        is_flag = isinstance(value, Integral) and int(value) in (0, 1)
-        return Fit.YES if is_flag else Fit.DOUBTFUL
+        return isinstance(value, Integral) and int(value) in (0, 1)
     if origin in (int, float):
-        return _number_fit(value, origin)
+        is_number = isinstance(value, _ALSO[origin]) and not isinstance(value, bool)
+        return is_number and value == value  # NaN differs from itself.
     if origin is _FUNCTION:
-        problem = _function_problem(value, annotation) if callable(value) else _ASYNC
-        # A decorator can hide how many arguments a function takes.
-        return {"": Fit.YES, _ASYNC: Fit.NO}.get(problem, Fit.DOUBTFUL)
+        return callable(value) and not _function_problem(value, annotation)
     if issubclass(origin, Mapping) and parameters:
-        if isinstance(value, Mapping):
-            return _items_fit(value.values(), parameters[1])
-        is_pairs = isinstance(value, Iterable) and not isinstance(value, str | bytes)
-        return Fit.DOUBTFUL if is_pairs and parameters[1] is not Any else Fit.NO
+        return isinstance(value, Mapping) and _items_fit(value.values(), parameters[1])
     if _is_collection(annotation):
         if isinstance(value, list | tuple | set):
             return _items_fit(value, parameters[0])
-        return _if(isinstance(value, Iterable) and not isinstance(value, str | bytes))
-    return _if(_is_like(value, origin))
-
-
-def _if(fits: bool) -> Fit:
-    return Fit.YES if fits else Fit.NO
+        return isinstance(value, Iterable) and not isinstance(value, str | bytes)
+    return _is_like(value, origin)
 
 
 def _is_collection(annotation: Any) -> bool:
@@ -101,19 +81,12 @@ def _is_collection(annotation: Any) -> bool:
     return isinstance(origin, type) and issubclass(origin, Iterable) and not is_record
 
 
-def _number_fit(value: Any, kind: type) -> Fit:
-    if isinstance(value, _ALSO[kind]):
-        return Fit.DOUBTFUL if isinstance(value, bool) else _if(value == value)
-    is_like = re.fullmatch("[0-9]+", value) if isinstance(value, str) else isinstance(value, Number)
-    return Fit.DOUBTFUL if is_like and value == value else Fit.NO
-
-
-def _items_fit(items: Iterable[object], annotation: Any) -> Fit:
+def _items_fit(items: Iterable[object], annotation: Any) -> bool:
     if annotation is Any:
-        return Fit.YES
+        return True
     if str in alternatives(annotation):  # These are words of a command line, or of a header.
         annotation = Union[annotation, float, Path]  # noqa: UP007
-    return min((fit(item, annotation) for item in items), default=Fit.YES)
+    return all(fits(item, annotation) for item in items)
 
 
 def _is_like(value: object, kind: type) -> bool:
@@ -197,7 +170,7 @@ def remedy(value: object, annotation: Any) -> str:
             if isinstance(value, list | tuple):
                 misfits = (item for item in value if not _items_fit([item], get_args(each)[0]))
                 return remedy(next(misfits, None), get_args(each)[0])
-            if value is not None and fit(value, get_args(each)[0]) is Fit.YES:
+            if value is not None and fits(value, get_args(each)[0]):
                 return f": write {value.split() if isinstance(value, str) else [value]!r}"
         if isinstance(value, type) and each in value.__mro__:
             return f": write {value.__name__}(…)"

@@ -78,7 +78,7 @@ def stuck_rollout(message, state=UNSCHEDULABLE, name="deployment/default/web"):
 
 FULL = "0/3 nodes are available: 3 node(s) didn't match pod anti-affinity rules"
 NO_PORT = "0/3 nodes are available: 3 node(s) didn't have free ports for the requested pod ports"
-MISSED, UNREACHED = withheld(faults.PodKill(POD)), withheld(faults.Delay(POD, 1), True)
+MISSED = withheld(faults.PodKill(POD))
 OUTAGE = record(traffic=down(range(9)))
 RESTARTED = evolve(OUTAGE, group="restart", is_preparation=True)
 DELETED = record(group="pod-kill", lost_pods=(POD,))
@@ -350,12 +350,6 @@ CASES = [
     ),
     ("limited-read", (PLAN, aged("a a", "a")), (PLAN, aged("ab ab", "a")), "lost-writes"),
     (
-        "unreachable-pod",
-        (REAL, record(withheld=UNREACHED)),
-        (REAL, record(withheld=UNREACHED, injections=())),
-        "error",
-    ),
-    (
         "untested-upgrade",
         (PLAN, record(stop=REFUSED_UPGRADE)),
         (evolve(PLAN, faults=["upgrade"]), record(stop=REFUSED_UPGRADE)),
@@ -388,18 +382,10 @@ def test_every_exemption_has_a_test_case():
 
 
 @pytest.mark.parametrize(
-    ("fault", "is_unsupported", "failures"),
-    [
-        (faults.ClockSkew(POD, 1), True, []),
-        (faults.ClockSkew(POD, 1), False, ["error"]),
-        (faults.Delay(POD, 1, peers="pod/db"), True, ["error"]),
-        (faults.DnsError(POD), True, ["error"]),
-    ],
+    "fault", [faults.ClockSkew(POD, 1), faults.Delay(POD, 1), faults.DnsError(POD)]
 )
-def test_a_fault_that_cannot_be_injected_into_real_pods_is_an_error_unless_exempted(
-    fault, is_unsupported, failures
-):
-    assert outcome(REAL, record(withheld=withheld(fault, is_unsupported))) == failures
+def test_a_fault_that_cannot_be_injected_into_real_pods_is_an_error(fault):
+    assert outcome(REAL, record(withheld=withheld(fault, is_unsupported=True))) == ["error"]
 
 
 def test_writes_keep_being_read_back_while_every_third_read_returns_a_duplicate():

@@ -16,7 +16,7 @@ from kube_actors.cli.pod_programs.scripting import script_unknown
 from kube_actors.node.images import SCRIPTED_IMAGE
 from tests.chaos.judge.records import PLAN, WEB, record
 
-IMAGES = "py: {python: src}\ngo: [sleep, '9']"
+IMAGES = {"py": {"python": "src"}, "go": ["sleep", "9"]}
 
 
 def pod(image: str, **container: object) -> dict:
@@ -35,7 +35,6 @@ def machine(lacks: str) -> Machine:
 def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("src").mkdir()
-    Path("images.yaml").write_text(IMAGES)
     monkeypatch.setattr(pod_programs, "THIS_MACHINE", machine(""))
 
 
@@ -59,6 +58,8 @@ def plans(monkeypatch) -> list[chaos.Plan]:
 def chaos_run(flags: str, *objects: dict) -> str:
     if objects:
         Path("app.json").write_text("\n".join(map(json.dumps, objects)))
+        names = {each["metadata"]["name"] for each in objects} & IMAGES.keys()
+        Path("images.yaml").write_text(json.dumps({name: IMAGES[name] for name in names}))
         flags = f"-f app.json {flags}"
     return CliRunner().invoke(main, ["chaos", "run", "--no-sweep", *shlex.split(flags)]).output
 

@@ -1,6 +1,4 @@
-"""A fault that can match nothing is reported at once, one that did affect nothing at its end."""
-
-import re
+"""A fault that can match nothing is refused, and one that affected nothing is reported."""
 
 import anyio
 import pytest
@@ -17,7 +15,7 @@ def add(fault="status", **filters):
     rules = FaultRuleSet(lambda: 0.0)
     rules.definitions = lambda: [WIDGETS]
     (name,) = rules.add(FaultRule(fault, **{k: tuple(v.split(",")) for k, v in filters.items()}))
-    return rules.standing[name].warnings
+    return rules.standing[name].rule
 
 
 @pytest.mark.parametrize(
@@ -36,16 +34,16 @@ def add(fault="status", **filters):
         ({"namespaces": "Shop"}, "lower-case"),
     ],
 )
-def test_impossible_api_filter_gets_a_warning_with_a_suggestion(filters, hint):
-    (warning,) = add(**filters)
-    assert re.search(f"can match nothing.*{hint}", warning)
+def test_impossible_api_filter_is_rejected_with_a_suggestion(filters, hint):
+    with pytest.raises(ValueError, match=f"can match nothing.*{hint}"):
+        add(**filters)
 
 
-def test_api_rule_may_name_a_later_custom_resource_and_warns_of_one_wrong_entry():
-    assert add(resources="gadgets,gadgets/status,pods/*,*") == []
-    assert add(resources="svc", groups="later.example.com") == []
-    (warning,) = add(verbs="create,PUT")
-    assert "did you mean 'update'" in warning
+def test_api_rule_may_name_a_later_custom_resource_but_no_wrong_entry():
+    assert "gadgets" in add(resources="gadgets,gadgets/status,pods/*,*").resources
+    assert add(resources="svc", groups="later.example.com").resources == ("svc",)
+    with pytest.raises(ValueError, match="did you mean 'update'"):
+        add(verbs="create,PUT")
 
 
 @pytest.mark.parametrize(
@@ -70,8 +68,8 @@ async def test_each_handle_counts_its_own_effects_and_warns_if_there_were_none(c
         faults = cluster.faults
         with pytest.raises(UnknownTarget, match="no volume of pod/default/a is at /data"):
             faults.io_error("pod/a", volume="/data")
-        with faults.loss("pod/a", 1, peers="pod/default/a") as pointless:
-            assert "its own only peer" in pointless.warnings[0]
+        with pytest.raises(UnknownTarget, match="its own only peer"):
+            faults.loss("pod/a", 1, peers="pod/default/a")
         with faults.loss("pod/b", 1) as used, faults.loss("pod/idle", 1) as unused:
             await fetch(pods["a"], "b")
         assert (used.affected, used.unit, used.warnings) == (1, "messages", [])

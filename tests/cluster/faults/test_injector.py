@@ -200,21 +200,16 @@ async def test_api_rules_are_active_faults_however_they_were_added() -> None:
         assert not cluster.faults.active
 
 
-async def test_a_cri_node_rejects_the_pause_fault_but_accepts_the_pause_verb(
-    caplog: pytest.LogCaptureFixture,
-) -> None:
+async def test_a_cri_node_cannot_be_paused() -> None:
     async with simulated() as cluster:
         faults = cluster.faults
         faults.machines["node/node-1"].uses_cri = True
         with pytest.raises(UnsupportedFault, match=r"node/node-1 .* fault pause: .* CRI runtime"):
             faults.inject(Pause("node/*"))
+        with pytest.raises(UnsupportedFault, match="CRI runtime"):
+            faults.pause("node/node-1")
         assert not faults.active
-        faults.inject(Pause("kubelet/node-1")).heal()
-        assert "cannot pause its pods" not in caplog.text
-        await faults.pause("node/node-1", for_s=1).wait()
-        assert "cannot pause its pods" in caplog.text
-        faults.carry_out("pause", [["node/node-1"]])
-        assert [str(each) for each in faults.active] == ["pause node/node-1"]
+        assert faults.pause("kubelet/node-1").active
 
 
 @pytest.mark.system

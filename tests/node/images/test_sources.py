@@ -295,7 +295,7 @@ def test_podman_gets_a_namespace_where_it_cannot_make_one(store, home, monkeypat
     assert Fetch(store, "shop:dev").without_registry() == "copied from podman"
 
 
-@pytest.fixture(params=["copied", "loaded", "in the other engine"])
+@pytest.fixture(params=["loaded", "in the other engine"])
 def unanswered(request, store, home):
     """The image shop:dev, of which a Podman that fails may have a newer one."""
     if request.param == "loaded":
@@ -303,9 +303,15 @@ def unanswered(request, store, home):
     else:
         build(home, "docker", b"1")
         fetched(store)
-    if request.param == "copied":
-        (home / "docker").unlink()
     program(home / "podman", "#!/bin/sh\necho broken >&2; exit 1")
+
+
+def test_the_copy_of_an_image_is_not_used_while_its_engine_does_not_answer(store, home):
+    build(home, "docker", b"1")
+    fetched(store)
+    program(home / "docker", "#!/bin/sh\necho broken >&2; exit 1")
+    with pytest.raises(BadImage, match="may have been rebuilt since: docker failed: broken"):
+        Fetch(store, "shop:dev").from_anywhere("IfNotPresent")
 
 
 @pytest.mark.anyio

@@ -98,13 +98,11 @@ def test_helm_values_from_a_file_pipe_or_stdin_survive_repeated_rendering(
             assert "given" in by_name(render(app, values=[path]))
 
 
-@pytest.mark.parametrize("is_on", [True, False])
-def test_a_local_dependency_of_another_version_is_rendered_with_a_warning(is_on, tmp_path):
+def test_a_local_dependency_of_another_version_is_refused_as_by_helm(tmp_path):
     write_chart(tmp_path / "db")
-    app = write_chart(tmp_path / "app", [local("db", version="2.x", condition="on")])
-    with pytest.warns(RuntimeWarning, match="db does not have the version 2.x"):
-        found = by_name(render(app, settings=[f"on={str(is_on).lower()}"]))
-    assert ("db-1.0.0" in found) == is_on
+    app = write_chart(tmp_path / "app", [local("db", version="2.x")])
+    with pytest.raises(ValueError, match=r"db.*2\.x"):
+        render(app)
 
 
 @pytest.mark.parametrize("file", ["Chart.yaml", "requirements.yaml"])

@@ -2,7 +2,7 @@
 
 Chaos Mesh experiments become kube_actors faults, and a Schedule or Workflow is unrolled in advance.
 Pods are selected only when a fault is injected. No field is ignored silently: an untranslatable
-field is an error, and an approximated field gives a warning.
+field is an error.
 """
 
 from kube_actors.chaos.plan.chaos_mesh.files import read_faults

@@ -15,20 +15,12 @@ _RANDOM: Final = {"loss": faults.Loss, "duplicate": faults.Duplicate, "corrupt":
 _NETEM: Final = ("delay", *_RANDOM, "rate")
 _DIRECTIONS: Final = {"to": "out", "from": "in", "both": "both"}
 _PREFIXES: Final = {"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12}
-_WHOLE_POD: Final = "this field is ignored: the fault applies to all containers of the pod"
-_OTHER_IO_METHODS: Final = (
-    *("lookup", "forget", "readlink", "mknod", "flush", "release", "opendir", "releasedir"),
-    *("fsyncdir", "statfs", "setxattr", "getxattr", "listxattr", "removexattr", "access"),
-    *("getlk", "setlk", "bmap"),
-)
+_WHOLE_POD: Final = "the fault can only apply to all containers of the pod"
 
 
 def experiment_faults(kind: str, spec: Fields, namespace: str) -> tuple[Fault, ...]:
     """Translate the ``spec`` of a Chaos Mesh experiment into faults that begin at the same time."""
-    spec.warn(
-        "remoteCluster",
-        "remote clusters are not supported; the experiment runs in the cluster under test",
-    )
+    spec.reject("remoteCluster", "an experiment can only run in the cluster under test")
     try:
         return tuple(KINDS[kind](spec, pod_selector(spec, namespace), namespace))
     except Malformed as error:
@@ -58,14 +50,14 @@ def _network(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
         spec.choice(name, ("eth0",), "eth0")
     if spec.strings("externalTargets"):
         problem = "pods of the test cluster cannot reach anything outside it"
-        if not peers:
-            remedy = "run the external server as a pod, and select that pod in the field `target`"
-            raise spec.error("externalTargets", f"{problem}; {remedy}")
-        spec.warn("externalTargets", f"{problem}, so only the pods in `target` are affected")
+        remedy = "run the external server as a pod, and select that pod in the field `target`"
+        raise spec.error("externalTargets", f"{problem}; {remedy}")
     link: dict[str, Any] = {"direction": direction, "peers": peers}
     if action == "bandwidth":
         bandwidth = spec.child("bandwidth")
-        bandwidth.skip("limit", "buffer", "peakrate", "minburst")
+        for name in ("peakrate", "minburst"):
+            bandwidth.reject(name, "bursts are not simulated")
+        bandwidth.skip("limit", "buffer")  # Chaos Mesh requires these two.
         spec.warn(
             "bandwidth",
             "only the bandwidth's `rate` applies; bursts and the limit on the queue are ignored",
@@ -98,16 +90,13 @@ def _netem(spec: Fields, action: str, pods: str, link: dict[str, Any]) -> Iterat
             if "reorder" in details:
                 reorder = _uncorrelated(details.child("reorder"))
                 if reorder.take("gap", int, 0) > 1:
-                    reorder.warn("gap", "the field `gap` is ignored; any packet may be reordered")
+                    reorder.reject("gap", "any packet may be reordered here")
                 yield faults.Reorder(pods, reorder.share("reorder"), **link)
 
 
 def _uncorrelated(details: Fields) -> Fields:
     if details.share("correlation", 0):
-        details.warn(
-            "correlation",
-            "the field `correlation` is ignored; each packet is affected independently",
-        )
+        details.reject("correlation", "each packet is affected independently here")
     return details
 
 
@@ -120,17 +109,14 @@ def _bytes_per_s(details: Fields) -> float:
 
 
 def _time(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
-    spec.warn("containerNames", _WHOLE_POD)
-    clocks = set(spec.strings("clockIds"))
-    if clocks and "CLOCK_REALTIME" not in clocks:
+    spec.reject("containerNames", _WHOLE_POD)
+    if set(spec.strings("clockIds")) - {"CLOCK_REALTIME"}:
         raise spec.error("clockIds", "only CLOCK_REALTIME can be shifted")
-    if len(clocks) > 1:
-        spec.warn("clockIds", "only CLOCK_REALTIME is shifted")
     yield faults.ClockSkew(pods, spec.seconds("timeOffset", signed=True))
 
 
 def _dns(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
-    spec.warn("containerNames", _WHOLE_POD)
+    spec.reject("containerNames", _WHOLE_POD)
     actions = {"error": faults.DnsError, "random": faults.DnsRandom}
     yield actions[spec.choice("action", actions)](pods, spec.strings("patterns"))
 
@@ -170,7 +156,7 @@ def _http(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
 
 def _inapplicable(fields: Fields, target: str, *names: str) -> None:
     for name in names:
-        fields.warn(name, f"this field has no effect unless target is {target}")
+        fields.reject(name, f"it has no effect unless target is {target}")
 
 
 def _joined(fields: Fields, name: str, separator: str) -> list[str]:
@@ -244,13 +230,10 @@ def _io(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
 
 def _io_methods(spec: Fields, possible: tuple[str, ...]) -> list[str]:
     methods = [method.lower() for method in spec.strings("methods")]
-    kept = [method for method in methods if method in possible]
     if others := [method for method in methods if method not in possible]:
         problem = f"this fault cannot apply to {shown(others)}, only to {', '.join(possible)}"
-        if not kept or not set(others) <= {*faults.IO_METHODS, *_OTHER_IO_METHODS}:
-            raise spec.error("methods", problem)
-        spec.warn("methods", problem)
-    return kept
+        raise spec.error("methods", problem)
+    return methods
 
 
 def _attributes(attr: Fields) -> Iterator[str]:
@@ -261,7 +244,7 @@ def _attributes(attr: Fields) -> Iterator[str]:
         if name in attr:
             time = attr.child(name)
             if time.take("nsec", int, 0):
-                time.warn("nsec", "nanoseconds are ignored; only whole seconds apply")
+                time.reject("nsec", "only whole seconds can be set")
             yield f"{name}={time.take('sec', int)}"
     attr.finish()
 

@@ -41,10 +41,15 @@ class Fields:
         return Malformed(self._below(name), problem)
 
     def warn(self, name: str, problem: str) -> None:
-        """Ignore a Chaos Mesh field that kube_actors cannot honour, and warn if it is set."""
+        """Accept a Chaos Mesh field that acts differently here, and warn if it is set."""
         if name in self:
             self.skip(name)
             self.warnings.append(self.error(name, problem))
+
+    def reject(self, name: str, problem: str) -> None:
+        """Raise Malformed if a Chaos Mesh field that kube_actors cannot honour is set."""
+        if name in self:
+            raise self.error(name, f"{problem}; remove this field")
 
     def skip(self, *names: str) -> None:
         """Mark fields that do not affect the faults as read, so that they cause no error."""

@@ -71,8 +71,7 @@ def _add_object(timeline: Timeline, namespace: str, root: Fields) -> None:
         return
     if isinstance(step, Recurrence) and step.next_s(0) >= timeline.horizon_s:
         problem = f"the Schedule would not start its experiment within {timeline.horizon_s:g} s"
-        root.warn("spec", f"{problem}, so it runs once, at 0 s")
-        step = step.step
+        raise root.error("spec", f"{problem}; raise --duration, or shorten its schedule")
     before = len(timeline.entries)
     timeline.add(step)
     if len(timeline.entries) == before:

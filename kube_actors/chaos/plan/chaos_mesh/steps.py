@@ -17,10 +17,8 @@ _START_S: Final = datetime(2024, 1, 1, tzinfo=UTC).timestamp()
 _DEPTH_MAX: Final = 50
 _LEFT_OUT: Final = {
     "StressChaos": "faults that cause CPU or memory load are not supported",
-    "StatusCheck": (
-        "a StatusCheck step sends no request here, and only waits; check Services with --probe"
-    ),
-    "Task": "a Task step does not run its container here, and only waits",
+    "StatusCheck": "a StatusCheck step would send no request here, unlike --probe",
+    "Task": "a Task step cannot run its container here",
 }
 
 
@@ -139,10 +137,7 @@ class _Workflow:
             remedy = "name one branch as the workflow's `entry`"
             raise template.error("conditionalBranches", f"{problem}; {remedy}")
         if template.take("abortWithStatusCheck", bool, False):
-            template.warn(
-                "abortWithStatusCheck",
-                "this field is ignored: a status check never aborts the workflow here",
-            )
+            template.reject("abortWithStatusCheck", "no status check aborts a workflow here")
         if kind in ("Serial", "Parallel"):
             names = template.strings("children")
             steps = tuple(self._step(name, template, "children", path) for name in names)
@@ -151,9 +146,8 @@ class _Workflow:
         if kind == "Suspend":
             return pause
         if kind in _LEFT_OUT:
-            template.take(_field_of(kind), dict)
-            template.warn(_field_of(kind), f"this step only waits: {_LEFT_OUT[kind]}")
-            return pause
+            remedy = "remove this step, or make it a Suspend"
+            raise template.error("templateType", f"{_LEFT_OUT[kind]}; {remedy}")
         spec = template.child(_field_of(kind))
         step: Step
         if kind == "Schedule":

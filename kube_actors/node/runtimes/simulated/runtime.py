@@ -16,7 +16,6 @@ import anyio
 from attrs import evolve
 
 from kube_actors._base.frozen import define
-from kube_actors.api import annotation_problem
 from kube_actors.node.images import split_name
 from kube_actors.node.runtimes.pod_table import BaseRuntime
 from kube_actors.node.runtimes.protocol import (
@@ -194,8 +193,6 @@ class SimulatedRuntime(BaseRuntime[_Pod]):
         """Create the sandbox, which becomes ready after its scripted delay."""
         status = SandboxStatus.of(config, SandboxState.STARTING, now)
         annotations = tuple(a for a in config.annotations if "simulate." in a[0])
-        for problem in filter(None, (annotation_problem("Pod", *pair) for pair in annotations)):
-            _log.warning("pod %s/%s: %s", config.namespace, config.name, problem)
         pod = self._pods[config.pod_uid] = _Pod(status, annotations, [])
 
         def ready(_: float) -> None:
