@@ -25,7 +25,8 @@ spec:
 
 
 async def main() -> None:
-    async with Cluster(masters=3, nodes=2) as cluster:
+    # These pods are harmless, so they may run on a machine that forbids namespaces too.
+    async with Cluster(masters=3, nodes=2, isolation="auto") as cluster:
         await cluster.client.apply(MANIFEST)
         await cluster.wait_for("deployment/hello", "Available", timeout_s=30)
         pods = await cluster.client.items("pods", "default", label_selector="app=hello")

@@ -129,7 +129,7 @@ async def test_each_argument_in_seconds_takes_a_duration(tmp_path):
 
 async def test_a_duration_means_the_same_everywhere():
     assert Timings(node_grace_s="1m30s").node_grace_s == 90
-    assert Cluster(raft={"tick_s": "20ms"}).config.raft.tick_s == 0.02
+    assert Cluster(nodes=0, raft={"tick_s": "20ms"}).config.raft.tick_s == 0.02
     assert Limits(time_s="5m") == Limits(time_s=300)
     with pytest.raises(LabError, match="time_s takes seconds"):
         Limits(time_s="soon")
@@ -263,7 +263,7 @@ async def test_a_fault_after_the_stop_gets_a_warning():
 async def test_a_cluster_runs_with_a_negative_wait_and_warns(name):
     with pytest.warns(RuntimeWarning, match=f"{name} takes 0 or more"):
         timings = Timings(**{name: -1})
-    async with Cluster(1, 1, listen=None, timings=timings) as cluster:
+    async with Cluster(1, 1, isolation="auto", listen=None, timings=timings) as cluster:
         await cluster.wait_for("node/node-1", "Ready")
 
 

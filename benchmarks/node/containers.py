@@ -25,7 +25,7 @@ async def measure(rounds: int) -> dict[str, list[float]]:
         volume.mkdir()
         async with (
             ProcessRuntime(root / "none", isolation="none") as plain,
-            ProcessRuntime(root / "auto") as isolated,
+            ProcessRuntime(root / "auto", isolation="auto") as isolated,
         ):
             runtimes = {"none": plain, "auto": isolated}
             for mode, runtime in runtimes.items():

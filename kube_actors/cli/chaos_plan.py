@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.flags import EXTRA_MOUNT, EXTRA_MOUNT_HELP, ISOLATION, ISOLATION_HELP
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import NODES, Duration, InputPath, Limit, Share, is_given
 from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP, protocol_of
@@ -67,6 +68,8 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
         "range [default: namespaces on skipped time, else loopback].",
         {"type": click.Choice(["loopback", "namespaces", "private", "reserved"])},
     ),
+    "--isolation": (ISOLATION_HELP, ISOLATION),
+    "--extra-mount": (EXTRA_MOUNT_HELP, EXTRA_MOUNT),
     "--probe": ("Measure availability by sending GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
     "--exclude": (
         "Leave this Service out of the test: send it no requests, and ignore its outages.",
@@ -256,7 +259,8 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         bool(options["images"] or plan.client or plan.suite) and "simulated" not in runtimes
     )
     network = options["pod_network"] or in_file.get("pod_network")
-    if in_file.get("isolation") == "none" or runtimes & {"cri", "simulated"}:
+    settings = in_file | _node_settings(options)
+    if settings.get("isolation") == "none" or runtimes & {"cri", "simulated"}:
         network = network or "loopback"
     elif (plan.client or runtime) and options["real_time"]:
         network = network or "namespaces"
@@ -264,12 +268,13 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     needs += (f"the cluster file asks for real pods (runtime {name})" for name in real)
     needs += ["the --client file runs as a real process"] if plan.client else []
     needs += ["the tests of --suite run as real processes"] if plan.suite else []
+    needs += ["extra mounts need real pods"] if settings.get("extra_mounts") else []
     choice = pod_programs.choose_time(
         usages,
         pod_programs.THIS_MACHINE,
         real_time=options["real_time"],
         skip_idle=options["skip_idle"],
-        may_choose=may_choose or bool(runtime),
+        may_choose=may_choose or bool(runtime or settings.get("extra_mounts")),
         pod_network=network,
         need=next(filter(None, needs), ""),
     )
@@ -417,8 +422,18 @@ def _read_cluster(options: dict[str, Any], pod_network: str, *, is_virtual: bool
 
     given = {name: options[name] for name in filter(is_given, ("masters", "nodes"))}
     given |= {"pod_network": pod_network} | ({"runtime": "simulated"} if is_virtual else {})
-    runtime = {"runtime": options["runtime"]} if options["runtime"] else {}
-    return cluster_arguments(options["config"], given | runtime) if options["config"] else runtime
+    nodes = _node_settings(options)
+    return cluster_arguments(options["config"], given | nodes) if options["config"] else nodes
+
+
+def _node_settings(options: dict[str, Any]) -> dict[str, Any]:
+    """Return the arguments of ``Cluster`` that flags give for every node."""
+    settings = {
+        "runtime": options["runtime"],
+        "isolation": is_given("isolation") and options["isolation"],
+        "extra_mounts": options["extra_mount"],
+    }
+    return {name: value for name, value in settings.items() if value}
 
 
 def _read_limits(options: dict[str, Any]) -> "Limits":

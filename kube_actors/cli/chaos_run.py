@@ -52,7 +52,7 @@ class SetUpError(click.ClickException):
         "The search": "--sweep* --seed --runs --seeds --time --jobs --schedule --duration "
         "--recover --remedies --shrink --repeats",
         "The cluster and its clock": "--config --masters --nodes --protocol* --pod-network "
-        "--real-time --skip-idle --no-jumps",
+        "--isolation --extra-mount --real-time --skip-idle --no-jumps",
     },
     context_settings={"show_default": True},
 )

@@ -36,7 +36,7 @@ from kube_actors.cluster import (
     stored_node_count,
     sweep_scratch,
 )
-from kube_actors.cluster.kind_replacement import machine_runtime, require_isolation
+from kube_actors.cluster.kind_replacement import machine_runtime
 from kube_actors.serialization import InputError, expand_home
 
 
@@ -112,14 +112,9 @@ class ClusterOptions:
             raft=parse_assignments("--raft", options["raft"]) or None,
             protocol=protocol_of(options),
             local_images=options["local_images"],
+            extra_mounts=options["extra_mounts"],
         )
         return with_options(**overrides)
-
-    def check_isolation(self, cluster: Cluster) -> None:
-        """Raise InvalidConfig if pods would run without namespaces, unless the user has asked."""
-        if not self.is_given("isolation"):
-            remedy = "pass --isolation none to run pods without namespaces, or --runtime simulated"
-            require_isolation(cluster.config, remedy)
 
     def timings(self) -> Timings:
         """Return the timings that ``--quick`` chooses."""
@@ -141,7 +136,7 @@ class ClusterOptions:
             options["nodes"] = max(options["nodes"], stored_node_count(data_dir))
 
     def _nodes(self) -> int | list[NodeSpec]:
-        shared = {name: self[name] for name in NODE_OPTIONS}
+        shared = {name: self[name] for name in NODE_OPTIONS if name != "extra_mounts"}
         if self.is_given("node_groups"):
             return expand_groups(self["node_groups"], **shared)
         count: int = self["nodes"]

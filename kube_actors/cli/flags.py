@@ -160,9 +160,21 @@ api = together(
 
 NODE_OPTIONS = (
     *("runtime", "isolation", "cri_socket", "eviction_hard", "eviction_soft"),
-    *("eviction_soft_grace_period", "eviction_max_pod_grace_period"),
+    *("eviction_soft_grace_period", "eviction_max_pod_grace_period", "extra_mounts"),
 )
 """The options of ``runtime`` that a node takes as they are."""
+
+
+ISOLATION: dict[str, Any] = {
+    "type": click.Choice(["required", "auto", "none"]),
+    "default": "required",
+}
+ISOLATION_HELP = (
+    "Let real pods run without namespaces, where they can change your files: if the machine "
+    "forbids namespaces (auto), or always (none)."
+)
+EXTRA_MOUNT: dict[str, Any] = {"multiple": True, "metavar": "PATH[:NODE_PATH][:ro]"}
+EXTRA_MOUNT_HELP = "Let hostPath volumes reach this path of the machine; may be repeated."
 
 
 def runtime(command: Any) -> Any:
@@ -200,12 +212,6 @@ def runtime(command: Any) -> Any:
             "Hard eviction thresholds: 'nodefs.available<10%,pid.available<100'.",
         ),
         (
-            "isolation",
-            click.Choice(["auto", "none"]),
-            "auto",
-            "auto: isolate processes in namespaces where possible.",
-        ),
-        (
             "runtime",
             runtimes,
             "process",
@@ -217,6 +223,10 @@ def runtime(command: Any) -> Any:
             f"--{name}", type=kind, default=default, show_default=True, help=meaning
         )
         command = option(command)
+    command = together(
+        click.option("--isolation", **ISOLATION, show_default=True, help=ISOLATION_HELP),
+        click.option("--extra-mount", "extra_mounts", **EXTRA_MOUNT, help=EXTRA_MOUNT_HELP),
+    )(command)
     command = click.option(
         "--local-images/--no-local-images",
         default=None,

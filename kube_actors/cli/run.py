@@ -130,7 +130,6 @@ class _Run:
 
     async def _run_in_cluster(self, cluster: Cluster, kubeconfig: Path) -> None:
         options = self._options
-        options.check_isolation(cluster)
         if named := options["kubeconfig"]:
             check_kubeconfig(named)
         async with cluster, AsyncExitStack() as stack:

@@ -23,7 +23,7 @@ _raft = click.option(
 _CLUSTER_SECTIONS: Final = {
     "Usual options": "--as --masters --nodes --runtime --filename --data-dir --dashboard --config",
     "Pods and nodes": "--images --local-images --pod-network --pod-access --ip-family --dns "
-    "--allow-host-port --isolation --cri-socket --stages --eviction-*",
+    "--allow-host-port --extra-mount --isolation --cri-socket --stages --eviction-*",
     "Control plane": "--listen --kubeconfig --quick --skip-idle --controllers --scheduler* "
     "--enable-admission-plugins --authentication-config --event-ttl",
     "Store": "--raft --protocol* --store-quota --store* --etcd-*",
@@ -169,13 +169,6 @@ def _options_of_up(**changes: dict[str, object]) -> list[click.Parameter]:
         listen={"default": "127.0.0.1:0"},
         log_level={"default": "error"},
         kubeconfig={"help": "Also add the cluster to this kubeconfig."},
-        isolation={
-            "help": (
-                "Let pods run without namespaces: always (none), or only if the machine "
-                "lacks namespaces (auto) [default: namespaces are required]."
-            ),
-            "show_default": False,
-        },
     ),
 )
 @click.option(

@@ -69,7 +69,6 @@ def _kind(options: ClusterOptions) -> Kind:
                 f"because {reason}"
             )
     cluster = options.cluster()  # Bad options are rejected before the command starts.
-    options.check_isolation(cluster)
     if not cluster.config.nodes:
         raise click.UsageError("a cluster of --as kind needs a node: pass --nodes 1 or more")
     return Kind(partial(_running_cluster, options), cluster.config.nodes)

@@ -102,7 +102,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         nodes: Number of worker nodes, or one ``NodeSpec`` per node.
         runtime: Container runtime if ``nodes`` is a number: "process" (real processes),
             "simulated", or "oci" or "cri" (container images).
-        isolation: Process isolation when ``nodes`` is a number; see ``NodeSpec``.
+        isolation: Whether real pods need their own namespaces, if ``nodes`` is a number:
+            "required", "auto" or "none"; see ``NodeSpec``.
         data_dir: Directory that persists the store. By default it is kept in memory.
         listen: HTTPS address of the API as HOST:PORT, or None for no socket.
         timings: Timeouts and intervals; Kubernetes' defaults if omitted.
@@ -144,9 +145,11 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             ``file.py:Class`` or the result of ``load_protocol``. See ``store_violations``.
         local_images: Real images come from this machine's Docker or Podman, and are pulled with
             your Docker login; by default unless ``listen`` lets other machines reach the cluster.
+        extra_mounts: Paths of the machine that ``hostPath`` volumes reach on every node with real
+            pods, each as "PATH[:NODE_PATH][:ro]". Any other host path is the node's own.
 
     Raises:
-        InvalidConfig: An argument is invalid.
+        InvalidConfig: An argument is invalid, or the machine cannot run or isolate real pods.
         CorruptLog: ``snapshot`` is damaged.
         NotReady: On startup, if the cluster is not ready within ``ready_timeout_s``.
     """
@@ -173,7 +176,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         nodes: int | Sequence[NodeSpec] = 3,
         *,
         runtime: RuntimeName = DEFAULT_RUNTIME,
-        isolation: Isolation = "auto",
+        isolation: Isolation = "required",
         data_dir: str | Path | None = None,
         listen: str | None = DEFAULT_LISTEN,
         timings: Timings | None = None,
@@ -203,11 +206,12 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         allow_host_ports: Sequence[int] = (),
         protocol: "type[Node] | Protocol | str | None" = None,
         local_images: bool | ImagePolicy | None = None,
+        extra_mounts: Sequence[str] = (),
     ) -> None:
         super().__init__()
         warn_of_node_defaults(nodes, runtime, isolation)
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
-        specs = node_specs(nodes, runtime, isolation)
+        specs = node_specs(nodes, runtime, isolation, extra_mounts)
         commands, programs = split_images(images, specs)
         self.config = config = ClusterConfig(
             masters=masters,
@@ -236,6 +240,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         )
         store, self._memory = StoreChoice(protocol, engine, disk, snapshot), Memory()
         self._plan = plan_cluster(config, programs, store, network, clock, ready_timeout_s, stages)
+        for spec in specs:
+            spec.check_isolation()
 
     @asynccontextmanager
     async def _live(self) -> AsyncIterator[None]:

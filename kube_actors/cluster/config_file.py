@@ -22,6 +22,7 @@ from kube_actors.cluster.config import (
 )
 from kube_actors.cluster.simulated import default_runtime
 from kube_actors.controllers import enabled_controllers
+from kube_actors.node import ExtraMount
 from kube_actors.node.images import parse_images
 from kube_actors.serialization import Malformed, StrictConverter, camel_case, read_document
 
@@ -86,7 +87,7 @@ class ClusterFile:
         default=None, metadata=_about("The nodes' container runtime.")
     )
     isolation: Isolation | None = field(
-        default=None, metadata=_about("Whether processes get their own namespaces.")
+        default=None, metadata=_about("Whether real pods need their own namespaces.")
     )
     pod_network: PodNetworkName | None = field(
         default=None, metadata=_about("How pods get their addresses.")
@@ -115,6 +116,10 @@ class ClusterFile:
     scheduler: bool | None = field(default=None, metadata=_about("Whether to run the scheduler."))
     allow_host_ports: tuple[int, ...] | None = field(
         default=None, metadata=_about("Ports that pods reach at host.kube-actors.internal.")
+    )
+    extra_mounts: tuple[str, ...] | None = field(
+        default=None,
+        metadata=_about("The machine's paths for hostPath volumes, as PATH[:NODE_PATH][:ro]."),
     )
     images: Mapping[str, Any] | None = field(
         default=None, metadata=_about("An image catalogue: the programs that stand in for images.")
@@ -169,6 +174,11 @@ def read_cluster_file(path: Path) -> dict[str, Any]:
                 options["images"] = parse_images(data["images"], path.parent)
             except Malformed as error:
                 raise Malformed(f"images.{error.path}".rstrip("."), error.text) from None
+        if mounts := options.get("extra_mounts"):
+            try:
+                options["extra_mounts"] = [str(ExtraMount.parse(m, path.parent)) for m in mounts]
+            except ValueError as error:
+                raise Malformed("extraMounts", str(error)) from None
         if "data_dir" in options:
             options["data_dir"] = path.parent / os.path.expanduser(options["data_dir"])
         return options

@@ -29,7 +29,7 @@ from kube_actors.cluster.addresses import PodNetwork, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine, machine_of
 from kube_actors.network import NodeNetwork
-from kube_actors.node import KubeletConfig, run_kubelet
+from kube_actors.node import ExtraMount, KubeletConfig, run_kubelet
 from kube_actors.node.images import Image, ImagePolicy
 from kube_actors.node.runtimes import ContainerRuntime, ProvidesDisks, SimulatedRuntime
 from kube_actors.proxy import ProxyConfig, run_proxy
@@ -271,6 +271,7 @@ async def _run_kubelet(
         dual_stack=plan.dual_stack,
         cluster_dns=plan.dns,
         hosts=plan.hosts,
+        extra_mounts=tuple(map(ExtraMount.parse, spec.extra_mounts)),
         labels={CNI_LABEL: "true", **spec.labels} if spec.runtime == "cri" else spec.labels,
         handlers=tuple(filter(runtime.handles, handlers)) if ours else (),
         capacity={

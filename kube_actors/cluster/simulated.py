@@ -109,8 +109,9 @@ def warn_of_node_defaults(nodes: object, runtime: RuntimeName, isolation: Isolat
     """Warn if ``runtime`` or ``isolation`` was given beside node specifications that differ."""
     if not isinstance(nodes, list | tuple):
         return
-    given = {"runtime": runtime} if runtime is not DEFAULT_RUNTIME else {}
-    for name, value in (given | ({"isolation": isolation} if isolation != "auto" else {})).items():
+    given: dict[str, str] = {"runtime": runtime} if runtime is not DEFAULT_RUNTIME else {}
+    given |= {"isolation": isolation} if isolation != "required" else {}
+    for name, value in given.items():
         for own in {getattr(spec, name, value) for spec in nodes} - {value}:
             warn_ignored(
                 f"{name}={value!r}",

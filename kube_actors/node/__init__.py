@@ -11,11 +11,11 @@ path confinement, and a pod without a node.
 from typing import TYPE_CHECKING
 
 from kube_actors._base.lazy import lazy_exports
-from kube_actors.node.config import DEFAULT_CAPACITY, KUBELET_VERSION, KubeletConfig
+from kube_actors.node.config import DEFAULT_CAPACITY, KUBELET_VERSION, ExtraMount, KubeletConfig
 from kube_actors.node.images import BUILTIN_IMAGES, Catalogue, Image
 from kube_actors.node.kubelet import run_kubelet
 from kube_actors.node.name_files import hostname_of, names_of
-from kube_actors.node.pods import OWN_HOST_PATHS, PodCondition, PodFaults
+from kube_actors.node.pods import PodCondition, PodFaults
 from kube_actors.node.registration import HEARTBEAT_SLOTS, has_own_kubelet
 from kube_actors.node.runtimes import ContainerRuntime, Script, SimulatedRuntime, Stage
 from kube_actors.node.thresholds import Threshold, read_soft_thresholds, read_thresholds
@@ -42,7 +42,7 @@ __all__ = [
     "Image",
     "KUBELET_VERSION",
     "KubeletConfig",
-    "OWN_HOST_PATHS",
+    "ExtraMount",
     "PodCondition",
     "PodFaults",
     "ProcessRuntime",

@@ -4,9 +4,11 @@ Default times are Kubernetes'; tests and demos shorten them only here. The runti
 creator and outlives the kubelet.
 """
 
+import os
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_network
-from typing import Any
+from pathlib import Path, PurePosixPath
+from typing import Any, Self
 
 from attrs import Factory, field
 
@@ -26,13 +28,37 @@ DEFAULT_CAPACITY: Mapping[str, str] = {
 
 
 @frozen
+class ExtraMount:
+    """A path of the machine that a node has at ``node_path``, like kind's ``extraMounts``."""
+
+    host_path: Path
+    node_path: PurePosixPath
+    read_only: bool = False
+
+    @classmethod
+    def parse(cls, text: str, base: Path = Path()) -> Self:
+        """Parse ``PATH[:NODE_PATH][:ro]``, with PATH relative to ``base``. Raises ValueError."""
+        host, *others = text.removesuffix(":ro").split(":")
+        if not host or len(others) > 1 or not all(each.startswith("/") for each in others):
+            raise ValueError(f"{text!r} is not PATH[:NODE_PATH][:ro], with an absolute NODE_PATH")
+        host_path = Path(os.path.abspath(base / os.path.expanduser(host)))
+        node_path = PurePosixPath(
+            "/", os.path.normpath(others[0] if others else host_path).lstrip("/")
+        )
+        return cls(host_path, node_path, text.endswith(":ro"))
+
+    def __str__(self) -> str:
+        return f"{self.host_path}:{self.node_path}{':ro' if self.read_only else ''}"
+
+
+@frozen
 class KubeletConfig:
     """The configuration of one kubelet.
 
     ``proxy`` is the actor that assigns pod IPs; if it is None, the kubelet allocates them from
     ``pod_cidr`` itself. ``cluster_dns`` are the pods' name servers, on port 53. ``handlers`` are
     the node's known RuntimeClass handlers. ``hosts`` maps names to addresses in every pod's
-    /etc/hosts.
+    /etc/hosts. ``extra_mounts`` are the only paths of the machine that a ``hostPath`` reaches.
 
     ``lease_*`` and ``status_report_s`` time the heartbeats. ``restart_*`` and ``image_*`` are the
     initial and maximum backoff for restarts and pulls. ``thresholds`` define disk and PID pressure
@@ -85,6 +111,7 @@ class KubeletConfig:
     follows_shutdown: bool = False
     earlier_exits: Mapping[str, Mapping[str, Any]] = field(factory=dict, kw_only=True)
     hosts: Mapping[str, str] = field(factory=dict)
+    extra_mounts: tuple[ExtraMount, ...] = ()
 
     def __attrs_post_init__(self) -> None:
         ip_network(self.pod_cidr)

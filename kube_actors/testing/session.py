@@ -10,7 +10,6 @@ from kube_actors.cluster.kind_replacement import (
     describe_cluster,
     machine_runtime,
     prepare_for_tests,
-    require_isolation,
 )
 from kube_actors.host import redirect_this_thread
 from kube_actors.testing.blocking import BlockingCluster
@@ -30,9 +29,6 @@ class SessionCluster:
         self.cluster = (
             BlockingCluster.from_file(file, **options) if file else BlockingCluster(**options)
         )
-        if "isolation" not in given:
-            remedy = "put `isolation: none` or `runtime: simulated` in a --kube-actors-config file"
-            require_isolation(self.cluster.cluster.config, remedy)
         sweep_scratch()
         with ExitStack() as stack:
             stack.enter_context(self.cluster)

@@ -141,7 +141,7 @@ def test_two_charts_may_have_the_same_name_and_define_the_same_object(tmp_path, 
 
 @pytest.mark.anyio
 async def test_patches_and_pod_rewrites_also_apply_to_objects_that_a_helm_chart_creates():
-    volume = {"name": "data", "hostPath": {"path": "/no/such/directory"}}
+    volume = {"name": "data", "hostPath": {"path": "/no/such", "type": "Directory"}}
     objects = [*app("web"), hook("migrate", "true", image="example/unknown", volumes=[volume])]
     metadata = {"name": "web", "namespace": "default"}
     patch = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata}
@@ -156,4 +156,7 @@ async def test_patches_and_pod_rewrites_also_apply_to_objects_that_a_helm_chart_
         (pod,) = await cluster.client.items("pods", label_selector="job-name=migrate")
     assert web["spec"]["replicas"] == 4
     assert pod["spec"]["containers"][0]["args"] == ["exit"]
-    assert pod["spec"]["volumes"][0]["hostPath"]["path"] == "/.kube-actors/node/no/such/directory"
+    assert pod["spec"]["volumes"][0]["hostPath"] == {
+        "path": "/no/such",
+        "type": "DirectoryOrCreate",
+    }

@@ -28,13 +28,15 @@ def test_an_unknown_runtime_and_a_negative_count_are_refused() -> None:
 
 @pytest.mark.linux("real pods")
 def test_nodes_are_named_in_order_and_names_are_unique() -> None:
-    specs = Cluster(nodes=[NodeSpec(), NodeSpec(name="gpu", runtime="simulated")]).config.nodes
+    specs = Cluster(
+        nodes=[NodeSpec(isolation="auto"), NodeSpec(name="gpu", runtime="simulated")]
+    ).config.nodes
     assert [(spec.name, spec.runtime) for spec in specs] == [
         ("node-1", "process"),
         ("gpu", "simulated"),
     ]
     with pytest.raises(InvalidConfig, match="same name"):
-        Cluster(nodes=[NodeSpec(name="a"), NodeSpec(name="a")])
+        Cluster(nodes=[NodeSpec("simulated", "a"), NodeSpec("simulated", "a")])
 
 
 def test_a_label_that_a_node_may_not_give_itself_is_refused() -> None:

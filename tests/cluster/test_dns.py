@@ -21,7 +21,7 @@ from tests.support.polling import NotYet, eventually
 @pytest.mark.real_time
 @pytest.mark.linux("addresses in 127.0.0.0/8")
 async def test_a_cluster_answers_for_its_services() -> None:
-    async with Cluster(1, 1) as cluster:
+    async with Cluster(1, 1, isolation="auto") as cluster:
         address, _, port = (await cluster.status())["dns"].rpartition(":")
         query = dns.message.make_query("kube-dns.kube-system.svc.cluster.local", "A")
 

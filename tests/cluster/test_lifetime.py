@@ -138,7 +138,8 @@ async def test_cancelling_at_any_time_leaves_nothing(scratch: Path, seconds: flo
 
 async def test_a_cluster_that_is_never_entered_does_nothing(scratch: Path) -> None:
     async with nothing_left(scratch):
-        Cluster(masters=3, nodes=3, runtime="process" if runs_processes() else "simulated")
+        runtime = "process" if runs_processes() else "simulated"
+        Cluster(masters=3, nodes=3, runtime=runtime, isolation="auto")
 
 
 @pytest.mark.both_loops

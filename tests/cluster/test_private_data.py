@@ -33,7 +33,7 @@ def open_to_others(directory: Path) -> list[str]:
 @pytest.mark.linux("real pods")
 async def test_a_clusters_directory_its_keys_its_kubeconfig_and_its_nodes(tmp_path: Path) -> None:
     data = tmp_path / "deep" / "data"
-    async with Cluster(masters=1, nodes=1, data_dir=data) as cluster:
+    async with Cluster(masters=1, nodes=1, isolation="auto", data_dir=data) as cluster:
         cluster.write_kubeconfig(tmp_path / "config" / "kubeconfig")
         assert (data / "nodes" / "node-1" / "pods").is_dir()
         assert (data / "pki" / "ca.key").exists()

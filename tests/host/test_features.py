@@ -70,8 +70,14 @@ CHAOS = "chaos run --skip-idle --masters 1 --nodes 1 --recover 20s -f"
         ("run --runtime oci -- true", 2, "real images need mount and PID namespaces"),
         (f"{CHAOS} volume.yaml --runtime oci", 2, "real images need mount and PID namespaces"),
         (f"{CHAOS} volume.yaml --client client.py", 2, "to fix it"),
-        (f"{CHAOS} volume.yaml", 2, "perhaps only for lack of mount and PID namespaces"),
-        (f"{CHAOS} broken.yaml", 1, "no fault: FAILED"),
+        (f"{CHAOS} volume.yaml", 2, "pods cannot have their own namespaces here (mount"),
+        ("up --listen 127.0.0.1:0", 2, "pods cannot have their own namespaces here (mount"),
+        (
+            f"{CHAOS} volume.yaml --isolation auto",
+            2,
+            "perhaps only for lack of mount and PID namespaces",
+        ),
+        (f"{CHAOS} broken.yaml --isolation auto", 1, "no fault: FAILED"),
     ],
 )
 def test_a_host_that_denies_namespaces_gives_a_setup_error_but_a_broken_pod_still_fails(

@@ -5,6 +5,7 @@ from pathlib import Path
 import anyio
 import pytest
 
+from kube_actors.node import ExtraMount
 from tests.client.fake_apiserver import config_map
 from tests.node.test_kubelet_process import open_process_node, shell
 
@@ -19,9 +20,10 @@ async def test_a_sub_path_may_not_lead_out_even_after_expansion_or_through_a_lin
     host = tmp_path / "host"
     host.mkdir()
     (host / "link").symlink_to(outside)
-    volumes = [{"name": "v", "hostPath": {"path": str(host)}}]
+    volumes = [{"name": "v", "hostPath": {"path": "/host"}}]
     mount = {"name": "v", "mountPath": "/data"}
-    async with open_process_node(tmp_path / "node") as node:
+    extra_mounts = (ExtraMount.parse(f"{host}:/host"),)
+    async with open_process_node(tmp_path / "node", extra_mounts=extra_mounts) as node:
         up = [{"name": "UP", "value": "../outside"}]
         for name, more in (
             ("expanded", {"subPathExpr": "$(UP)/new"}),
@@ -88,7 +90,8 @@ async def test_a_host_path_is_what_it_says_it_is(
     elif made:
         path.mkdir()
     volumes = [{"name": "v", "hostPath": {"path": str(path), "type": kind}}]
-    async with open_process_node(tmp_path / "node") as node:
+    extra_mounts = (ExtraMount.parse(str(tmp_path)),)
+    async with open_process_node(tmp_path / "node", extra_mounts=extra_mounts) as node:
         mounts = [{"name": "v", "mountPath": "/v"}]
         node.add_pod(
             "web", containers=shell("exec sleep 100", volumeMounts=mounts), volumes=volumes

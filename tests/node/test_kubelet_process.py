@@ -29,7 +29,10 @@ async def open_process_node(root: Path, **config: Any) -> AsyncIterator[Node]:
     with closing(claim_block(os.getpid())) as claim:
         cidr = claim.plan.pod_cidr(1)
         given = {"pod_cidr": cidr, "restart_backoff_s": 0.1, "retry_s": 0.2, **config}
-        async with ProcessRuntime(root) as runtime, open_node(runtime, **given) as node:
+        async with (
+            ProcessRuntime(root, isolation="auto") as runtime,
+            open_node(runtime, **given) as node,
+        ):
             yield node
     assert marked_processes(f"KUBE_ACTORS_NODE_DIR={root}") == []
 
@@ -169,9 +172,9 @@ async def test_hooks_run_before_ready_and_before_the_end(tmp_path: Path) -> None
         "preStop": {"exec": {"command": ["sh", "-c", "echo stopping > out/stopped"]}},
     }
     mounts = [{"name": "shared", "mountPath": "/out"}]
-    out = tmp_path / "host"
+    out = tmp_path / "host/out"
     volumes = [
-        {"name": "shared", "hostPath": {"path": str(out), "type": "DirectoryOrCreate"}},
+        {"name": "shared", "hostPath": {"path": "/out", "type": "DirectoryOrCreate"}},
     ]
     hooks["postStart"]["exec"]["command"][2] = "echo starting > out/started"
     containers = shell("trap exit TERM; sleep 100 & wait", lifecycle=hooks, volumeMounts=mounts)

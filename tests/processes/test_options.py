@@ -228,7 +228,7 @@ async def test_a_node_waits_for_masters_and_says_for_whom(pki: PkiDirectory) -> 
 def test_a_node_needs_a_name_of_its_own(tmp_path: Path, pki: PkiDirectory) -> None:
     given = ["node", "--name=m1", "--join=m1=127.0.0.1:1", f"--pki={pki.path}"]
     check_refused(CliRunner().invoke(main, given), "m1 is a master's name")
-    given[1] = "--name=n9"
+    given[1:2] = "--name=n9", "--isolation=auto"
     check_refused(CliRunner().invoke(main, given), "pki issue")
 
 

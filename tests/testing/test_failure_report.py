@@ -31,7 +31,9 @@ async def timestamp(cluster, ago_s=0):
 @pytest.mark.parametrize("offset_s", [-600, 600])
 def test_events_are_selected_by_the_clock_of_the_cluster(offset_s, pytestconfig):
     state = PluginState(pytestconfig)
-    with BlockingCluster(masters=1, nodes=1, clock=Clock(time.time() + offset_s)) as state.lent:
+    with BlockingCluster(
+        masters=1, nodes=1, isolation="auto", clock=Clock(time.time() + offset_s)
+    ) as state.lent:
         started_s = time.time()
         warn(state.lent, "Earlier", state.lent.run(timestamp, state.lent, 300))
         warn(state.lent, "During", state.lent.run(timestamp, state.lent))
@@ -40,7 +42,7 @@ def test_events_are_selected_by_the_clock_of_the_cluster(offset_s, pytestconfig)
 
 
 def test_a_cluster_in_another_process_may_lag_by_a_second(pytestconfig, monkeypatch, tmp_path):
-    with BlockingCluster(masters=1, nodes=1, listen="127.0.0.1:0") as cluster:
+    with BlockingCluster(masters=1, nodes=1, isolation="auto", listen="127.0.0.1:0") as cluster:
         cluster.cluster.write_kubeconfig(tmp_path / "kubeconfig")
         monkeypatch.setenv("KUBE_ACTORS_KUBECONFIG", str(tmp_path / "kubeconfig"))
         warn(cluster, "Earlier", "2020-01-01T00:00:00Z")

@@ -60,7 +60,7 @@ def test_tests_share_a_cluster_and_reach_its_pods(tmp_path, arguments, user):
     assert list(scratch.glob("kube-actors*")) == []
 
 
-def test_a_start_that_fails_is_one_line_with_the_remedy(tmp_path):
+def test_a_start_that_fails_gives_the_remedy_without_a_traceback(tmp_path):
     output = run_suite(
         tmp_path,
         {"c.yaml": "nodes: many"},
@@ -69,7 +69,8 @@ def test_a_start_that_fails_is_one_line_with_the_remedy(tmp_path):
     )
     assert output.startswith(f"ERROR: kube-actors: {tmp_path}/c.yaml, line 1")
     output = run_suite(tmp_path, {}, "--kube-actors", prefix=without_namespaces())
-    assert "`isolation: none`" in output.splitlines()[0]
+    assert "to fix it" in output.splitlines()[0]
+    assert "`isolation: auto`" in output.splitlines()[1]
 
 
 FAILING = """

@@ -53,6 +53,8 @@ class ClusterSetup:
         arguments = self._arguments()
         if ours := [*chart_admission(self.plan), *self.storage.admission()]:
             arguments["admission"] = [*ours, *arguments.get("admission", ())]
+        if shared := self.storage.extra_mounts():
+            arguments["extra_mounts"] = [*shared, *arguments.get("extra_mounts", ())]
         if self.plan.real_time:
             arguments["pod_network"] = pod_network_of(self.plan, arguments["pod_network"])
         return Cluster(**arguments)

@@ -40,6 +40,7 @@ _NEVER_RUNS: Final = re.compile(r"csi|^kubernetes\.io/")
 _IS_DEFAULT: Final = "storageclass.kubernetes.io/is-default-class"
 _UNDEFINED: Final = "undefined.invalid"
 _SHARED_PROVISIONER: Final = "kube-actors.io/shared"
+_SHARED_PATH: Final = "/mnt/kube-actors-shared"
 _RENAMED_DEFAULT: Final = "kube-actors-standard"
 
 
@@ -209,9 +210,16 @@ class Storage:
         """
         for name in sorted(self._awaited):
             tasks.start_soon(self._replace_if_idle, client, name)
+        if self._directory:
+            tasks.start_soon(self._share, client, self._directory)
+
+    def extra_mounts(self) -> list[str]:
+        """Create the directory for the volumes that real nodes share, and return its mount."""
         kinds = (_annotations(c).get(SIMULATED_VOLUMES) or volume_kind(c) for c in self._foreign)
-        if "shared" in kinds:
-            tasks.start_soon(self._share, client)
+        if self._pods != "real" or "shared" not in kinds:
+            return []
+        self._directory = self._directory or Path(mkdtemp(prefix="kube-actors-shared-"))
+        return [f"{self._directory}:{_SHARED_PATH}"]
 
     async def _replace_if_idle(self, client: Client, name: str) -> None:
         found: list[Object] = []
@@ -226,9 +234,8 @@ class Storage:
             metadata = {"name": name, "annotations": _annotations(found[0])}
             await client.create({**found[0], "metadata": metadata})
 
-    async def _share(self, client: Client) -> None:
+    async def _share(self, client: Client, directory: Path) -> None:
         """Keep creating a host-directory volume for each unbound PVC of a shared StorageClass."""
-        self._directory = Path(mkdtemp(prefix="kube-actors-shared-"))
         while True:
             await anyio.sleep(_POLL_S)
             shared = {note.name for note in self.notes if note.kind == "shared directory"}
@@ -236,7 +243,7 @@ class Storage:
                 for claim in await client.items("persistentvolumeclaims"):
                     spec = claim["spec"]
                     if spec.get("storageClassName") in shared and not spec.get("volumeName"):
-                        await client.apply(_shared_volume(claim, self._directory))
+                        await client.apply(_shared_volume(claim, directory))
 
     def remove_files(self) -> None:
         """Remove the host directories that back shared volumes, once the cluster has stopped."""
@@ -264,6 +271,6 @@ def _shared_volume(claim: Object, directory: Path) -> Object:
             "accessModes": spec["accessModes"],
             "storageClassName": spec["storageClassName"],
             "claimRef": {key: claim["metadata"][key] for key in ("namespace", "name", "uid")},
-            "hostPath": {"path": str(path)},
+            "hostPath": {"path": f"{_SHARED_PATH}/{path.name}"},
         },
     }

@@ -20,7 +20,8 @@ class ProcessPods:
     noun = "process"
 
     def __init__(self) -> None:
-        self.cluster = Cluster(masters=3, nodes=3, timings=Timings.quick())
+        # The only pods are our own web servers, which are harmless without namespaces too.
+        self.cluster = Cluster(masters=3, nodes=3, isolation="auto", timings=Timings.quick())
 
     async def get(self, host: str, port: int) -> dict[str, Any]:
         """Fetch the page of a pod or Service; raises RequestFailed."""

@@ -30,7 +30,7 @@ class Choice:
 
     Attributes:
         time: "real" is also the fallback of a machine that cannot skip time.
-        adapts_manifests: Whether unknown images are scripted, and host paths are the nodes' own.
+        adapts_manifests: Whether unknown images are scripted, and host directories are created.
         flags: The options that make this choice again.
         notes: The sentences that tell the user.
     """

@@ -1,7 +1,7 @@
 """Sets a plan to a choice of time, and says what that means for each image."""
 
 from collections.abc import Collection, Sequence
-from copy import copy
+from copy import copy, deepcopy
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -9,14 +9,12 @@ from typing import Any
 from attrs import evolve
 
 from kube_actors.api import Object
-from kube_actors.api.storage import PROVISIONED_BY
 from kube_actors.chaos import Plan
 from kube_actors.cli.pod_programs.choice import Choice
-from kube_actors.cli.pod_programs.host_paths import own_host_paths
 from kube_actors.cli.pod_programs.lines import image_lines
 from kube_actors.cli.pod_programs.scripting import script_unknown
 from kube_actors.cli.pod_programs.suggestions import Suggester
-from kube_actors.cli.pod_programs.usage import Usage, field_at
+from kube_actors.cli.pod_programs.usage import Usage, field_at, objects_at, template_of
 from kube_actors.client import objects_of, read_manifest
 from kube_actors.node.images import SCRIPTED_IMAGE
 
@@ -45,7 +43,7 @@ def apply_choice(
 
 
 def _adapted_manifests(given: Sequence[Any], unknown: Collection[str]) -> list[Any]:
-    objects = own_host_paths(script_unknown(objects_of(given), unknown))
+    objects = map(_creating_directories, script_unknown(objects_of(given), unknown))
     # Copies, so that an error still names an object's file and line.
     manifests = [copy(each) for each in read_manifest(given)]
     for each, value in zip(manifests, objects, strict=True):
@@ -55,11 +53,18 @@ def _adapted_manifests(given: Sequence[Any], unknown: Collection[str]) -> list[A
 
 def _adapted(unknown: Collection[str], services: Sequence[Object], obj: Object) -> Object:
     """Adapt an object that is being created. What a controller makes is scripted by its owner."""
-    provisioner = field_at(obj, "metadata", "annotations").get(PROVISIONED_BY, "")
-    if obj["kind"] == "PersistentVolume" and provisioner.startswith("kube-actors."):
-        return obj  # Its directory is the run's own.
     is_owned = field_at(obj, "metadata").get("ownerReferences")
-    return own_host_paths([obj] if is_owned else script_unknown([obj], unknown, services))[0]
+    return _creating_directories(obj if is_owned else script_unknown([obj], unknown, services)[0])
+
+
+def _creating_directories(obj: Object) -> Object:
+    """Return a copy that creates the host directories which a production node would have."""
+    obj = deepcopy(obj)
+    volumes = objects_at(field_at(template_of(obj), "spec"), "volumes")
+    for volume in (field_at(obj, "spec"),) if obj.get("kind") == "PersistentVolume" else volumes:
+        if (source := field_at(volume, "hostPath")).get("type") == "Directory":
+            source["type"] = "DirectoryOrCreate"
+    return obj
 
 
 def explain_choice(

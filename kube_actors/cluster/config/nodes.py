@@ -16,7 +16,8 @@ from kube_actors.cluster.config.validators import (
     maps_texts,
 )
 from kube_actors.host import runs_processes
-from kube_actors.node import Script, Threshold, read_soft_thresholds, read_thresholds
+from kube_actors.host.features import NAMESPACES
+from kube_actors.node import ExtraMount, Script, Threshold, read_soft_thresholds, read_thresholds
 from kube_actors.node.images import IMAGE_RUNTIMES
 from kube_actors.node.runtimes.process import oci_program
 from kube_actors.serialization import checked_as
@@ -24,7 +25,7 @@ from kube_actors.serialization import checked_as
 NODES_MAX = 1_000_000
 """A larger count is a mistake, which would fill the memory before anything could report it."""
 RuntimeName = Literal["process", "simulated", "oci", "runc", "crun", "cri"]
-Isolation = Literal["auto", "none"]
+Isolation = Literal["required", "auto", "none"]
 RUNTIMES: tuple[str, ...] = get_args(RuntimeName)
 ISOLATIONS: tuple[str, ...] = get_args(Isolation)
 CRI_SOCKET = "/run/containerd/containerd.sock"
@@ -65,6 +66,16 @@ def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
             raise InvalidConfig(f"labels: {key}={text!r} is not a valid label: {problems[0]}")
 
 
+def _extra_mounts(given: Sequence[str]) -> tuple[str, ...]:
+    """Return the mounts with absolute paths, which a later ``chdir`` does not affect."""
+    is_list = isinstance(given, list | tuple) and all(isinstance(each, str) for each in given)
+    check_argument(is_list, "extra_mounts", "a list of strings such as './src:/src:ro'", given)
+    try:
+        return tuple(dict.fromkeys(str(ExtraMount.parse(each)) for each in given))
+    except ValueError as error:
+        raise InvalidConfig(f"extra_mounts: {error}") from None
+
+
 def _text(amount: str | float) -> str:
     return str(amount) if type(amount) in (int, float) else cast("str", amount)
 
@@ -94,8 +105,9 @@ class NodeSpec:
             evicted when together they use more.
         pods: Maximum number of pods.
         script: How the containers of a simulated node behave. Pod annotations override it.
-        isolation: For real processes: "auto" gives containers their own mounts where the kernel
-            allows it, "none" never does.
+        isolation: Whether real pods get their own mount and PID namespaces. "required" refuses a
+            machine that forbids them, "auto" runs pods without them there, and "none" does so
+            everywhere. Without namespaces, a pod can change your files and signal your processes.
         image_scripts: Like ``script``, per image name (with or without a tag).
         cri_socket: The socket of the "cri" runtime.
         eviction_hard: Hard eviction thresholds for the host's disk and PIDs, as in the kubelet
@@ -103,6 +115,8 @@ class NodeSpec:
         eviction_soft: Thresholds that evict only after their grace period.
         eviction_soft_grace_period: Those grace periods: "nodefs.available=1m30s,…".
         eviction_max_pod_grace_period: Most seconds a pod gets to terminate in a soft eviction.
+        extra_mounts: Paths of the machine that ``hostPath`` volumes reach, each as
+            "PATH[:NODE_PATH][:ro]". Any other host path is the node's own, as in kind.
     """
 
     runtime: RuntimeName = "process"
@@ -116,7 +130,7 @@ class NodeSpec:
     )
     pods: int = attrs.field(default=110, validator=[is_a("a number of pods", int), _not_negative])
     script: Script | None = None
-    isolation: Isolation = "auto"
+    isolation: Isolation = "required"
     image_scripts: Mapping[str, Script] = attrs.field(
         factory=dict, validator=is_a("a dict of image names and their Scripts", dict)
     )
@@ -125,6 +139,7 @@ class NodeSpec:
     eviction_soft: str = attrs.field(default="", validator=_thresholds)
     eviction_soft_grace_period: str = attrs.field(default="", validator=is_a("a string", str))
     eviction_max_pod_grace_period: int = attrs.field(default=0, validator=is_a("seconds", int))
+    extra_mounts: Sequence[str] = attrs.field(default=(), converter=_extra_mounts)
 
     def thresholds(self) -> tuple[Threshold, ...]:
         """Return the eviction thresholds, hard ones first; raises InvalidConfig."""
@@ -150,7 +165,9 @@ class NodeSpec:
             )
         has_images = self.runtime in IMAGE_RUNTIMES
         if has_images and self.isolation == "none":
-            raise InvalidConfig(f"{self.runtime} runs images in namespaces: leave isolation auto")
+            raise InvalidConfig(
+                f"{self.runtime} runs images in namespaces: do not set isolation to none"
+            )
         if has_images and oci_program(self.runtime) is None:
             wanted = self.runtime.replace("oci", "runc or crun")
             raise InvalidConfig(
@@ -162,6 +179,33 @@ class NodeSpec:
             raise InvalidConfig(
                 f"{self.cri_socket} is not a socket this user can write to: is containerd running?"
             )
+        self._check_extra_mounts()
+
+    def check_isolation(self) -> None:
+        """Raise InvalidConfig if the node requires namespaces, and the host forbids them.
+
+        Until a call has succeeded, this blocks while it starts one small process.
+        """
+        needs_namespaces = self.isolation == "required" and self.runtime not in ("simulated", "cri")
+        if needs_namespaces and (lack := NAMESPACES.lack()):
+            raise InvalidConfig(
+                f"pods cannot have their own namespaces here ({lack.reason}), so they could change "
+                f"your files and signal your processes; to fix it: {lack.remedy}\n"
+                'Or simulate pods with runtime="simulated", or accept the risk with '
+                'isolation="auto" (--isolation auto; `isolation: auto` in a cluster file).'
+            )
+
+    def _check_extra_mounts(self) -> None:
+        mounts = [*map(ExtraMount.parse, self.extra_mounts)]
+        if mounts and self.runtime == "simulated":
+            raise InvalidConfig("extra_mounts need real pods: a simulated node mounts nothing")
+        for each in mounts:
+            if not os.path.exists(each.host_path):
+                raise InvalidConfig(f"extra_mounts: {each.host_path} does not exist")
+            if each.read_only and self.isolation == "none":
+                raise InvalidConfig(f"extra_mounts: {each} cannot be read-only with isolation none")
+            if sum(other.node_path == each.node_path for other in mounts) > 1:
+                raise InvalidConfig(f"extra_mounts: two paths are mounted at {each.node_path}")
 
 
 def check_runtime(runtime: str, isolation: str) -> None:
@@ -173,12 +217,15 @@ def check_runtime(runtime: str, isolation: str) -> None:
 
 
 def node_specs(
-    nodes: int | Sequence[NodeSpec], runtime: RuntimeName, isolation: Isolation = "auto"
+    nodes: int | Sequence[NodeSpec],
+    runtime: RuntimeName,
+    isolation: Isolation = "required",
+    extra_mounts: Sequence[str] = (),
 ) -> tuple[NodeSpec, ...]:
     """Turn a node count or a list of node specifications into a tuple of named nodes.
 
     Unnamed nodes become ``node-1``, ``node-2`` and so on. ``runtime`` and ``isolation`` apply only
-    if a count is given.
+    if a count is given. Every node that runs real pods gets ``extra_mounts`` beside its own.
     """
     if isinstance(nodes, int):
         if nodes < 0:
@@ -190,6 +237,15 @@ def node_specs(
         nodes = [NodeSpec(runtime=runtime, isolation=isolation) for _ in range(nodes)]
     right = isinstance(nodes, list | tuple) and all(isinstance(node, NodeSpec) for node in nodes)
     check_argument(right, "nodes", "a count, or a list of NodeSpec", nodes)
+    if mounts := _extra_mounts(extra_mounts):
+        if all(node.runtime == "simulated" for node in nodes):
+            raise InvalidConfig("extra_mounts need real pods, and no node runs those")
+        nodes = [
+            node
+            if node.runtime == "simulated"
+            else attrs.evolve(node, extra_mounts=(*mounts, *node.extra_mounts))
+            for node in nodes
+        ]
     return tuple(
         attrs.evolve(node, name=node.name or f"node-{number}")
         for number, node in enumerate(nodes, 1)

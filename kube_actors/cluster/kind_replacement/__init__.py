@@ -21,7 +21,6 @@ from kube_actors.cluster.kind_replacement.start import (
     describe_switches,
     machine_runtime,
     prepare_for_tests,
-    require_isolation,
     wait_for_defaults,
 )
 
@@ -38,7 +37,6 @@ __all__ = [
     "describe_switches",
     "machine_runtime",
     "prepare_for_tests",
-    "require_isolation",
     "temporary_kubeconfig",
     "wait_for_defaults",
     "write_temporary_kubeconfig",

@@ -1,9 +1,9 @@
-"""Checks before a test cluster starts, the wait after it, and its description."""
+"""The default runtime of a test cluster, the wait after its start, and its description."""
 
 from typing import Final
 
 from kube_actors.cluster.cluster import Cluster
-from kube_actors.cluster.config import ClusterConfig, InvalidConfig, RuntimeName
+from kube_actors.cluster.config import ClusterConfig, RuntimeName
 from kube_actors.host import runs_processes
 
 _DEFAULTS: Final = {
@@ -29,18 +29,6 @@ spec:
 def machine_runtime() -> RuntimeName:
     """Return the default runtime of commands: real pods where they can run, else simulated ones."""
     return "process" if runs_processes() else "simulated"
-
-
-def require_isolation(config: ClusterConfig, remedy: str) -> None:
-    """Raise InvalidConfig if process pods would fall back to running without namespaces."""
-    if any(node.runtime == "process" and node.isolation == "auto" for node in config.nodes):
-        from kube_actors.node.runtimes.process import namespaces_unavailable
-
-        if reason := namespaces_unavailable():
-            raise InvalidConfig(
-                f"pods cannot have their own namespaces here ({reason}), so they could signal "
-                f"your processes and change your files: mend that, or {remedy}"
-            )
 
 
 async def wait_for_defaults(cluster: Cluster) -> None:

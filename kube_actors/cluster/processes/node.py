@@ -64,7 +64,8 @@ class NodeOptions:
     data_dir: Path | None = None
     runtime: RuntimeName = "process"
     cri_socket: str = attrs.field(default=CRI_SOCKET, kw_only=True)
-    isolation: Isolation = "auto"
+    isolation: Isolation = "required"
+    extra_mounts: Sequence[str] = ()
     eviction_hard: str = ""
     eviction_soft: str = ""
     eviction_soft_grace_period: str = ""
@@ -86,6 +87,19 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
                 f"{options.name} is a master's name: every process needs its own certificate"
             )
         self.options = options
+        self._spec = NodeSpec(
+            options.runtime,
+            options.name,
+            isolation=options.isolation,
+            cri_socket=options.cri_socket,
+            eviction_hard=options.eviction_hard,
+            eviction_soft=options.eviction_soft,
+            eviction_soft_grace_period=options.eviction_soft_grace_period,
+            eviction_max_pod_grace_period=options.eviction_max_pod_grace_period,
+            extra_mounts=options.extra_mounts,
+        )
+        self._spec.check_machine()
+        self._spec.check_isolation()
         self.network: TcpNetwork
         self.client: Client
         self._machine: Machine
@@ -185,21 +199,10 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
     def _plan(self, apiservers: Sequence[Address]) -> NodePlan:
         options = self.options
         number = options.pki.number(options.name)
-        spec = NodeSpec(
-            options.runtime,
-            options.name,
-            isolation=options.isolation,
-            cri_socket=options.cri_socket,
-            eviction_hard=options.eviction_hard,
-            eviction_soft=options.eviction_soft,
-            eviction_soft_grace_period=options.eviction_soft_grace_period,
-            eviction_max_pod_grace_period=options.eviction_max_pod_grace_period,
-        )
-        spec.check_machine()
         real = options.runtime != "simulated"
         addresses = real_plan(options.pki.block()) if real else SIMULATED_PLAN
         return NodePlan(
-            spec=spec,
+            spec=self._spec,
             address=addresses.node_address(number),
             pod_cidr=addresses.pod_cidr(number),
             apiservers=apiservers,

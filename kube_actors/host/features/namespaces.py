@@ -141,7 +141,7 @@ def _free_range() -> str:
 
 NAMESPACES: Final = Feature(
     "mount and PID namespaces",
-    "no image runs, and other real pods can signal your processes and change your files",
+    "no image runs, and other real pods need --isolation auto, and can then change your files",
     lambda: _denied(_try("mounts")),
 )
 NETWORK_NAMESPACES: Final = Feature(

@@ -24,7 +24,8 @@ _FEATURES_BY_VALUE = (
     ("type", "RuntimeDefault", "seccompProfile"),
 )
 _WITH_VALUES = frozenset(key for key, _, _ in _FEATURES_BY_VALUE)
-_OF_NODE = {"hostNetwork": "net", "hostPID": "pid", "hostIPC": "ipc"}
+# Not hostPID: the machine's PID namespace leads to its files, through /proc/PID/root and nsenter.
+_OF_NODE = {"hostNetwork": "net", "hostIPC": "ipc"}
 
 
 def security_of(pod: Object, container: Object) -> Security:

@@ -10,7 +10,6 @@ from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.events import Events
 from kube_actors.node.pods.faults import PodCondition, PodFaults
-from kube_actors.node.pods.host_paths import OWN_HOST_PATHS
 from kube_actors.node.pods.metrics import MEANINGS as POD_MEANINGS
 from kube_actors.node.pods.metrics import PodWorkerMetrics
 from kube_actors.node.pods.queue import PodQueue
@@ -18,7 +17,6 @@ from kube_actors.node.pods.required_objects import missing_references, mounted_v
 from kube_actors.node.pods.worker import PodWorker
 
 __all__ = [
-    "OWN_HOST_PATHS",
     "Allocator",
     "Events",
     "NodeContext",

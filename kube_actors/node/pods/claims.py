@@ -1,7 +1,7 @@
 """Resolves a pod's PersistentVolumeClaims to directories on this node.
 
 A volume from the built-in provisioner is a directory on this node that outlives its pods. A
-manually created volume resolves to its ``hostPath`` or ``local`` path.
+manually created volume is a ``hostPath`` or ``local`` path in the node's file system.
 """
 
 from pathlib import Path
@@ -17,7 +17,6 @@ from kube_actors.api.storage import (
 from kube_actors.node.confinement import segment
 from kube_actors.node.env import Reference
 from kube_actors.node.pods.entry import PodEntry
-from kube_actors.node.pods.host_paths import locate_host_path
 from kube_actors.node.pods.referenced_objects import ReferencedObjects
 from kube_actors.node.runtimes import ProvidesDisks
 from kube_actors.node.volumes import make_volume
@@ -36,10 +35,10 @@ def claim_of(pod: Object, volume: dict[str, Any]) -> str:
     return ""
 
 
-async def claim_directory(
+async def claimed_volume(
     entry: PodEntry, claim: str, referenced: ReferencedObjects, root: Path, runtime: object
-) -> Path:
-    """Return the directory backing a claim; provisioned volumes are created below ``root``.
+) -> Path | Object:
+    """Return a claim's directory, which is created below ``root``, or its host path's source.
 
     Raises Unclaimed, ReferencesUnavailable.
     """
@@ -59,10 +58,10 @@ async def claim_directory(
         if provisioner in DISK_PROVISIONERS:
             await _provide_disk(runtime, place, volume, provisioner)
         return place
-    source = volume["spec"].get("hostPath") or volume["spec"].get("local")
+    source: Object | None = volume["spec"].get("hostPath") or volume["spec"].get("local")
     if source is None:
         raise Unclaimed(f'persistentvolume "{name}" is of a kind that this node cannot mount')
-    return locate_host_path(root, source["path"], source.get("type") or "")
+    return source
 
 
 async def _provide_disk(runtime: object, place: Path, volume: Object, provisioner: str) -> None:

@@ -1,11 +1,11 @@
 """Volume manager: writes a pod's volumes before its sandbox starts, and refreshes them.
 
-Each volume is ``volumes/<name>`` in the pod's directory. hostPath volumes use the host path
-directly, and the runtime resolves image volumes. Disk work runs in a thread.
+Each volume is ``volumes/<name>`` in the pod's directory. hostPath volumes lie in the node's file
+system, and the runtime resolves image volumes. Disk work runs in a thread.
 """
 
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -15,9 +15,9 @@ from kube_actors.api import Object, containers_of, parse_quantity
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.confinement import inside_of, parts_below, read_some, segment
 from kube_actors.node.env import MissingReference, Reference, Sources, expand, valid_utf8
-from kube_actors.node.pods.claims import Unclaimed, claim_directory, claim_of
+from kube_actors.node.pods.claims import Unclaimed, claim_of, claimed_volume
 from kube_actors.node.pods.entry import PodEntry
-from kube_actors.node.pods.host_paths import locate_host_path
+from kube_actors.node.pods.host_paths import NodeFileSystem
 from kube_actors.node.pods.managed_files import managed_mounts
 from kube_actors.node.pods.referenced_objects import ReferencedObjects
 from kube_actors.node.pods.required_objects import missing_in_volumes, volume_references
@@ -38,15 +38,7 @@ from kube_actors.serialization import remove_tree
 
 _MEDIA = (None, "", "Memory")
 _ENV_FILE_BYTES_MAX = 256 * 1024
-_HOST_PATH_TYPES: dict[str, tuple[Callable[[Path], bool], str]] = {
-    "Directory": (Path.is_dir, "directory"),
-    "DirectoryOrCreate": (Path.is_dir, "directory"),
-    "File": (Path.is_file, "file"),
-    "FileOrCreate": (Path.is_file, "file"),
-    "Socket": (Path.is_socket, "socket"),
-    "CharDevice": (Path.is_char_device, "character device"),
-    "BlockDevice": (Path.is_block_device, "block device"),
-}
+_SHARED_MEMORY = "/dev/shm"
 
 
 class VolumeProblem(Exception):
@@ -65,7 +57,11 @@ class VolumeMounter:
         self._referenced = referenced
         self._root = config.runtime.root_dir if config.runtime.uses_files else None
         self._programs = config.runtime if isinstance(config.runtime, RunsPrograms) else None
-        self._claimed: dict[str, dict[str, Path]] = {}
+        self._claimed: dict[str, dict[str, Path | Object]] = {}
+        self._node_files = None
+        if self._root is not None:
+            directory = self._root / "host"
+            self._node_files = NodeFileSystem(config.node_name, directory, config.extra_mounts)
         # Without root we cannot chown, so files that need an owner are made world-readable for an
         # external runtime, whose containers run as other users.
         strangers = self._root and isinstance(config.runtime, ExternalRuntime) and os.geteuid()
@@ -103,6 +99,12 @@ class VolumeMounter:
         empty: list[Path] = []
         for volume in pod["spec"].get("volumes") or ():
             place = directory / "volumes" / segment(volume["name"])
+            if (source := self._host_source(entry, volume)) and self._node_files:
+                try:
+                    await run_in_thread(self._node_files.prepare, source)
+                except OSError as error:
+                    raise _not_set_up(volume["name"], error) from error
+                continue
             if claim_of(pod, volume) or "image" in volume:
                 continue
             if not is_supported(volume):
@@ -110,8 +112,6 @@ class VolumeMounter:
                 raise _not_set_up(volume["name"], f"{kind} volumes are not supported on this node")
             if has_files(volume):
                 wanted[place] = await self._contents(entry, pod, volume)
-            elif "hostPath" in volume:
-                await run_in_thread(_check_host_path, volume, self._host_path(volume))
             elif (medium := (volume.get("emptyDir") or {}).get("medium")) not in _MEDIA:
                 raise _not_set_up(volume["name"], f'unknown storage medium "{medium}"')
             else:
@@ -134,7 +134,7 @@ class VolumeMounter:
 
     async def _provide(self, programs: RunsPrograms, entry: PodEntry, pod: Object) -> None:
         files: dict[str, dict[str, tuple[bytes, int]]] = {}
-        shared: dict[str, str] = {}
+        shared: dict[str, tuple[str, ...]] = {}
         for volume in pod["spec"].get("volumes") or ():
             name = volume["name"]
             if claim := claim_of(pod, volume):
@@ -142,15 +142,29 @@ class VolumeMounter:
                 found = (await self._referenced.objects(entry, [wanted])).get(wanted)
                 if found is None or not found["spec"].get("volumeName"):
                     raise _not_set_up(name, f'persistentvolumeclaim "{claim}" is not bound')
-                shared[name] = f"volume/{found['spec']['volumeName']}"
+                shared[name] = await self._storage_keys(entry, found)
             elif "hostPath" in volume:
-                shared[name] = f"node/{self._config.node_name}/{volume['hostPath']['path']}"
+                shared[name] = (self._host_key(volume["hostPath"]),)
             elif has_files(volume):
                 made = await self._contents(entry, pod, volume)
                 files[name] = {path: (file.data, file.mode) for path, file in made.items()}
             elif "emptyDir" not in volume:
                 raise _not_set_up(name, "a simulated node cannot mount this kind of volume")
         programs.provide(pod, files, shared)
+
+    async def _storage_keys(self, entry: PodEntry, claim: Object) -> tuple[str, ...]:
+        """Return the storage keys of a bound claim; see ``RunsPrograms.provide``."""
+        name = claim["spec"]["volumeName"]
+        if name != f"pvc-{claim['metadata']['uid']}":  # No provisioner has created it.
+            bound = Reference("PersistentVolume", name)
+            if (volume := (await self._referenced.objects(entry, [bound])).get(bound)) and (
+                source := volume["spec"].get("hostPath") or volume["spec"].get("local")
+            ):
+                return f"volume/{name}", self._host_key(source)
+        return (f"volume/{name}",)
+
+    def _host_key(self, source: Object) -> str:
+        return f"node/{self._config.node_name}/{source['path']}"
 
     async def find_claimed(self, entry: PodEntry, pod: Object) -> None:
         """Resolve the pod's PersistentVolumeClaims to directories, and cache the results.
@@ -163,7 +177,7 @@ class VolumeMounter:
             if not claim or name in known or self._root is None:
                 continue
             try:
-                known[name] = await claim_directory(
+                known[name] = await claimed_volume(
                     entry, claim, self._referenced, self._root, self._config.runtime
                 )
             except Unclaimed as error:
@@ -206,7 +220,8 @@ class VolumeMounter:
             return ()
         volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or ()}
         claimed = self._claimed.get(entry.uid, {})
-        mounts = []
+        mounts: list[Mount] = []
+        of_node: list[Mount] = []
         for mount in container.get("volumeMounts") or ():
             volume = volumes.get(mount["name"])
             if volume is None:
@@ -219,25 +234,37 @@ class VolumeMounter:
                 image = volume["image"]["reference"]
                 mounts.append(Mount(mount["mountPath"], Path(part), True, image=image))
                 continue
-            if "hostPath" in volume:
-                place = self._host_path(volume)
-            elif volume["name"] in claimed:
-                place = claimed[volume["name"]]
-            else:
-                place = directory / "volumes" / segment(volume["name"])
-            volume_place = place
-            if part:
-                place = _sub_path(place, part)
             # Volumes filled from the API are always read-only, regardless of ``readOnly``.
             read_only = bool(mount.get("readOnly")) or has_files(volume)
-            propagation = mount.get("mountPropagation", "None")
-            mounts.append(Mount(mount["mountPath"], place, read_only, volume_place, propagation))
-        return tuple(mounts)
+            target, propagation = mount["mountPath"], mount.get("mountPropagation", "None")
+            if source := self._host_source(entry, volume):
+                of_node += self._node_mounts(source["path"], part, target, read_only, propagation)
+                continue
+            place = claimed.get(volume["name"]) or directory / "volumes" / segment(volume["name"])
+            assert isinstance(place, Path)
+            inner = _sub_path(place, part) if part else place
+            mounts.append(Mount(target, inner, read_only, place, propagation))
+        if pod["spec"].get("hostIPC"):
+            of_node[:0] = self._node_mounts(_SHARED_MEMORY, "", _SHARED_MEMORY, False, "None")
+        # The container's own mounts replace the extra mounts that a host path brings along.
+        ordered = (*sorted(of_node, key=lambda each: each.volume is not None), *mounts)
+        return tuple({each.container_path: each for each in ordered}.values())
 
-    def _host_path(self, volume: dict[str, Any]) -> Path:
-        assert self._root is not None
-        source = volume["hostPath"]
-        return locate_host_path(self._root, source["path"], source.get("type") or "")
+    def _host_source(self, entry: PodEntry, volume: Object) -> Object | None:
+        """Return the ``hostPath`` or ``local`` source of a volume, or of its PersistentVolume."""
+        source = volume.get("hostPath") or self._claimed.get(entry.uid, {}).get(volume["name"])
+        return None if isinstance(source, Path) else source
+
+    def _node_mounts(
+        self, path: str, sub_path: str, target: str, read_only: bool, propagation: str
+    ) -> list[Mount]:
+        assert self._node_files is not None
+        try:
+            return self._node_files.mounts(
+                path, sub_path, target, read_only=read_only, propagation=propagation
+            )
+        except OSError as error:
+            raise VolumeProblem(f"the host path {path} cannot be mounted: {error}") from None
 
     def env_files(self, entry: PodEntry, container: dict[str, Any]) -> dict[tuple[str, str], bytes]:
         """Read the files that a container takes variables from, by volume and path."""
@@ -302,19 +329,6 @@ def _write(
             for path, f in files.items()
         }
         write_volume(place, readable)
-
-
-def _check_host_path(volume: dict[str, Any], path: Path) -> None:
-    name, kind = volume["name"], volume["hostPath"].get("type") or ""
-    # Without a type nothing is checked, and a container engine makes the directory that is missing.
-    if kind in ("", "DirectoryOrCreate") and not path.exists():
-        path.mkdir(0o755, parents=True)
-    elif kind == "FileOrCreate" and not path.exists():
-        path.touch(0o644)
-    fits, expected = _HOST_PATH_TYPES.get(kind, (Path.exists, ""))
-    if expected and not fits(path):
-        text = f"hostPath type check failed: {path} is not a {expected}"
-        raise _not_set_up(name, text)
 
 
 def _sub_path(volume: Path, part: str) -> Path:

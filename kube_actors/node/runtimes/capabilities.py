@@ -152,12 +152,13 @@ class RunsPrograms(Protocol):
         self,
         pod: Object,
         contents: Mapping[str, Mapping[str, tuple[bytes, int]]],
-        shared: Mapping[str, str],
+        shared: Mapping[str, tuple[str, ...]],
     ) -> None:
         """Create or refresh a pod's volumes, before its sandbox runs.
 
-        ``contents`` has the contents and modes of the read-only volumes' files. ``shared`` has a
-        storage key for each volume that outlives the pod. All other volumes start empty.
+        ``contents`` has the contents and modes of the read-only volumes' files. ``shared`` has the
+        storage keys of each volume that outlives the pod: the first one with stored files applies,
+        or else the last. All other volumes start empty.
         """
 
     async def connect(self, container_id: str, port: int) -> ByteStream:

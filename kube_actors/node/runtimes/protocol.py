@@ -94,7 +94,7 @@ class SandboxConfig:
     """A pod sandbox's configuration: IP address, directory and annotations.
 
     An empty ``hostname`` means the pod's name. ``handler`` comes from its RuntimeClass. ``of_node``
-    lists the namespaces that it shares with the host: net, pid, ipc.
+    lists the namespaces that it shares with the host: net, ipc.
     """
 
     pod_uid: str

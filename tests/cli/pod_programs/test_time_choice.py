@@ -153,18 +153,25 @@ def test_an_unknown_image_is_scripted_beside_real_pods(plans):
     }
 
 
-@pytest.mark.parametrize("flag", ["--skip-idle", "--real-time"])
-def test_on_skipped_time_pods_write_to_no_directory_of_the_machine(flag, plans, tmp_path):
-    paths = {"written": tmp_path, "read": tmp_path, "file": tmp_path / "images.yaml", "new": "/no"}
-    mounts = [{"name": name, "mountPath": f"/{name}", "readOnly": name == "read"} for name in paths]
-    user = pod("busybox", volumeMounts=mounts)
-    user["spec"]["volumes"] = [{"name": n, "hostPath": {"path": str(p)}} for n, p in paths.items()]
+def test_on_skipped_time_a_node_has_the_directories_that_the_manifests_require(plans):
+    user = pod("busybox")
+    user["spec"]["volumes"] = [
+        {"name": kind.lower(), "hostPath": {"path": "/a", "type": kind}}
+        for kind in ("Directory", "File")
+    ]
     volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "v"}}
-    chaos_run(flag, user, volume | {"spec": {"local": {"path": str(tmp_path)}}})
+    volume["spec"] = {"hostPath": {"path": "/b", "type": "Directory"}}
+    chaos_run("--skip-idle", user, volume)
     user, volume = (each.value["spec"] for each in plans[0].manifests)
-    sources = (*(each["hostPath"] for each in user["volumes"]), volume["local"])
-    moved = [each["path"].startswith("/.kube-actors/node/") for each in sources]
-    assert moved == ([True, False, False, True, True] if flag == "--skip-idle" else [False] * 5)
+    kinds = [each["hostPath"]["type"] for each in (*user["volumes"], volume)]
+    assert kinds == ["DirectoryOrCreate", "File", "DirectoryOrCreate"]
+
+
+def test_extra_mounts_choose_real_pods_and_reach_the_cluster_with_the_isolation(plans, tmp_path):
+    chaos_run(f"--isolation auto --extra-mount {tmp_path}:/a", pod("busybox"))
+    assert plans[0].real_time
+    assert plans[0].cluster["isolation"] == "auto"
+    assert plans[0].cluster["extra_mounts"] == (f"{tmp_path}:/a",)
 
 
 @pytest.mark.parametrize("spec", [None, [], {"containers": 1}, {"containers": [1, {"image": []}]}])

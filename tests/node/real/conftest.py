@@ -106,6 +106,7 @@ def real_cluster(
                     timings=timings,
                     controllers=controllers,
                     images=IMAGES,
+                    extra_mounts=[str(tmp_path_factory.getbasetemp())],
                     ip_family=family[0] if family else "ipv4",
                 )
             )

@@ -143,6 +143,20 @@ def test_a_mount_reaches_those_who_ask_from_one_that_may(site: Site) -> None:
     assert site.exec("a", "umount /v/d", "d") + site.exec("a", "ls /v/d") == ""
 
 
+def test_the_root_of_a_node_has_no_file_of_the_machine_but_its_extra_mounts(
+    site: Site, tmp_path: Path
+) -> None:
+    (tmp_path / "shared").write_text("shared")
+    mounts = "volumeMounts: [{name: h, mountPath: /h}, {name: r, mountPath: /r, readOnly: true}]"
+    spec = (
+        "hostPID: true, volumes: [{name: h, hostPath: {path: /}}, {name: r, hostPath: {path: /}}]"
+    )
+    script = f"""ls /h{__file__} 2>&- || echo none; cat /r{tmp_path}/shared; echo;
+        touch /r{tmp_path}/new 2>&- || echo read-only; echo own >/h/mnt/file; cat /r/mnt/file;
+        echo pid $$$$"""
+    assert site.says(script, mounts, spec) == "none shared read-only own pid 1"
+
+
 def test_a_mount_that_is_left_behind_loses_nothing(site: Site, tmp_path: Path) -> None:
     site.needs_root()
     (kept := tmp_path / "kept").touch()

@@ -162,7 +162,8 @@ async def test_patroni_fails_over_when_the_node_of_its_leader_is_isolated() -> N
 
         await eventually(ask, timeout_s=PATIENCE_S)
 
-    async with Cluster(1, 2, pod_network="namespaces") as cluster:
+    mounts = [f"{patroni.parents[1]}:ro"]
+    async with Cluster(1, 2, pod_network="namespaces", extra_mounts=mounts) as cluster:
         paths = {"patroni": patroni, "prefix": patroni.parents[1], "postgres": POSTGRES}
         await cluster.client.apply(PATRONI % paths)
         await cluster.wait_for("pod/db-1", "Ready", timeout_s=PATIENCE_S)
@@ -187,7 +188,10 @@ async def test_etcd_loses_an_acknowledged_write_only_without_fsync(unsafe: bool)
         return await until_ok(cluster, "etcd", 2379, f"/v3/kv/{method}", body)
 
     timings = Timings(restart_backoff_s=0.2)
-    async with Cluster(1, 1, pod_network="namespaces", timings=timings) as cluster:
+    mounts = [f"{program('etcd')}:ro"]
+    async with Cluster(
+        1, 1, pod_network="namespaces", timings=timings, extra_mounts=mounts
+    ) as cluster:
         await cluster.client.apply(manifest)
         await cluster.wait_for("pod/etcd", "Ready", timeout_s=PATIENCE_S)
         await call("put", b"old")

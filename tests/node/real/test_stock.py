@@ -171,7 +171,7 @@ def test_a_missing_program_names_its_package_and_spares_other_commands(
 
 def test_an_entry_builds_on_a_stock_server_and_reaches_a_scripted_pod(site: Site) -> None:
     container = "image: own-redis, volumeMounts: [{name: v, mountPath: /home/own/v}]"
-    volumes = "volumes: [{name: v, hostPath: {path: /.kube-actors/node/v, type: Directory}}]"
+    volumes = "volumes: [{name: v, hostPath: {path: /v, type: DirectoryOrCreate}}]"
     ip = start(site, "own", container, "tcpSocket: {port: 7000}", volumes)
     assert run(site, "own", "touch file; ls") == "file v"
     assert (site.cluster.cluster._run.resources.files / "nodes/node-1/host/v").is_dir()

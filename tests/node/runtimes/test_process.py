@@ -322,7 +322,7 @@ from kube_actors.node.runtimes import ProcessRuntime
 from kube_actors.node.runtimes.protocol import ContainerConfig, SandboxConfig
 async def main():
     root = Path(sys.argv[1])
-    runtime = ProcessRuntime(root)
+    runtime = ProcessRuntime(root, isolation="auto")
     runtime.attach(lambda uid: None, time.time)
     await runtime.run_sandbox(SandboxConfig("u", "d", "p", "127.55.0.3", "n", root / "pods/u"), 0)
     pids = []
@@ -373,7 +373,7 @@ async def test_what_a_former_owner_left_is_killed_at_the_start(tmp_path: Path) -
     copied = f"{other.pid} {start_ticks(other.pid)} {place.stat().st_ino + 1}\n"
     (place / "2.pid").write_text(copied)
     try:
-        async with ProcessRuntime(tmp_path):
+        async with ProcessRuntime(tmp_path, isolation="auto"):
             assert left.wait(60) == -signal.SIGKILL
             assert other.poll() is None
             assert not (tmp_path / "pods" / "old").exists()

@@ -17,7 +17,6 @@ from attrs import evolve
 
 from kube_actors.node.runtimes import MemoryVolume, Mount, RuntimeRefused, SandboxConfig
 from kube_actors.node.runtimes.process.sandbox import host_paths, launching
-from kube_actors.node.runtimes.process.sandbox.isolation import warn_once
 from tests.node.runtimes.namespaces import namespaces_refused
 from tests.node.runtimes.test_process import IP, UID, Bench, open_bench
 
@@ -237,17 +236,25 @@ anyio.run(main)
 
 
 async def test_where_the_kernel_refuses_it_says_so_and_goes_on_without(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    warn_once.cache_clear()
     script = tmp_path / "refusing.py"
     script.write_text("import os; os.write(0, b'refused: Operation not permitted')")
     monkeypatch.setattr(launching, "_SCRIPT", script.read_text())
     async with open_bench(tmp_path / "node") as bench:
         assert "(Operation not permitted)" in bench.runtime.shortcoming()
         assert (await said(bench, "pwd"))[0].startswith(str(tmp_path / "node"))
-    async with open_bench(tmp_path / "other"):
-        assert capsys.readouterr().err.count("signal every process of this user") == 1
+
+
+@pytest.mark.parametrize("greeting", ["refused: Operation not permitted", "ready users"])
+async def test_required_isolation_starts_no_pod_if_the_launcher_lacks_a_namespace(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, greeting: str
+) -> None:
+    script = f"import os; os.write(0, b'{greeting}'); os.read(0, 1)"
+    monkeypatch.setattr(launching, "_SCRIPT", script)
+    with pytest.RaisesGroup(pytest.RaisesExc(OSError, match="cannot have their own namespaces")):
+        async with open_bench(tmp_path, "required"):
+            pass
 
 
 @pytest.mark.usefixtures("isolated")

@@ -12,7 +12,7 @@ import pytest
 
 from kube_actors.simulation.files import FileSystem, HostView, Mount, Volume, copy_sources, sources
 from kube_actors.simulation.network import Fabric, Network
-from kube_actors.simulation.processes import GuestProcess, Hooks, Invocation
+from kube_actors.simulation.processes import GuestProcess, Hooks, Invocation, Unsupported
 from tests.simulation.files import behaviours
 from tests.simulation.harness import running_timers
 
@@ -58,11 +58,21 @@ async def test_file_functions_see_volumes_without_a_mount_namespace(tmp_path):
         Mount("/etc/table/config", config, read_only=True),
     ]
     files = WithoutNamespace(Volume(tmp_path / "scratch"), mounts, "node")
-    lines, notes = await run(inspect.getsource(behaviours), files, tmp_path)
+    # The last behaviour starts a subprocess.
+    code = inspect.getsource(behaviours).replace("in TABLE:", "in TABLE[:-1]:")
+    lines, notes = await run(code, files, tmp_path)
     names = [function.__name__ for function in behaviours.TABLE[:-1]]
-    assert lines[: len(names)] == names, "\n".join(lines)
+    assert lines == names, "\n".join(lines)
     assert "there is no mount namespace" in notes[0]
     assert "table" not in os.listdir("/etc")
+
+
+async def test_without_a_mount_namespace_a_container_starts_no_subprocess(tmp_path):
+    (precious := tmp_path / "precious").touch()
+    files = WithoutNamespace(Volume(tmp_path / "scratch"), [], "node")
+    with pytest.raises(Unsupported, match="runs rm, which could change the machine's files"):
+        await run(f"import os; os.system('/bin/rm {precious}')", files, tmp_path)
+    assert precious.exists()
 
 
 @pytest.mark.parametrize("for_c_code", [False, pytest.param(True, marks=pytest.mark.system)])

@@ -189,7 +189,9 @@ class Kind:
         if name in self._entries:
             raise Failed(f'node(s) already exist for a cluster with the name "{name}"')
         entry = self._entries[name] = _Entry()
-        invocation.background.start_soon(self._run_cluster, name, config, path, entry)
+        invocation.background.start_soon(
+            self._run_cluster, name, config, invocation.directory, path, entry
+        )
         await call.log(f'Creating cluster "{name}" ...')
 
         async def stop_if_interrupted() -> None:
@@ -205,12 +207,15 @@ class Kind:
             raise Failed(f'failed to create cluster "{name}": {entry.problem}')
         await call.log(f'Set kubectl context to "kind-{name}"')
 
-    async def _run_cluster(self, name: str, config: KindConfig, path: Path, entry: _Entry) -> None:
+    async def _run_cluster(
+        self, name: str, config: KindConfig, working_dir: Path, path: Path, entry: _Entry
+    ) -> None:
         try:
             with entry.scope, entry.kubeconfigs, cluster_directory(None) as directory:
                 # Like a node of kind, a node has only the images that were loaded or pulled.
                 images = {"local_images": ImagePolicy(store=directory / "images")}
-                async with self._start(config.arguments(name, self._nodes) | images) as cluster:
+                arguments = config.arguments(name, self._nodes, working_dir)
+                async with self._start(arguments | images) as cluster:
                     await mark_control_plane(cluster, config)
                     await add_component_pods(cluster)
                     entry.cluster = cluster

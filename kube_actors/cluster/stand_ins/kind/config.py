@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any, Final, Literal
 
 import attrs
@@ -15,12 +16,27 @@ _OF_CONTAINERD: Final = ("containerdConfigPatches", "containerdConfigPatchesJSON
 _UNSUPPORTED: Final = {
     "": ("featureGates", "runtimeConfig", *_OF_KUBEADM, *_OF_CONTAINERD),
     "networking": ("podSubnet", "serviceSubnet", "disableDefaultCNI", "dnsSearch"),
-    "nodes": ("extraMounts", "extraPortMappings", *_OF_KUBEADM),
+    "nodes": ("extraPortMappings", *_OF_KUBEADM),
+    "extraMounts": ("selinuxRelabel",),
 }
 """The fields that are refused unless they are empty or false, by the section that has them."""
-_DEFAULTED: Final = ("role", "ipFamily", "apiServerAddress", "kubeProxyMode")
+_DEFAULTED: Final = ("role", "ipFamily", "apiServerAddress", "kubeProxyMode", "propagation")
 """The fields in which kind reads an empty string as the default."""
 _CONVERTER: Final = StrictConverter(camel=True)
+
+
+@frozen
+class _Mount:
+    host_path: str
+    container_path: str
+    read_only: bool = False
+    propagation: Literal["None", "HostToContainer"] = "None"
+
+    def prepare(self, directory: Path) -> str:
+        """Return this as an extra mount. Like Docker, create a missing directory."""
+        if not (source := directory / self.host_path).exists():
+            source.mkdir(parents=True)
+        return f"{source}:{self.container_path}{':ro' if self.read_only else ''}"
 
 
 @frozen
@@ -28,6 +44,7 @@ class _Node:
     role: Literal["control-plane", "worker"] = "control-plane"
     image: str = ""
     labels: Mapping[str, str | int | bool] = attrs.field(factory=dict)
+    extra_mounts: tuple[_Mount, ...] = ()
 
 
 @frozen
@@ -54,14 +71,23 @@ class KindConfig:
         default = ["control-plane", *["worker"] * (default_count - 1)]
         return [node.role for node in self.nodes] or default
 
-    def arguments(self, name: str, defaults: Sequence[NodeSpec]) -> dict[str, Any]:
-        """Return the arguments of ``Cluster`` that this file decides. Raises InvalidConfig.
+    def arguments(self, name: str, defaults: Sequence[NodeSpec], directory: Path) -> dict[str, Any]:
+        """Return the arguments of ``Cluster`` that this file decides.
 
         The cluster has the nodes ``defaults``, unless the file lists nodes. These are then copies
-        of the first default.
+        of the first default. Relative paths start at ``directory``. Raises InvalidConfig, OSError.
         """
+        first = defaults[0]
         specs = [
-            attrs.evolve(defaults[0], name="", labels={**defaults[0].labels, **_labels(node)})
+            attrs.evolve(
+                first,
+                name="",
+                labels={**first.labels, **_labels(node)},
+                extra_mounts=[
+                    *first.extra_mounts,
+                    *(m.prepare(directory) for m in node.extra_mounts),
+                ],
+            )
             for node in self.nodes
         ] or list(defaults)
         counts = Counter[str]()

@@ -21,7 +21,7 @@ from kube_actors.node.runtimes.security import (
 
 ENFORCED = frozenset(
     (
-        *("allowPrivilegeEscalation", "capabilities", "fsGroup", "hostPID", "hostPort"),
+        *("allowPrivilegeEscalation", "capabilities", "fsGroup", "hostPort"),
         *("kernel sysctls", "limits", "net sysctls", "privileged", "readOnlyRootFilesystem"),
         *("seccompProfile", "supplementalGroups", "Bidirectional mountPropagation"),
         *("dnsConfig", "hostAliases", "mountPropagation out of the pod"),

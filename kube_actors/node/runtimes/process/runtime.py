@@ -92,7 +92,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         root_dir: Path,
         *,
         images: Images | None = None,
-        isolation: str = "auto",
+        isolation: str = "required",
         handler: str = "process",
         network: NodeNetwork | None = None,
         policy: ImagePolicy | None = None,
@@ -192,9 +192,6 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         if self._network and "net" not in config.of_node:
             name = f"{config.namespace}/{config.name}"
             network = await self._network.attach(config.pod_uid, config.ip, config.ports, name)
-        if oci:
-            # Ignore hostPID: only a PID namespace ends a container whose runtime is killed.
-            config = evolve(config, of_node=tuple(set(config.of_node) - {"pid"}))
         status = SandboxStatus.of(config, SandboxState.READY, now)
         status = evolve(status, enforces=self._enforces(oci))
         namespaces = PodNamespaces(launcher, config, network) if launcher else None
@@ -206,7 +203,8 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
     def _enforces(self, oci: str | None) -> frozenset[str]:
         given = {
             **dict.fromkeys(("limits", "requests.cpu", "the pod's own limits"), self._cgroups),
-            **dict.fromkeys(("hostPID", "SYS_PTRACE among other containers"), not oci),
+            "hostPID": self._isolation.launcher is None,
+            "SYS_PTRACE among other containers": not oci,
             "seccompProfile": oci or (self._isolation.launcher and _has_seccomp()),
             **dict.fromkeys(("hostPort", "net sysctls"), self._network),
         }
@@ -289,13 +287,13 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
     async def _start(self, container: ProcessContainer) -> None:
         pod = self._pods[container.config.pod_uid]
         namespaces = pod.namespaces
-        await self._isolation.open()
         await self._stragglers.sweep()
         # Only the logs of earlier runs are kept, so that their files count against no limit.
         for earlier in list(pod.containers):
             if earlier.config.name == container.config.name and earlier.status.finished_at:
                 await run_in_thread(earlier.place.remove)
         try:
+            await self._isolation.open()
             await self._disks.mount(pod.config, container.config)
             # In a thread: on a busy machine, spawning would block the event loop too long.
             group = await run_in_thread(container.spawn)

@@ -177,7 +177,7 @@ class ProgramRuntime(SimulatedRuntime):
         self,
         pod: Object,
         contents: Mapping[str, Mapping[str, tuple[bytes, int]]],
-        shared: Mapping[str, str],
+        shared: Mapping[str, tuple[str, ...]],
     ) -> None:
         """Create or refresh a pod's volumes; running containers see the new contents."""
         new = _Sandbox(pod, PodVolumes(self._programs.storage))

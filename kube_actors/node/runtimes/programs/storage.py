@@ -27,12 +27,15 @@ class Storage:
         """Return a new, empty volume, which lasts at most as long as the cluster."""
         return Volume(self.directory / "scratch" / str(next(self._numbers)), journaled=journaled)
 
-    def shared(self, key: str) -> Volume:
-        """Return the volume of a claim or host path."""
+    def shared(self, *keys: str) -> Volume:
+        """Return the volume of a claim or host path, by the first key with files, or the last."""
+        key = next((each for each in keys if self._place(each).exists()), keys[-1])
         if key not in self._shared:
-            name = hashlib.sha256(key.encode()).hexdigest()[:32]
-            self._shared[key] = Volume(self.directory / "volumes" / name, journaled=True)
+            self._shared[key] = Volume(self._place(key), journaled=True)
         return self._shared[key]
+
+    def _place(self, key: str) -> Path:
+        return self.directory / "volumes" / hashlib.sha256(key.encode()).hexdigest()[:32]
 
     def empty_dir(self, pod_uid: str, name: str) -> Volume:
         """Return an emptyDir volume on the node's disk."""
@@ -69,7 +72,7 @@ class PodVolumes:
         self,
         pod: Object,
         contents: Mapping[str, Mapping[str, tuple[bytes, int]]],
-        shared: Mapping[str, str],
+        shared: Mapping[str, tuple[str, ...]],
         now_s: float,
     ) -> None:
         """Create or refresh the volumes; see ``RunsPrograms.provide``."""
@@ -77,7 +80,7 @@ class PodVolumes:
         for volume in pod["spec"].get("volumes") or ():
             name = volume["name"]
             if name in shared:
-                self._volumes[name] = self._storage.shared(shared[name])
+                self._volumes[name] = self._storage.shared(*shared[name])
             elif name not in contents and not (volume.get("emptyDir") or {}).get("medium"):
                 self._volumes[name] = self._storage.empty_dir(pod["metadata"]["uid"], name)
             elif name not in self._volumes:

@@ -1,5 +1,7 @@
 """What each field of kind's configuration file does."""
 
+from pathlib import Path
+
 import pytest
 
 from kube_actors.cluster import NodeSpec
@@ -10,8 +12,9 @@ HEADER = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
 DEFAULTS = [NodeSpec("simulated", name, {"pool": "a"}) for name in ("node-1", "node-2", "big")]
 
 
-def arguments(text):
-    return read_config(parse_document(HEADER + text, "kind.yaml")).arguments("e2e", DEFAULTS)
+def arguments(text, directory=Path()):
+    config = read_config(parse_document(HEADER + text, "kind.yaml"))
+    return config.arguments("e2e", DEFAULTS, directory)
 
 
 def test_listed_nodes_get_the_names_of_kind_and_their_labels():
@@ -37,6 +40,15 @@ def test_the_port_and_the_ip_family_are_honoured():
     assert (planned["listen"], planned["ip_family"]) == ("127.0.0.1:24443", "dual")
 
 
+def test_extra_mounts_belong_to_their_node_and_start_at_the_commands_directory(tmp_path):
+    mounts = "[{hostPath: ./new, containerPath: /data, readOnly: true}]"
+    first, second = arguments(f"nodes: [{{}}, {{role: worker, extraMounts: {mounts}}}]", tmp_path)[
+        "nodes"
+    ]
+    assert (first.extra_mounts, second.extra_mounts) == ((), (f"{tmp_path}/new:/data:ro",))
+    assert (tmp_path / "new").is_dir()
+
+
 @pytest.mark.parametrize(
     ("text", "named"),
     [
@@ -47,6 +59,10 @@ def test_the_port_and_the_ip_family_are_honoured():
         ("networking: {apiServerAddress: 0.0.0.0}", "apiServerAddress"),
         ("networking: {apiServerPort: 65536}", "apiServerPort"),
         ("nodes: [{role: worker}]", "control-plane, not 0"),
+        (
+            "nodes: [{extraMounts: [{hostPath: a, containerPath: /a, selinuxRelabel: true}]}]",
+            "selinuxRelabel",
+        ),
         ("node: []", "node"),
     ],
 )

@@ -47,10 +47,10 @@ time.sleep(1e6)"""
 
 
 @asynccontextmanager
-async def running(directory, *manifests, images=(), **options):
+async def running(directory, *manifests, images=(), nodes=1, **options):
     images = {"app": PythonImage(directory, working_dir="/app"), **dict(images)}
     options = {"timings": QUIET_MASTER, "controllers": only(*VOLUMES, *EVICTION), **options}
-    async with Cluster(1, 1, images=images, **options) as cluster:
+    async with Cluster(1, nodes, images=images, **options) as cluster:
         await cluster.client.apply(list(manifests))
         await anyio.sleep(10)
         yield cluster
@@ -105,6 +105,26 @@ def test_claim_outlives_a_cluster_with_a_data_directory(tmp_path):
 
     assert simulate(partial(main, "writer")) == []
     assert simulate(partial(main, "reader")) == ["synced+more"] * 20
+
+
+def test_a_persistent_volume_with_a_host_path_is_that_path_of_the_pods_node(tmp_path):
+    source = {"hostPath": {"path": str(tmp_path)}}
+    spec = source | {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"]}
+    volume = CLAIM | {"kind": "PersistentVolume", "spec": spec}
+    claim = CLAIM | {"spec": CLAIM["spec"] | {"storageClassName": ""}}
+    code = python("print(len(os.listdir('/data'))); open('/data/file', 'w').close()")
+
+    async def main():
+        counts = []
+        async with running(tmp_path, volume, claim, nodes=2) as cluster:
+            for name, node, data in (("a", 1, source), ("b", 1, CLAIMED), ("c", 2, CLAIMED)):
+                await cluster.client.apply(pod(name, code, {"nodeName": f"node-{node}"}, data))
+                await anyio.sleep(10)
+                counts += await output(cluster, name)
+        return counts
+
+    assert simulate(main) == ["0", "1", "0"]
+    assert not (tmp_path / "file").exists()
 
 
 def test_config_map_updates_reach_a_mount_but_not_a_sub_path(tmp_path):

@@ -8,7 +8,7 @@ from pathlib import Path
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.node.runtimes.process.sandbox.launching import Launcher
 
-ISOLATIONS = ("auto", "none")
+ISOLATIONS = ("required", "auto", "none")
 _ISOLATED = (
     "allowPrivilegeEscalation",
     "capabilities",
@@ -55,9 +55,9 @@ def warn_once(text: str) -> None:
 class Isolation:
     """Decides whether a node's containers run in Linux namespaces.
 
-    With the mode ``auto`` they do if the kernel allows it, and with ``none`` they never do. Any
-    other mode raises ValueError. ``launcher`` controls the helper process that creates the
-    namespaces, and is None if they are not used.
+    With the mode ``required`` they do or cannot start, with ``auto`` they do if the kernel allows
+    it, and with ``none`` they never do. Any other mode raises ValueError. ``launcher`` controls the
+    helper process that creates the namespaces, and is None if they are not used.
     """
 
     def __init__(
@@ -65,21 +65,30 @@ class Isolation:
     ) -> None:
         if wanted not in ISOLATIONS:
             raise ValueError(f"unknown isolation {wanted!r}: use one of {', '.join(ISOLATIONS)}")
-        self.launcher = Launcher(inside, scratch) if wanted == "auto" else None
+        self.launcher = Launcher(inside, scratch) if wanted != "none" else None
+        self._is_required = wanted == "required"
         self._proven = False
         self.refused = ""
 
     async def open(self) -> None:
-        """Start the launcher if it is not running; disable isolation if its first start fails."""
-        if self.launcher is not None and not self.launcher.running:
-            refused = await self.launcher.open()
-            if refused and not self._proven:
-                self.launcher = None
-                lacking = await run_in_thread(namespaces_unavailable)
-                self.refused = lacking or refused
-            self._proven = not self.refused
-            if not (refused and self._proven) and _SIGNALS in (text := self.shortcoming()):
-                warn_once(text)
+        """Start the launcher if it is not running.
+
+        If its first start fails, the mode ``auto`` goes on without namespaces. The mode
+        ``required`` raises OSError whenever the kernel denies one.
+        """
+        if self.launcher is None or self.launcher.running:
+            return
+        refused = await self.launcher.open()
+        if self._is_required:
+            if refused or "pid" not in self.launcher.can:
+                self.launcher.close()
+                why = refused or _NO_PID_NAMESPACE
+                raise OSError(f"pods cannot have their own namespaces here ({why})")
+        elif refused and not self._proven:
+            self.launcher = None
+            lacking = await run_in_thread(namespaces_unavailable)
+            self.refused = lacking or refused
+        self._proven = not self.refused
 
     def shortcoming(self) -> str:
         """Describe the isolation that was requested but is unavailable, or return ""."""

@@ -10,7 +10,6 @@ a path keeps the network open, and between two pause processes a descriptor keep
 import os
 import threading
 from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
@@ -35,7 +34,7 @@ class PodNamespaces:
 
     def __init__(self, launcher: Launcher, config: SandboxConfig, network: str) -> None:
         self.launcher, self._config, self.network = launcher, config, network
-        self.has_pids = "pid" in launcher.can and "pid" not in config.of_node
+        self.has_pids = "pid" in launcher.can
         self._ipc = ("ipc",) if "ipc" not in config.of_node else ()
         self._pid = ("pid",) if self.has_pids else ()
         self._in_network = {"network": network} if network else {}
@@ -50,7 +49,7 @@ class PodNamespaces:
         shm = MemoryVolume(config.directory / "shm", _SHARED_BYTES)
         self._memory = (*config.memory, shm)
         self._remembered, self._empty = 0, config.directory / "empty"
-        self.shared_memory = Mount("/dev/shm", shm.place if self._ipc else Path("/dev/shm"))
+        self.shared_memory = Mount("/dev/shm", shm.place)
 
     def _remember(self) -> None:
         """Mount the pod's tmpfs volumes; a restarted launcher mounts new, empty ones."""
