@@ -59,10 +59,12 @@ class Commands(SectionedGroup):
             if type(error).__name__ == "NoArgsIsHelpError":
                 echo_report(error.format_message())
                 sys.exit(error.exit_code)
-            text = " ".join(error.format_message().split())
+            # An error is one line, but a second remedy may have its own.
+            message, _, remedy = error.format_message().partition("\nOr ")
+            text = " ".join(message.split())
             if isinstance(error, click.UsageError) and error.ctx is not None:
                 text += f" (see {error.ctx.command_path} --help)"
-            echo(f"error: {text}", err=True)
+            echo(f"error: {text}", *([f"Or {remedy}"] if remedy else []), err=True)
             sys.exit(error.exit_code)
         except DependencyError as error:
             echo(f"error: {error}", err=True)

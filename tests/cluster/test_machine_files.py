@@ -170,7 +170,9 @@ def test_without_namespaces_each_command_refuses_real_pods(words, tmp_path, monk
     pod = "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [%s]}}"
     Path("pod.yaml").write_text(pod % "{name: a, image: busybox}")
     result = CliRunner().invoke(main, words.split())
-    assert (result.exit_code, "--isolation auto" in result.output) == (2, True), result.output
+    assert result.exit_code == 2, result.output
+    *_, first, second = result.output.splitlines()
+    assert ("allow them" in first, "--isolation auto" in second) == (True, True)
 
 
 @pytest.mark.system
