@@ -108,8 +108,9 @@ def check_node_defaults(nodes: object, runtime: RuntimeName, isolation: Isolatio
     """Raise InvalidConfig if a ``NodeSpec`` contradicts the given ``runtime`` or ``isolation``."""
     if not isinstance(nodes, list | tuple):
         return
-    given = {"runtime": runtime} if runtime is not DEFAULT_RUNTIME else {}
-    for name, value in (given | ({"isolation": isolation} if isolation != "auto" else {})).items():
+    given: dict[str, str] = {"runtime": runtime} if runtime is not DEFAULT_RUNTIME else {}
+    given |= {"isolation": isolation} if isolation != "required" else {}
+    for name, value in given.items():
         for own in {getattr(spec, name, value) for spec in nodes} - {value}:
             raise InvalidConfig(
                 f"{name}={value!r} applies only if nodes is a number, and a NodeSpec has {own!r}: "

@@ -8,6 +8,7 @@ from kube_actors.chaos.plan.application import standby_services
 from kube_actors.chaos.record.traffic import WAITED, Failure, Traffic
 from tests.chaos.test_verdict import SLEEP, app, plan_of
 
+PREFIX = "simulate.kube-actors.dev/"
 WEB = "service/default/web"
 
 
