@@ -22,6 +22,7 @@ from typing import Any, Final, NoReturn, TypeVar
 
 from attrs import define, frozen
 
+from kube_actors.campaign.redaction import WithSecrets
 from kube_actors.host import HelperDied, describe_exit
 
 T = TypeVar("T")
@@ -350,11 +351,11 @@ class Channel[T, R]:
 
     def send(self, result: R) -> None:
         """Send the result of the worker's latest task to the pool."""
-        self._connection.send(result)
+        self._connection.send(WithSecrets(result))
 
     def fail(self, error: Exception) -> None:
         """Send the exception that is being handled to the pool, which raises it."""
-        self._connection.send(_Raised(error, traceback.format_exc()))
+        self._connection.send(WithSecrets(_Raised(error, traceback.format_exc())))
 
 
 def _serve_each[T, R](function: Callable[[T], R], channel: Channel[T, R]) -> None:
@@ -383,7 +384,7 @@ def _run_worker(
     if not forked:  # A forked task must see Ctrl-C, to stop the programs that it started.
         signal.signal(signal.SIGINT, signal.SIG_IGN)
     threading.Thread(target=_exit_with_parent, daemon=True).start()
-    _KEEP.set(lambda result: connection.send(_Kept(result)))
+    _KEEP.set(lambda result: connection.send(WithSecrets(_Kept(result))))
     channel: Channel[Any, Any] = Channel(connection)
     with suppress(KeyboardInterrupt):
         try:

@@ -13,7 +13,7 @@ import click
 from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.flags import DIRECTORY
 from kube_actors.cli.interrupts import sigterm_as_interrupt
-from kube_actors.cli.output import all_to_stderr, echo, echo_json
+from kube_actors.cli.output import all_to_stderr, echo, echo_json, redacted_output
 from kube_actors.cli.output_paths import make_report_directory
 from kube_actors.cli.parameters import JOBS, SEED, Duration
 from kube_actors.cli.progress import UNBOUNDED
@@ -152,6 +152,7 @@ def campaign_options(
 
     def decorate(command: Command) -> Command:
         @wraps(command)
+        @redacted_output()
         def invoke(**given: Any) -> None:
             shared = {name: given.pop(name) for name in names}
             campaign = CampaignOptions(shared, runs, bare_is_count)

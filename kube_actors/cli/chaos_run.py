@@ -101,7 +101,9 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     from attrs import evolve
 
     from kube_actors.api import StatusError, UnknownKind
+    from kube_actors.campaign.redaction import Redactor, current_redactor
     from kube_actors.chaos import BrokenClient
+    from kube_actors.chaos.plan import input_objects
     from kube_actors.host import HelperDied
 
     commands = click.get_current_context().with_resource(closing(Commands(campaign, options)))
@@ -109,6 +111,7 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     try:
         commands.copy_piped_input()
         plan = evolve(read_plan(options, campaign.faults), repeats=options["repeats"])
+        current_redactor().update(Redactor.of(input_objects(plan)))
         if campaign.report and plan.real_time:
             copies = TemporaryDirectory(prefix="kube-actors-volumes-", ignore_cleanup_errors=True)
             directory = click.get_current_context().with_resource(copies)

@@ -212,10 +212,13 @@ class Commands:
 
     def _command(self, words: Sequence[str]) -> str:
         """Join the words, with a lasting copy in place of each stream."""
+        from kube_actors.campaign.redaction import current_redactor
+
         copies = {str(given): copy for given, copy in self._copies.items()}
         copies |= {str(copy): copy for copy in self._copies.values()}
         self._needed |= {copies[word] for word in words if word in copies}
-        return shlex.join([*_PROGRAM, *(str(copies.get(word, word)) for word in words)])
+        words = [*_PROGRAM, *(str(copies.get(word, word)) for word in words)]
+        return current_redactor().command(words)
 
     def _temporary(self, name: str) -> Path:
         if self._directory is None:

@@ -6,15 +6,32 @@ terminal nor forge a line, so only the caller can start a new line, never the te
 
 import json
 import sys
-from contextlib import AbstractContextManager, redirect_stdout
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, redirect_stdout
+from contextvars import ContextVar
 from typing import Any
 
 import click
 
+_REDACT: ContextVar[Callable[[Any], Any]] = ContextVar("redact", default=lambda value: value)
+
+
+@contextmanager
+def redacted_output() -> Iterator[None]:
+    """Keep the values of Secrets out of the block's output, its reports and its error."""
+    from kube_actors.campaign.redaction import redacting
+
+    with redacting() as redactor:
+        token = _REDACT.set(redactor.data)
+        try:
+            yield
+        finally:
+            _REDACT.reset(token)
+
 
 def echo(*lines: str, err: bool = False) -> None:
     """Print each argument as exactly one line; line breaks inside it are escaped."""
-    _write("".join(f"{_escaped(line)}\n" for line in lines), err)
+    _write("".join(f"{_escaped(line)}\n" for line in _REDACT.get()(lines)), err)
 
 
 def echo_report(report: object, *, err: bool = False) -> None:
@@ -28,7 +45,7 @@ def echo_report(report: object, *, err: bool = False) -> None:
 
 def echo_json(value: Any, *, indent: int | None = 2) -> None:
     """Print a value as JSON, in ASCII."""
-    echo_report(json.dumps(value, indent=indent))
+    _write(json.dumps(_REDACT.get()(value), indent=indent) + "\n", err=False)
 
 
 def all_to_stderr() -> AbstractContextManager[object]:
@@ -42,7 +59,7 @@ def show_progress(text: str, *, err: bool = False) -> None:
     Nothing is printed if the output is not a terminal.
     """
     if is_terminal(err=err):
-        _write(f"\r\x1b[K{_escaped(text)}", err)
+        _write(f"\r\x1b[K{_escaped(_REDACT.get()(text))}", err)
 
 
 def is_terminal(*, err: bool = False) -> bool:

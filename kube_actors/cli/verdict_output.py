@@ -1,7 +1,7 @@
 """The end of the output of ``chaos run``: the notes, and then the verdict and the next command."""
 
 import shutil
-from collections.abc import Iterable
+from collections.abc import Collection
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -21,18 +21,20 @@ def print_verdict(
     verdict: "CampaignVerdict",
     page: Path | None,
     printed_warnings: set[str],
-    reproducers: Iterable[Path],
+    reproducers: Collection[Path],
 ) -> None:
     """Print the notes and the verdict, and give the campaign its result for ``--json``."""
     from attrs import asdict
 
     from kube_actors import chaos
     from kube_actors.campaign.report import closing
-    from kube_actors.chaos.report import Stage
+    from kube_actors.chaos.report import UNREDACTED_VOLUMES, Stage
 
     results, rows = outcome.results, outcome.table()
     more_lines = [f"report: {page}"] if page else []
     more_lines += (f"to show the store's maintainer: {path}" for path in reproducers)
+    if reproducers:
+        more_lines.append(f"  {UNREDACTED_VOLUMES}")
     if command := commands.damage_disks(results):
         more_lines += ["to damage one member's disk too:", f"  {command}"]
     warnings = list(outcome.warnings)

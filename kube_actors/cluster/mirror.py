@@ -27,12 +27,14 @@ class Mirror:
 
     Attributes:
         resources: Objects by (group, plural), then by (namespace, name).
+        on_write: Called with each version of each object.
         on_change: Called after each revision with the plurals that changed.
     """
 
     def __init__(self, store: Store, members: Sequence[Store]) -> None:
         self._store, self._members = store, members
         self.resources: dict[tuple[str, str], dict[tuple[str, str], Object]] = {}
+        self.on_write: Callable[[Object], None] = lambda obj: None
         self.on_change: Callable[[set[str]], None] = lambda plurals: None
         self.revision = 0
         self._advanced = anyio.Event()
@@ -102,6 +104,7 @@ class Mirror:
                 plurals.add(key[1])
                 if kv.value:
                     objects[key[2:]] = decode_value(kv.value, kv.mod_revision)
+                    self.on_write(objects[key[2:]])
                 else:
                     objects.pop(key[2:], None)
         self.revision = revision

@@ -86,7 +86,9 @@ def write_output(
     return expand_home(path)
 
 
-def write_attachment(path: Path, content: str | bytes, replaces: FileKind) -> Path:
+def write_attachment(
+    path: Path, content: str | bytes, replaces: FileKind, *, private: bool = False
+) -> Path:
     """Write a file whose name we choose during a run, when it is too late to refuse.
 
     If another program's file or a ``kept_input`` has the name, ``NAME.kube-actors.SUFFIX`` is used
@@ -96,9 +98,9 @@ def write_attachment(path: Path, content: str | bytes, replaces: FileKind) -> Pa
     other = path.with_suffix(f".kube-actors{path.suffix}")
     if not ((os.path.exists(other) and os.path.exists(path)) or _is_other_input(path, data)):
         with suppress(FileExistsError):
-            return write_output(path, data, replaces)
+            return write_output(path, data, replaces, private=private)
     logger.warning("%s is an input or another program's file: writing %s instead", path, other)
-    return write_attachment(other, data, ANY_FILE)
+    return write_attachment(other, data, ANY_FILE, private=private)
 
 
 @contextmanager

@@ -13,6 +13,7 @@ import anyio
 
 from kube_actors.actor import ActorError, Clock
 from kube_actors.api import Object, StatusError
+from kube_actors.campaign.redaction import Redactor
 from kube_actors.client import Client
 from kube_actors.kubeconfig import Credentials, load_config
 from kube_actors.serialization import printable
@@ -109,22 +110,28 @@ async def describe_failures(client: Client | _Remote, since_s: float = 0) -> str
     ``since_s`` is a Unix time by the cluster's clock, which dates the events.
     """
     lines: list[str] = []
+    redactor = Redactor()
     try:
         with anyio.fail_after(TIMEOUT_S):
-            lines += warning_lines(await client.items("events"), since_s)
             pods = await client.items("pods")
+            redactor = Redactor.of(await client.items("secrets"), pods)
+            lines += warning_lines(await client.items("events"), since_s)
             pods.sort(key=lambda pod: pod["metadata"]["creationTimestamp"], reverse=True)
             failing = [container for pod in pods for container in failing_containers(pod)]
             for container in failing[:CONTAINERS_MAX]:
-                lines += await _log_lines(client, container)
+                lines += await _log_lines(client, container, redactor)
             if len(failing) > CONTAINERS_MAX:
                 lines.append(f"({len(failing) - CONTAINERS_MAX} more containers are left out)")
     except (StatusError, ActorError, OSError) as error:
         lines.append(f"The cluster does not respond: {str(error) or 'timed out'}")
-    return "\n".join(printable(line.expandtabs()[:LINE_CHARACTERS]) for line in lines)
+    return "\n".join(
+        printable(each.expandtabs()[:LINE_CHARACTERS]) for each in redactor.data(lines)
+    )
 
 
-async def _log_lines(client: Client | _Remote, failing: FailingContainer) -> list[str]:
+async def _log_lines(
+    client: Client | _Remote, failing: FailingContainer, redactor: Redactor
+) -> list[str]:
     namespace, pod, name, problem, restarted = failing
     lines = [f"Pod {namespace}/{pod}: container {name} {problem}"]
     for previous in (True, False) if restarted else (False,):
@@ -132,7 +139,8 @@ async def _log_lines(client: Client | _Remote, failing: FailingContainer) -> lis
             log = await client.logs(
                 namespace, pod, container=name, previous=previous, tail_lines=LOG_LINES
             )
-            lines += (f"  {'previous ' if previous else ''}| {line}" for line in log.splitlines())
+            prefix = "  previous | " if previous else "  | "
+            lines += (prefix + line for line in redactor.text(log).splitlines())
     return lines
 
 

@@ -18,6 +18,7 @@ from kube_actors.api import BUILTIN, Object
 from kube_actors.apiserver import parse_target
 from kube_actors.apiserver.objects import split_key
 from kube_actors.campaign import Recording
+from kube_actors.campaign.redaction import Redactor
 from kube_actors.campaign.report import html
 from kube_actors.client import ApiRefused, ApiRequest, ApiResponse, WatchBatch
 from kube_actors.faults import Traced
@@ -33,9 +34,9 @@ class OperatorRecorder:
     ``recording``.
     """
 
-    def __init__(self, seed: int, addresses: Collection[str]) -> None:
+    def __init__(self, seed: int, addresses: Collection[str], redactor: Redactor) -> None:
         self.record, self.recording = operators.Record(seed), Recording("world", seed)
-        self._operators = addresses
+        self._operators, self._redactor = addresses, redactor
         self._requests: dict[int, Traced] = {}
         self._newest: dict[tuple[str, ...], int] = {}
 
@@ -111,9 +112,15 @@ class OperatorRecorder:
             record.moments.append(operators.Moment(window.begin_s, 0, remark))
         record.moments.sort(key=lambda moment: moment.at_s)
         diverged = operators.Mask().divergence(record, fault_free.record)
-        found = [operators.Diagnosis(invariant, (), record, replay=replay, divergence=diverged)]
-        verdict = operators.Verdict(fault_free.record, operators.Mask(), found, runs=1, broken=1)
+        redactor = self._redactor
+        found = operators.Diagnosis(
+            invariant, (), record, replay=replay, divergence=diverged, redactor=redactor
+        )
+        verdict = operators.Verdict(
+            fault_free.record, operators.Mask(), [found], runs=1, broken=1, redactor=redactor
+        )
         operators.write_report(verdict, folder, title := f"seed {record.seed}")
+        vars(self.recording).update(redactor.data(vars(self.recording)))
         page = html.render(self.recording, title=title, command=replay)
         write_attachment(folder / "finding-1.html", page, output_kinds.PAGE)
 

@@ -12,7 +12,9 @@ from typing import Any
 
 from attrs import astuple, evolve, field, frozen
 
+from kube_actors.api import Object
 from kube_actors.campaign import Round, run_rounds
+from kube_actors.campaign.redaction import Redactor
 from kube_actors.client import Client
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.operators import InvalidTest, Program, Verdict
@@ -105,6 +107,7 @@ class World:
         self.digests: dict[int, str] = {}
         self.evidence = Evidence()
         self._test = test
+        self._redactor = Redactor()
         self._trying = trying or OperatorSearch(test)
 
     def run_operator(
@@ -202,7 +205,16 @@ class World:
             witness.attend(world)
         if always is not None:
             world.history.listeners.append(partial(_judge, world, always))
-        return evolve(world.result("world"), schedule=schedule)
+        secrets: list[Object] = []
+
+        def remember(change: Change) -> None:
+            if change.object and change.resource == "core/secrets":
+                secrets.append(change.object)
+
+        world.history.listeners.append(remember)
+        run = evolve(world.result("world"), schedule=schedule)
+        self._redactor.update(Redactor.of(secrets))
+        return evolve(run, findings=self._redactor.data(run.findings))
 
     def _tell(self, plan: Plan, always: Always | None, run: Run) -> None:
         __tracebackhide__ = True
@@ -222,7 +234,9 @@ class World:
             f"  again: {again}",
         ]
         if folder := self._trying.folder:
-            broken, faultless = (OperatorRecorder(run.seed, self._operators) for _ in range(2))
+            broken, faultless = (
+                OperatorRecorder(run.seed, self._operators, self._redactor) for _ in range(2)
+            )
             shown = self._live(plan, always, run.seed, shrunk.after, broken).findings[0]
             self._live(plan, always, run.seed, Schedule(), faultless)
             oracle = PERHAPS_YOURS.get(shown.property, "internal-error")

@@ -16,6 +16,7 @@ from attrs import evolve
 
 import kube_actors
 from kube_actors.campaign import Exempted, Exemption
+from kube_actors.campaign.redaction import is_plain_name, public_values
 from kube_actors.faults import Traced
 from kube_actors.operators import InjectionPoint, Mask, OperatorTest, Record, Scenario
 from kube_actors.operators.deployment.volumes import hash_volumes, read_volumes, summarize
@@ -40,8 +41,6 @@ from kube_actors.operators.record import (
     StepTaken,
     Timing,
     digest,
-    is_plain_name,
-    public_values,
 )
 from kube_actors.operators.report import Verdict
 from kube_actors.operators.run.observer import Observer
@@ -509,7 +508,7 @@ def single_timeout_or_single_loss(bug: bool) -> Judged:
 
 def logging_value(value: str, *writes: tuple[Key, Any]) -> Judged:
     secret = SecretValue("user", Key("", "secrets", "n", "login"))
-    public = public_values([value], writing(*writes).end)
+    public = public_values([value], [*writing(*writes).end.values()])
     record = Record(0, logged_names=(secret,) * len(public))
     return Judged(not public, exempted_in(record, Mask()))
 

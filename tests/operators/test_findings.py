@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from kube_actors.campaign.redaction import Redactor
 from kube_actors.operators import (
     FAULTS,
     Change,
@@ -53,9 +54,11 @@ def test_malformed_injection_point_is_rejected_with_the_reason(text: str, messag
 def test_log_lines_are_timed_by_their_first_byte_and_multiline_secrets_are_redacted() -> None:
     output = b"\x1b[31mone\x1b[0m\ntwo: first half\nsecond half\n"
     lines = split_log(
-        output, [(0, 1.0, 0), (13, 2.0, 5), (16, 3.0, 9)], {"first half\nsecond half": "?"}
+        output,
+        [(0, 1.0, 0), (13, 2.0, 5), (16, 3.0, 9)],
+        Redactor({"first half\nsecond half": "p"}),
     )
-    assert lines == [(1.0, 0, "one"), (2.0, 5, "two: ?"), (3.0, 9, "?")]
+    assert lines == [(1.0, 0, "one"), (2.0, 5, "two: ‹p›"), (3.0, 9, "‹p›")]
 
 
 TRACEBACK = """Traceback (most recent call last):
@@ -80,7 +83,7 @@ ERROR: will retry"""
     ],
 )
 def test_the_last_exception_is_found_in_the_log(log: str, message: str | None) -> None:
-    error = last_error(split_log(log.encode(), [(0, 0.0, 0)], {}))
+    error = last_error(split_log(log.encode(), [(0, 0.0, 0)], Redactor()))
     assert (error and error.text) == message
 
 

@@ -20,6 +20,7 @@ from kube_actors.campaign.charts.hooks import (
 )
 from kube_actors.campaign.charts.renderers import rendered_objects, renderer_output
 from kube_actors.campaign.charts.values_files import values_option
+from kube_actors.campaign.redaction import Redactor, current_redactor
 from kube_actors.client import objects_of
 from kube_actors.serialization import has_suffix, parse_document, read_document
 
@@ -85,6 +86,7 @@ def render(
     objects: list[Object] = []
     for part in render_each(source, namespace, values, settings, installed):
         objects += part.objects
+        current_redactor().update(Redactor.of([*objects, *part.hooks]))
         for hook in filter(is_hook_workload, part.hooks):
             warn(f"the hook {hook['kind'].lower()}/{hook['metadata'].get('name')} does not run")
     return objects

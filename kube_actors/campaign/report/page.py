@@ -13,6 +13,7 @@ from attrs import Factory, field, frozen
 
 from kube_actors.campaign.exemptions import exemptions_to_data
 from kube_actors.campaign.finding import Finding
+from kube_actors.campaign.redaction import current_redactor
 from kube_actors.campaign.report import junit
 from kube_actors.campaign.report.closing import summary
 from kube_actors.campaign.report.templates import render_template
@@ -265,9 +266,10 @@ class Report:
     def write(self, directory: Path, suite: str = "") -> Path:
         """Write ``report.html`` and ``junit.xml``, and return the page's path. Raises OSError."""
         check_output(directory / "report.html", output_kinds.PAGE)
-        cases = junit.render(suite or self.title, self.verdict)
+        report = current_redactor().data(self)
+        cases = junit.render(suite or report.title, report.verdict)
         write_output(directory / "junit.xml", cases, output_kinds.JUNIT)
-        return write_output(directory / "report.html", self.render(), output_kinds.PAGE)
+        return write_output(directory / "report.html", report.render(), output_kinds.PAGE)
 
 
 def _closing_sections(verdict: CampaignVerdict) -> Iterator[Section]:

@@ -1,9 +1,12 @@
 """Renders the HTML templates in ``assets``, which escape every value by default."""
 
 import math
+import re
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
+
+from kube_actors.serialization import printable
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -29,6 +32,13 @@ def ticks(end: float) -> list[float]:
     return [round(index * step, 9) for index in range(int(end / step + 1e-9) + 1)]
 
 
+def _without_controls(value: object) -> object:
+    """Escape the control characters in a string, except for its tabs and line breaks."""
+    if not isinstance(value, str) or hasattr(value, "__html__") or value.isprintable():
+        return value
+    return re.sub(r"[^\t\n]+", lambda part: printable(part[0]), value)
+
+
 @cache
 def _environment() -> "Environment":
     from jinja2 import Environment, FileSystemLoader, StrictUndefined
@@ -36,6 +46,7 @@ def _environment() -> "Environment":
     environment = Environment(
         loader=FileSystemLoader(ASSETS),
         autoescape=True,
+        finalize=_without_controls,
         undefined=StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,

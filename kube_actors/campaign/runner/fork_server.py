@@ -17,6 +17,7 @@ from typing import Any, NoReturn
 
 import anyio
 
+from kube_actors.campaign.redaction import WithSecrets
 from kube_actors.cluster import fork_with_loop
 from kube_actors.host import blocking_socket_pair
 
@@ -99,7 +100,7 @@ class ForkServer:
         """Send the reply to the request for which this process was forked, if any, and exit."""
         try:
             if self._client:
-                _send(self._client, result)
+                _send(self._client, WithSecrets(result))
         finally:
             self.exit()
 

@@ -12,13 +12,14 @@ from typing import Final
 import anyio
 
 from kube_actors.actor.loop import run_in_thread
+from kube_actors.campaign.redaction import truncated
 from kube_actors.campaign.suite import go, pytest
 from kube_actors.campaign.suite.cases import REPORT, Failure, Line, Outcome, TestCase
 from kube_actors.host import as_real_user, exit_code, init_command
 from kube_actors.network import ClusterNetwork
 
 _LINES_MAX: Final = 20_000
-_LINE_BYTES_MAX: Final = 2_000
+_LINE_MAX: Final = 2_000
 _LAST_LINES: Final = 5
 """The lines of output that stand for the assertion of a test whose framework is unknown."""
 
@@ -119,8 +120,8 @@ class TestProcess:
             await anyio.wait_readable(descriptor)
             chunk = os.read(descriptor, 1 << 16)
             *lines, unfinished = (unfinished + (chunk or b"\n" * bool(unfinished))).split(b"\n")
-            unfinished = unfinished[:_LINE_BYTES_MAX]
-            texts = (line[:_LINE_BYTES_MAX].decode(errors="replace").rstrip() for line in lines)
+            unfinished = unfinished[: 4 * _LINE_MAX + 1]  # A character has up to four bytes.
+            texts = (truncated(line.decode(errors="replace").rstrip(), _LINE_MAX) for line in lines)
             self._lines += (Line(self.elapsed_s(), text) for text in texts)
             if not chunk:
                 return

@@ -118,6 +118,14 @@ def for_both_versions(visit: Visit, new: Plan, fresh: Visit | None) -> Visit:
     return evolve(visit, pages=tuple(map(widened, kept)))
 
 
+def input_objects(plan: Plan) -> list[Object]:
+    """Return the objects and hooks of both versions, including those that no run installs."""
+    versions = (plan, *filter(None, [plan.upgrade_from]))
+    hooks = (hook for each in versions for chart in each.charts for hook in chart.hooks)
+    objects = (obj for each in versions for obj in objects_of(each.manifests))
+    return [*objects, *hooks, *plan.upgrade_objects]
+
+
 def changed_secrets(before: Objects, after: Objects) -> dict[str, list[str]]:
     """Return the keys whose values differ, by the name of their Secret; Helm's own are left out."""
     old = {name_of(secret): secret.get("data") or {} for secret in before.get("secrets", ())}

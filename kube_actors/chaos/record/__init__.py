@@ -39,7 +39,12 @@ from kube_actors.chaos.record.events import (
     Withheld,
     WriteHistory,
 )
-from kube_actors.chaos.record.files import read_record, without_values, write_record
+from kube_actors.chaos.record.files import (
+    read_record,
+    without_secret_data,
+    without_values,
+    write_record,
+)
 from kube_actors.chaos.record.operations import Operation, OperationHistory, Outcome
 from kube_actors.chaos.record.record import PodTimeline, Record
 from kube_actors.chaos.record.traffic import (
@@ -109,6 +114,7 @@ __all__ = [
     "Withheld",
     "WriteHistory",
     "read_record",
+    "without_secret_data",
     "without_values",
     "write_record",
 ]

@@ -36,7 +36,7 @@ def write_record(path: Path, record: Record) -> Path:
     """Save a run's record, omitting the values of Secrets. Returns the path. Raises OutputError."""
     data = {
         "format": _FORMAT,
-        "record": _CODEC.write(_without_secrets(evolve(record, saved_volumes=()))),
+        "record": _CODEC.write(without_secret_data(evolve(record, saved_volumes=()))),
     }
     buffer = io.BytesIO()
     with gzip.GzipFile(_NAME, "wb", compresslevel=3, fileobj=buffer, mtime=0) as file:
@@ -59,10 +59,20 @@ def read_record(path: Path) -> Record:
         raise ValueError(f"{path} is damaged: {error}") from None
 
 
-def _without_secrets(record: Record) -> Record:
-    if secrets := list(map(without_values, record.objects.get("secrets", ()))):
-        record = evolve(record, objects={**record.objects, "secrets": secrets})
-    return evolve(record, rollback=record.rollback and _without_secrets(record.rollback))
+def without_secret_data(record: Record) -> Record:
+    """Empty the base64 fields of a record's objects, in which a redaction would be invalid."""
+    objects = dict(record.objects)
+    if "secrets" in objects:
+        objects["secrets"] = list(map(without_values, objects["secrets"]))
+    if "configmaps" in objects:
+        objects["configmaps"] = [
+            {**obj, "binaryData": dict.fromkeys(data, "")}
+            if (data := obj.get("binaryData"))
+            else obj
+            for obj in objects["configmaps"]
+        ]
+    rollback = record.rollback and without_secret_data(record.rollback)
+    return evolve(record, objects=objects, rollback=rollback)
 
 
 def without_values(secret: Object) -> Object:

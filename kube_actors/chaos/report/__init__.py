@@ -11,7 +11,11 @@ from kube_actors.chaos.report.outcome import Outcome, Stage
 from kube_actors.chaos.report.page import write_page, write_report
 from kube_actors.chaos.report.phrases import counted, seconds
 from kube_actors.chaos.report.remedies import Remedy, as_written
-from kube_actors.chaos.report.reproducers import keep_needed_volumes, write_reproducers
+from kube_actors.chaos.report.reproducers import (
+    UNREDACTED_VOLUMES,
+    keep_needed_volumes,
+    write_reproducers,
+)
 from kube_actors.chaos.report.result import Result, result_of
 from kube_actors.chaos.report.rows import OUTAGES, Row, patches_of, worst_rows
 from kube_actors.chaos.report.run_remarks import describe_no_disks
@@ -36,6 +40,7 @@ from kube_actors.chaos.report.verdict import finding_of, total_evidence, verdict
 from kube_actors.chaos.report.weaknesses import weaknesses_of
 
 __all__ = [
+    "UNREDACTED_VOLUMES",
     "point_warnings",
     "HEAD",
     "crash_key",

@@ -26,6 +26,7 @@ from kube_actors.chaos.report.logs import log_block, log_file, quoted_block
 from kube_actors.chaos.report.names import finding_with_names, run_title
 from kube_actors.chaos.report.outcome import Outcome
 from kube_actors.chaos.report.phrases import seconds
+from kube_actors.chaos.report.reproducers import UNREDACTED_VOLUMES
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, patches_of
 from kube_actors.chaos.report.summary import (
@@ -180,7 +181,7 @@ def _finding_sections(
             names = (each.name for each in (finding.check.runs if finding.check else ()))
             if path := next(filter(None, map(reproducers.get, names)), None):
                 text = f"The volume and its last operations, for the maintainer: {path.name}"
-                blocks.append(Text(text, href=path.name))
+                blocks += [Text(text, href=path.name), UNREDACTED_VOLUMES]
             blocks.append(Text("Timeline and logs of this run", href=f"#{anchors[run.name]}"))
         is_red = finding.check or any(row.weakness.needs_action for row in finding.rows)
         yield Section(finding.title, blocks, tone="finding failed" if is_red else "finding")

@@ -4,8 +4,8 @@ import gzip
 import io
 import math
 import platform
+import re
 import tarfile
-import textwrap
 import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -15,8 +15,9 @@ from pathlib import Path
 from typing import Final
 
 from kube_actors.api.manifest import dump_yaml
+from kube_actors.campaign.redaction import Redactor, current_redactor
 from kube_actors.chaos.judge import DATA_CHECKS, READINESS_CHECKS
-from kube_actors.chaos.plan import Plan
+from kube_actors.chaos.plan import Plan, input_objects
 from kube_actors.chaos.record import SavedVolume, without_values
 from kube_actors.chaos.report.disks import assumption_lines, describe_loss
 from kube_actors.chaos.report.failed_checks import failed_checks
@@ -29,6 +30,10 @@ from kube_actors.node.images.stock import describe
 from kube_actors.serialization import output_kinds, printable, write_attachment
 from kube_actors.simulation.files.fuse import FILES, OPERATIONS, VOLUME_BYTES_MAX
 
+UNREDACTED_VOLUMES: Final = (
+    "It holds the volume's files as they were, with any password or data in them, so only you can "
+    "read it."
+)
 _NAME: Final = "kube-actors-reproducer.tar"
 """The file name in the gzip header, by which a later run recognizes the file."""
 _LOSSES_MAX: Final = 20
@@ -49,7 +54,7 @@ _README: Final = """\
 You need only the store. Each directory below is a copy of a volume, taken before the store was
 started on it again. Start the store on a copy of it, since a start changes the files, and read the
 data back. The archive has the files' modes and numeric owners. If the store has several members,
-the volumes that no fault hit are not here.
+the volumes that no fault hit are not here. The volumes are not redacted, unlike the other files.
 
 {volumes}
 
@@ -96,6 +101,8 @@ def write_reproducers(plan: Plan, results: Sequence[Result], directory: Path) ->
     Raises:
         OSError: A file cannot be written.
     """
+    redactor = Redactor.of(input_objects(plan))
+    redactor.update(current_redactor())
     numbers, paths = {id(run): number for number, run in enumerate(results)}, {}
     for run in keep_needed_volumes(results):
         name, buffer = f"run-{numbers[id(run)]}", io.BytesIO()
@@ -103,9 +110,11 @@ def write_reproducers(plan: Plan, results: Sequence[Result], directory: Path) ->
             gzip.GzipFile(_NAME, "wb", compresslevel=3, fileobj=buffer, mtime=0) as file,
             tarfile.open(fileobj=file, mode="w|") as tar,
         ):
-            _pack(plan, run, name, tar)
+            _pack(plan, run, name, tar, redactor)
         path = directory / f"{name}.tar.gz"
-        paths[run.name] = write_attachment(path, buffer.getvalue(), output_kinds.REPRODUCER)
+        paths[run.name] = write_attachment(
+            path, buffer.getvalue(), output_kinds.REPRODUCER, private=True
+        )
     return paths
 
 
@@ -113,35 +122,54 @@ def _exists(volume: SavedVolume) -> bool:
     return Path(volume.archive).exists()
 
 
-def _pack(plan: Plan, run: Result, top: str, tar: tarfile.TarFile) -> None:
+def _pack(plan: Plan, run: Result, top: str, tar: tarfile.TarFile, redactor: Redactor) -> None:
     saved = list(filter(_exists, run.record.saved_volumes))
+    # The run's own clock may be ahead, since it skips idle time.
+    mtime = int(Path(saved[-1].archive).stat().st_mtime)
+    folder = tarfile.TarInfo(top)  # It keeps the volumes private once they are unpacked.
+    folder.type, folder.mode, folder.mtime = tarfile.DIRTYPE, 0o700, mtime
+    tar.addfile(folder)
     volumes = [
         _add_volume(volume, top, f"volumes/{number}-{volume.pod.rpartition('/')[2]}", tar)
         for number, volume in enumerate(saved, 1)
     ]
-    files = {name: content for name, content in _files(plan, run) if content}
-    losses = [f"- {describe_loss(loss)}" for loss in run.losses[:_LOSSES_MAX]]
-    cause = printable(run.record.title) or "a power cut or disk fault"
+    files = {name: content for name, content in _files(plan, run, redactor) if content}
+    losses = [f"- {_as_text(describe_loss(loss))}" for loss in run.losses[:_LOSSES_MAX]]
+    cause = _as_text(run.record.title) or "a power cut or disk fault"
     readme = _README.format(
         title=f"The check `{run.violations[0].invariant}` failed after: {cause}",
         findings="\n\n".join(
-            textwrap.indent(with_names(v.text, run), "> ") for v in run.violations
+            "\n".join(f"> {_as_text(line)}" for line in with_names(each.text, run).split("\n"))
+            for each in run.violations
         ),
-        faults="\n".join(f"- at {begin_s:.1f} s: {text}" for begin_s, _, text in run.injected),
+        faults="\n".join(f"- at {at_s:.1f} s: {_as_text(text)}" for at_s, _, text in run.injected),
         earlier=_earlier_faults(run),
         losses="\n\n".join(["\n".join(losses), *assumption_lines(run.losses)]),
         volumes="\n".join(volumes),
         operations=OPERATIONS,
         files="\n".join(f"- `{name}`: {text}" for name, text in _FILES.items() if name in files),
-        versions="\n".join(f"- {line}" for line in _versions(run)),
+        versions="\n".join(f"- {_as_text(line)}" for line in _versions(run)),
     )
-    # The run's own clock may be ahead, since it skips idle time.
-    mtime = int(Path(saved[-1].archive).stat().st_mtime)
     for name, content in {"README.md": readme, **files}.items():
-        data = content if isinstance(content, bytes) else content.encode(errors="replace")
+        text = content.decode(errors="surrogateescape") if isinstance(content, bytes) else content
+        data = redactor.text(text).encode(
+            errors="surrogateescape" if isinstance(content, bytes) else "replace"
+        )
         info = tarfile.TarInfo(f"{top}/{name}")
         info.size, info.mtime = len(data), mtime
         tar.addfile(info, io.BytesIO(data))
+
+
+def _as_text(text: str) -> str:
+    """Escape what Markdown would read as a link, code, emphasis or HTML, and control characters."""
+    return re.sub(r"[`*\[\]<&]|\\(?=\W)|(?<![^\W_])_", r"\\\g<0>", printable(text))
+
+
+def _as_code(text: str) -> str:
+    """Return a Markdown code span, whose delimiters are longer than any backticks in it."""
+    ticks = "`" * (max(map(len, re.findall("`+", text)), default=0) + 1)
+    padding = " " if "`" in text else ""
+    return f"{ticks}{padding}{printable(text)}{padding}{ticks}"
 
 
 def _earlier_faults(run: Result) -> str:
@@ -149,7 +177,7 @@ def _earlier_faults(run: Result) -> str:
     if run.series is None:
         return ""
     earlier = run.series.entries[: -len(run.schedule.entries)][-_EARLIER_STEPS_MAX:]
-    lines = "".join(f"\n- {printable(str(entry.fault))}" for entry in earlier)
+    lines = "".join(f"\n- {_as_text(str(entry.fault))}" for entry in earlier)
     return (
         "\n\nThe store had seemed to recover from earlier faults, whose damage may show only now. "
         f"The last steps were:\n{lines}\n\nThe faults of this run changed these files:"
@@ -175,11 +203,14 @@ def _add_volume(volume: SavedVolume, top: str, folder: str, tar: tarfile.TarFile
     if not has_files:
         limit = f"{VOLUME_BYTES_MAX >> 20} MiB, or a quarter of the free temporary space"
         return f"- `{folder}`, {when}: left out, since it exceeds {limit}."
-    mounts = (f"`{folder}/{FILES}{part}` is `{path}`" for path, part in volume.mounts.items())
-    return f"- {printable(', '.join(mounts))} of {volume.pod}, {when}."
+    mounts = (
+        f"{_as_code(f'{folder}/{FILES}{part}')} is {_as_code(path)}"
+        for path, part in volume.mounts.items()
+    )
+    return f"- {', '.join(mounts)} of {volume.pod}, {when}."
 
 
-def _files(plan: Plan, run: Result) -> Iterator[tuple[str, str | bytes]]:
+def _files(plan: Plan, run: Result, redactor: Redactor) -> Iterator[tuple[str, str | bytes]]:
     lost = run.writes.lost if run.writes else ()
     yield "lost-writes.txt", "".join(f"{write.value}\n" for write in lost)
     yield "history.edn", run.history_file and zlib.decompress(run.history_file)
@@ -192,7 +223,7 @@ def _files(plan: Plan, run: Result) -> Iterator[tuple[str, str | bytes]]:
     objects = (
         without_values(o) if o["kind"] == "Secret" else o for o in objects_of(plan.manifests)
     )
-    yield "manifests.yaml", "---\n".join(map(dump_yaml, objects))
+    yield "manifests.yaml", "---\n".join(map(dump_yaml, redactor.data(list(objects))))
     yield "pods.log", log_file(run) if run.pod_logs else ""
 
 

@@ -5,9 +5,18 @@ from typing import Any
 
 from attrs import evolve
 
-from kube_actors.api import containers_of
+from kube_actors.api import Object, containers_of
+from kube_actors.campaign.redaction import Redactor, current_redactor
 from kube_actors.campaign.runner import ClusterRun
-from kube_actors.chaos.plan import Group, Objects, disk_points_of, find_groups, find_links, name_of
+from kube_actors.chaos.plan import (
+    Group,
+    Objects,
+    disk_points_of,
+    find_groups,
+    find_links,
+    input_objects,
+    name_of,
+)
 from kube_actors.chaos.record import Notice, Record
 from kube_actors.chaos.run.clients import DataClient
 from kube_actors.chaos.run.cluster_setup import ClusterSetup
@@ -40,7 +49,9 @@ class Installation:
         cluster = host.cluster
         self.host, self.cluster, self.setup, self.plan = host, cluster, setup, setup.plan
         self.record = Record(host.seed)
+        self._secrets = input_objects(setup.upgraded)
         self.mirror, self.dialer, self.logs = cluster.mirror(), Dialer(cluster), Logs()
+        self.mirror.on_write = self._remember_secret
         lag_s = cluster.config.timings.endpoint_lag_s
         self.targets = Targets(self.dialer, lag_s, Random(f"{host.seed}/load"))
         self.containers = Containers(cluster.faults.machines, host.tasks, self.logs)
@@ -54,6 +65,17 @@ class Installation:
     def objects(self) -> Objects:
         """Return the cluster's current objects, by plural."""
         return self.mirror.objects()
+
+    def redactor(self) -> Redactor:
+        """Return the redactor of the input's Secrets, and of all that the cluster has ever had."""
+        objects = [obj for each in self.objects().values() for obj in each]
+        redactor = Redactor.of(reversed(self._secrets), objects)
+        current_redactor().update(redactor)
+        return redactor
+
+    def _remember_secret(self, obj: Object) -> None:
+        if obj.get("kind") == "Secret":
+            self._secrets.append(obj)
 
     def learn(self, **fields: Any) -> None:
         """Set fields of ``record``."""

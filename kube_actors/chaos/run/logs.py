@@ -7,6 +7,7 @@ from typing import Final
 
 import anyio
 
+from kube_actors.campaign.redaction import truncated
 from kube_actors.chaos.record import LogGap
 
 Line = tuple[float, str, str]
@@ -59,9 +60,9 @@ class Logs:
         part, now_s = self._section.setdefault(key, _Part()), anyio.current_time()
         last = self._last.setdefault(key, deque(maxlen=_LAST_LINES))
         for line in text.splitlines():
-            part.add((now_s, name, line[:_LINE_CHARACTERS_MAX]))
+            part.add((now_s, name, truncated(line, _LINE_CHARACTERS_MAX)))
             if line.strip():
-                last.append(line[:500])
+                last.append(truncated(line, 500))
 
     def last_lines(self, key: str) -> tuple[str, ...]:
         """Return a container's last non-empty log lines, each cut to a maximum length."""

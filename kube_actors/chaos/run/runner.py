@@ -8,6 +8,7 @@ from typing import Final
 import anyio
 from attrs import evolve
 
+from kube_actors.campaign.redaction import Redactor
 from kube_actors.campaign.runner import ClusterLog, ClusterRun
 from kube_actors.chaos.plan import (
     ROLLBACK,
@@ -16,7 +17,7 @@ from kube_actors.chaos.plan import (
     FreshInstall,
     Plan,
 )
-from kube_actors.chaos.record import Notice, Record
+from kube_actors.chaos.record import Notice, Record, without_secret_data
 from kube_actors.chaos.run.clients import ReadsLeft
 from kube_actors.chaos.run.cluster_setup import ClusterSetup
 from kube_actors.chaos.run.fault_run import FaultRun
@@ -71,6 +72,10 @@ class ChaosRun(ClusterRun[Record]):
         """Execute the run, and then remove the host directories that backed its shared volumes."""
         try:
             return super().execute()
+        except Exception as error:
+            if hasattr(self, "installation"):
+                self.installation.redactor().error(error)
+            raise
         finally:
             self._setup.storage.remove_files()
 
@@ -128,8 +133,8 @@ class ChaosRun(ClusterRun[Record]):
         await self._unless_stopped(self.run.recover())
 
     def outcome(self) -> Record:
-        """Return the record of the current run."""
-        record = self.run.record()
+        """Return the record of the current run, without the values of Secrets."""
+        record = _redacted(self.run.record(), self.installation.redactor())
         if self._before_rollback:
             return evolve(self._before_rollback, rollback=record)
         return self._series.add_to(record, self.cluster_log) if self._series else record
@@ -196,3 +201,21 @@ class ChaosRun(ClusterRun[Record]):
         except RunStopped as stopped:
             self.run.state.stop_for(stopped.problem, stopped.object, stopped.waited_s)
             await anyio.sleep_forever()
+
+
+def _redacted(record: Record, redactor: Redactor) -> Record:
+    """Redact a record, except for the faults and the files from which later runs are planned."""
+    logs = list(record.pod_logs)
+    by_container: dict[str, list[int]] = {}
+    for index, (_, container, _) in enumerate(logs):
+        by_container.setdefault(container, []).append(index)
+    for indexes in by_container.values():
+        for index, text in zip(indexes, redactor.lines([logs[n][2] for n in indexes]), strict=True):
+            logs[index] = (*logs[index][:2], text)
+    return evolve(
+        redactor.data(without_secret_data(evolve(record, pod_logs=()))),
+        pod_logs=tuple(logs),
+        schedule=record.schedule,
+        disk_activity=record.disk_activity,
+        saved_volumes=record.saved_volumes,
+    )

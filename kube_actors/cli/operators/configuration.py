@@ -20,7 +20,7 @@ from kube_actors.cli.operators.file_options import copy_pipes, repeat_file_optio
 from kube_actors.cli.operators.once import RESULTS, once
 from kube_actors.cli.operators.runner import DROPPED_RUNTIME, make_runner
 from kube_actors.cli.operators.stand_ins import SIMULATED, fetch_images_of
-from kube_actors.cli.output import echo
+from kube_actors.cli.output import echo, redacted_output
 from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.sections import SectionedCommand
 
@@ -90,7 +90,7 @@ class ConfiguredCommand(SectionedCommand):
     def invoke(self, ctx: click.Context) -> Any:
         """Complete the options, and run the command with them."""
         ctx.meta[OUTDATED_REPORT] = ctx.params["report"]
-        with reporting_errors(ctx):
+        with redacted_output(), reporting_errors(ctx):
             return self._complete(ctx)
 
     def _complete(self, ctx: click.Context) -> Any:

@@ -1,7 +1,6 @@
 """The output of ``kube-actors test``: its progress, its verdict, and commands that replay a run."""
 
 import math
-import shlex
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -190,10 +189,12 @@ class SearchOutput:
 
     def _command_with(self, *words: str) -> str:
         """Return the user's command, with ``words`` in place of the options that select runs."""
+        from kube_actors.campaign.redaction import current_redactor
+
         arguments = self._options["arguments"][self._options["python"] == "-m" :]
         rest = ["--", *arguments] if arguments else []
         own = given_words(self._context, self._options, words)
-        return shlex.join(["kube-actors", "test", *own, *words, *rest])
+        return current_redactor().command(["kube-actors", "test", *own, *words, *rest])
 
 
 def given_words(

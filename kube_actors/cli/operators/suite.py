@@ -1,6 +1,5 @@
 """``kube-actors test --suite``: reads its options, runs the search, and prints the verdict."""
 
-import shlex
 import time
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
@@ -161,10 +160,12 @@ class _Progress:
 
 
 def _command_with(context: click.Context, *words: str) -> str:
+    from kube_actors.campaign.redaction import current_redactor
+
     is_continued = "--scenario" not in words
     kept = ("accepted", "scenarios") if is_continued else ("accepted",)
     own = given_words(context, dict(context.params), words, kept)
-    return shlex.join(["kube-actors", "test", *own, *words])
+    return current_redactor().command(["kube-actors", "test", *own, *words])
 
 
 def _finish(

@@ -7,7 +7,7 @@ from copy import deepcopy
 from typing import Any
 
 from kube_actors.api import Object
-from kube_actors.operators.record import name_ends_with
+from kube_actors.campaign.redaction import name_ends_with
 from kube_actors.operators.scenarios import required_of
 
 NAME = "sample"

@@ -25,15 +25,7 @@ from kube_actors.operators.discovery.observation import (
 )
 from kube_actors.operators.judge import Expectations, JudgedRecord
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected
-from kube_actors.operators.record import (
-    INVARIANTS,
-    Exited,
-    Incident,
-    IncidentType,
-    Key,
-    split_log,
-    with_spellings,
-)
+from kube_actors.operators.record import INVARIANTS, Exited, Incident, IncidentType, Key, split_log
 from kube_actors.operators.run import START_S, OperatorRun, Workload
 
 _CRASHES_MAX = 8
@@ -222,15 +214,14 @@ class Trial(Workload):
             for offset, at_s, position in self._run.output.writes
             if offset >= byte
         ]
-        secrets = with_spellings(self._run.observer.secrets, output.decode(errors="replace"))
-        redactions = {secret: f"‹{key}›" for secret, key in secrets.items()}
+        redactor = self._run.observer.redactor()
         moments = self._run.record.moments[moment:]
         return evolve(
             self._expectations.judge(self._run.record),
             moments=moments,
             end=dict(self._run.observer.state),
-            log=output.decode(errors="replace"),
-            output=split_log(output, writes, redactions),
+            log=redactor.text(output.decode(errors="replace")),
+            output=split_log(output, writes, redactor),
             refusals=[
                 each for each in self._run.record.refusals if moments and each[0] >= moments[0].at_s
             ],

@@ -5,6 +5,7 @@ from enum import Enum, auto
 from fnmatch import fnmatchcase
 
 from kube_actors.campaign import Exempted
+from kube_actors.campaign.redaction import truncated
 from kube_actors.operators.judge.bookkeeping import incomparable_results
 from kube_actors.operators.judge.comparison import Mask, exempted_differences, is_checked
 from kube_actors.operators.judge.exemptions import (
@@ -21,14 +22,7 @@ from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import (
-    VOLUME_FILES,
-    Exited,
-    Key,
-    Record,
-    truncated,
-    written,
-)
+from kube_actors.operators.record import VOLUME_FILES, Exited, Key, Record, written
 
 _REASON_MAX = 60
 

@@ -22,7 +22,6 @@ from kube_actors.operators.record.events import (
     State,
     StepTaken,
     UnmatchedCall,
-    redact_remark,
 )
 from kube_actors.operators.record.fields import (
     COUNT,
@@ -36,8 +35,6 @@ from kube_actors.operators.record.fields import (
     field_rank,
     fields_of,
     is_annotation,
-    name_ends_with,
-    truncated,
 )
 from kube_actors.operators.record.incidents import (
     HOT_LOOP_WINDOW_S,
@@ -61,7 +58,6 @@ from kube_actors.operators.record.logs import (
     split_log,
     template_of,
 )
-from kube_actors.operators.record.public_values import is_plain_name, public_values
 from kube_actors.operators.record.record import (
     EMPTY_FILE,
     INVARIANTS,
@@ -91,7 +87,6 @@ from kube_actors.operators.record.record import (
     redact_secret,
     written,
 )
-from kube_actors.operators.record.spellings import with_spellings
 
 __all__ = [
     "line_digests",
@@ -154,21 +149,15 @@ __all__ = [
     "is_error",
     "is_log_entry",
     "is_successful_write",
-    "is_plain_name",
     "is_write",
     "key_of",
     "last_error",
     "logged_errors",
     "mask_volatile",
-    "name_ends_with",
-    "public_values",
     "reactions",
     "readable",
-    "redact_remark",
     "redact_secret",
     "split_log",
     "template_of",
-    "truncated",
-    "with_spellings",
     "written",
 ]

@@ -1,9 +1,9 @@
 """The types of event in a run's record, besides API requests. Code never parses their text."""
 
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from attrs import Factory, evolve, field, fields, frozen
+from attrs import Factory, field, frozen
 
 from kube_actors.api import Object
 from kube_actors.faults import Traced
@@ -164,17 +164,6 @@ REMARKS = (
     MachineNote,
     NamespacesDenied,
 )
-
-
-def redact_remark(remark: Remark, secret: str, replacement: str) -> Remark:
-    """Redact a secret in every string field of a recorded event."""
-    given = {each.name: getattr(remark, each.name) for each in fields(type(remark)) if each.init}
-    redacted: dict[str, Any] = {
-        name: value.replace(secret, replacement)
-        for name, value in given.items()
-        if isinstance(value, str) and name != "who"
-    }
-    return evolve(remark, **redacted)
 
 
 class Moment(NamedTuple):

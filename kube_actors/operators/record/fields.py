@@ -7,15 +7,10 @@ from typing import Any, NamedTuple
 
 from attrs import frozen
 
+from kube_actors.campaign.redaction import truncated
 from kube_actors.operators.record.events import Key, State
 
-_VALUE_MAX = 200
-_WORD = re.compile(r"[A-Z]{2,}s(?![a-z])|[A-Z]+(?![a-z])|[A-Z]?[a-z]+|\d+")
-_GLUED = re.compile(
-    "pg|db|https?|tcp|udp|api|host|node|base|work|data|file|sub|log|max|min|num|user|super",
-    re.IGNORECASE,
-)
-"""Words that are often written without a separator before the next one."""
+_COPIED_VALUE_MAX = 66
 COUNT = "(count)"
 """The path that stands for the number of objects with one alias."""
 
@@ -75,11 +70,6 @@ class Difference(NamedTuple):
         return f"{self.key}: {self.path} is {actual}, not {expected}"
 
 
-def truncated(text: str, length: int = _VALUE_MAX) -> str:
-    """Cut a longer text after ``length`` characters, and mark the cut."""
-    return text if len(text) <= length else f"{text[:length]}…"
-
-
 @frozen(repr=False)
 class Subtree:
     """A value in a ``Difference`` that stands for all the fields below a path."""
@@ -99,7 +89,7 @@ class Copy:
     path: str
 
     def __repr__(self) -> str:
-        return f"{truncated(repr(self.value), _VALUE_MAX // 3)} as in {self.key} {self.path}"
+        return f"{truncated(repr(self.value), _COPIED_VALUE_MAX)} as in {self.key} {self.path}"
 
 
 @frozen(repr=False)
@@ -162,14 +152,3 @@ def _roots(path: str) -> Iterator[str]:
         yield root
         if root.endswith((".annotations", ".labels", ".data")):
             return  # Their keys contain dots.
-
-
-def name_ends_with(name: str, pattern: str) -> bool:
-    """Check whether the last whole words of a name match a pattern in lower case.
-
-    ``port`` ends ``hostPort``, ``HOST_PORT`` and ``PGPORT``, but not ``transport``.
-    """
-    starts = {word.start() for word in _WORD.finditer(name)}
-    starts |= {prefix.end() for start in starts if (prefix := _GLUED.match(name, start))}
-    expression = re.compile(pattern)
-    return any(expression.fullmatch(name.lower(), start) for start in starts)

@@ -2,15 +2,16 @@
 
 import re
 from bisect import bisect_right
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 import orjson
 
+from kube_actors.campaign.redaction import Redactor
 from kube_actors.operators.record.events import LogLine
 
-_LINES_MAX, _LINE_MAX, _SECRET_LINE_MIN = 20_000, 2000, 8
+_LINES_MAX, _LINE_MAX = 20_000, 2000
 _COLOR = re.compile(r"\x1b\[[0-9;]*m")
 _HEADING = "Traceback (most recent call last):"
 _FRAME = re.compile(r'File "(.+)", line (\d+)')
@@ -48,7 +49,7 @@ class LoggedError(NamedTuple):
 
 
 def split_log(
-    output: bytes, writes: Sequence[tuple[int, float, int]], secrets: Mapping[str, str]
+    output: bytes, writes: Sequence[tuple[int, float, int]], redactor: Redactor
 ) -> list[LogLine]:
     """Split the output into lines, of which the last 20,000 are kept.
 
@@ -56,49 +57,22 @@ def split_log(
         output: Everything that the operator wrote.
         writes: For each write to the output: its byte offset, its time, and the length of
             ``Record.moments`` at that time.
-        secrets: The values to redact, each with its replacement.
+        redactor: Removes the values of Secrets, before long lines are cut.
     """
-    redactions = dict(secrets)
-    for value, replacement in secrets.items():
-        parts = (part for part in value.splitlines() if len(part) >= _SECRET_LINE_MIN)
-        redactions |= dict.fromkeys(parts, replacement)
     offsets = [write[0] for write in writes]
     offset = 0
     lines = []
-    whole = _redacted_across_lines(output.decode(errors="replace"), secrets)
+    whole = redactor.text(_COLOR.sub("", output.decode(errors="replace")))
     for raw, decoded in zip(output.split(b"\n"), whole.split("\n"), strict=True):
-        if text := _COLOR.sub("", decoded).rstrip():
-            text = _redacted(text, redactions)
-            # Reading a structured line undoes escapes, which may have disguised a secret.
-            if redactions and "\\" in text:
-                plain = readable(text)
-                redacted = _redacted(plain, redactions)
-                if redacted != plain:
-                    text = redacted
+        if text := decoded.rstrip():
             _, at_s, position = writes[bisect_right(offsets, offset) - 1]
             texts = [text]
             if len(text) > _LINE_MAX:  # JSON cannot be read once it is cut.
-                traceback = _redacted(_traceback_in(_parse_structured(text)), redactions)
+                traceback = _traceback_in(_parse_structured(text))
                 texts = [readable(text), *filter(None, traceback.splitlines())]
             lines += [LogLine(at_s, position, part[:_LINE_MAX]) for part in texts]
         offset += len(raw) + 1
     return lines[-_LINES_MAX:]
-
-
-def _redacted_across_lines(text: str, secrets: Mapping[str, str]) -> str:
-    """Redact every line of each multi-line secret, however short the line is."""
-    for value, replacement in secrets.items():
-        if "\n" in value:
-            mark = replacement.replace("\n", " ")
-            lines = (mark if line.strip() else line for line in value.split("\n"))
-            text = text.replace(value, "\n".join(lines))
-    return text
-
-
-def _redacted(text: str, redactions: Mapping[str, str]) -> str:
-    for value, replacement in redactions.items():
-        text = text.replace(value, replacement)
-    return text
 
 
 def readable(text: str) -> str:

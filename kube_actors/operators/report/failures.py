@@ -7,6 +7,7 @@ from attrs import field, fields, frozen
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.campaign import Finding
+from kube_actors.campaign.redaction import Redactor, current_redactor, truncated
 from kube_actors.operators.judge import Failure, Trigger
 from kube_actors.operators.record import (
     INVARIANTS,
@@ -37,6 +38,7 @@ class WordedFailure(Failure):
     """A ``Failure`` with its wording. Programs know this class as ``Diagnosis``."""
 
     also: tuple[Trigger, ...] = field(default=(), kw_only=True, converter=_worded)
+    redactor: Redactor = field(factory=current_redactor, kw_only=True, eq=False, repr=False)
 
     again = OldAttribute()
     mishaps = OldAttribute()
@@ -50,7 +52,7 @@ class WordedFailure(Failure):
     @property
     def text(self) -> str:
         """The symptom in one line."""
-        return describe(self.symptom)
+        return self.redactor.text(describe(self.symptom))
 
     @property
     def steps(self) -> str:
@@ -82,7 +84,7 @@ class WordedFailure(Failure):
 
     def to_finding(self) -> Finding:
         """Convert this to the generic ``Finding`` that all kinds of fault search report."""
-        return Finding(
+        finding = Finding(
             self.scenario,
             self.record.seed,
             self.invariant,
@@ -93,6 +95,7 @@ class WordedFailure(Failure):
             replay=self.replay,
             details=tuple(map(str, self.differences)),
         )
+        return self.redactor.data(finding)
 
     def lines(self) -> list[str]:
         """Describe the finding. The lines contain untrusted text, and are not yet escaped."""
@@ -116,7 +119,7 @@ class WordedFailure(Failure):
             lines.append(f"scenario {self.scenario}: {self.steps}")
         lines += self.circumstances
         if error := self.error:
-            lines.append(f"last exception: {error.text[:300]}")
+            lines.append(f"last exception: {truncated(error.text, 300)}")
         if not self.repeats:
             lines.append("a second run did not show the failure, so it depends on timing")
         if self.recurrence:
@@ -131,8 +134,7 @@ class WordedFailure(Failure):
             lines.append(f"also in: {abbreviate(other_scenarios, ', ')}")
         if self.replay:
             lines.append(f"replay: {self.replay}")
-        lines += [f"id: {identifier}" for identifier in self.ids]
-        return lines
+        return [*self.redactor.data(lines), *(f"id: {identifier}" for identifier in self.ids)]
 
     def __str__(self) -> str:
         return "\n    ".join(map(printable, self.lines()))

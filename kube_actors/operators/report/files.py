@@ -72,6 +72,7 @@ def write_report(
 
 def write_files(verdict: Verdict, shared: CampaignVerdict, directory: Path, title: str) -> Path:
     """Write the files of ``write_report``, with ``shared`` as the page's head and as JUnit."""
+    title = verdict.redactor.text(title)
     kinds = {"finding": verdict.findings, "warning": verdict.warnings, "accepted": verdict.accepted}
     failures = {
         f"{kind}-{number}": failure
@@ -82,11 +83,12 @@ def write_files(verdict: Verdict, shared: CampaignVerdict, directory: Path, titl
         "faultless": WordedFailure("", (), verdict.fault_free),
         **failures,
     }.items():
-        lines = (orjson.dumps(REQUESTS.write(line)) + b"\n" for line in failure.record.lines)
-        recording = recording_of(failure.record, failure.divergence)
+        record, divergence = verdict.redactor.data((failure.record, failure.divergence))
+        lines = (orjson.dumps(REQUESTS.write(line)) + b"\n" for line in record.lines)
+        recording = recording_of(record, divergence)
         page = html.render(recording, title=f"{title}: {name}", command=failure.replay)
         trace = directory / f"{name}.perfetto.json"
-        write_attachment(directory / f"{name}.log", failure.record.log, _log_kind(trace))
+        write_attachment(directory / f"{name}.log", record.log, _log_kind(trace))
         write_attachment(trace, perfetto.render(recording), output_kinds.PERFETTO)
         write_attachment(directory / f"{name}.html", page, output_kinds.PAGE)
         write_attachment(directory / f"{name}.jsonl", b"".join(lines), output_kinds.REQUESTS)
@@ -96,7 +98,7 @@ def write_files(verdict: Verdict, shared: CampaignVerdict, directory: Path, titl
         *(_section(name, finding, verdict) for name, finding in failures.items()),
         Section("Coverage", [*verdict.advice, Text("The fault-free run", href="faultless.html")]),
     ]
-    return Report(title, shared, blocks).write(directory)
+    return verdict.redactor.data(Report(title, shared, blocks)).write(directory)
 
 
 def _log_kind(trace: Path) -> FileKind:

@@ -6,8 +6,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from glob import escape
 
 from kube_actors.campaign import Limit
+from kube_actors.campaign.redaction import truncated
 from kube_actors.operators.judge import Cause, Failure, Mask, updates
-from kube_actors.operators.record import COUNT, Timing, truncated
+from kube_actors.operators.record import COUNT, Timing
 from kube_actors.operators.report.wording import describe
 
 

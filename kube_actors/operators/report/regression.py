@@ -6,29 +6,36 @@ from collections.abc import Mapping, Sequence
 from pathlib import PurePath
 from typing import Any
 
+from kube_actors.campaign.redaction import Redactor, Variable
 from kube_actors.operators.deployment import Deployment
-from kube_actors.operators.judge import Failure
 from kube_actors.operators.plan import OperatorTest
+from kube_actors.operators.report.failures import WordedFailure
 from kube_actors.operators.runners import OperatorImage, as_given
 
 WITH_USER_IDS = "unshare --map-auto --map-root-user"
 """The words before a command that give it the subordinate IDs which ``kube-actors test`` maps."""
+_ENVIRONMENT = "os.environ"
 _HOW_TO_RUN = f"""\
 # Without root, an image that changes its user needs your subordinate IDs. Run this file with:
 #   {WITH_USER_IDS} python -m pytest FILE
 """
 
 
-def regression_tests(test: OperatorTest, findings: Sequence[Failure], strict: bool = False) -> str:
+def regression_tests(
+    test: OperatorTest, findings: Sequence[WordedFailure], strict: bool = False
+) -> str:
     """Return a module with one test for each finding, to be run in the search's working directory.
 
     Returns "" if an argument of the test cannot be written as source, such as a function, or an
-    inline Secret.
+    inline Secret. The tests read the values of other Secrets from environment variables.
     """
+    if not findings:
+        return ""
+    redactor = findings[0].redactor
     given = as_given(test.operator)
     try:
-        operator = _call(type(given).__name__, given.arguments)
-        scenario = [f"{name}={_literal(value)}" for name, value in test.arguments.items()]
+        operator = _call(type(given).__name__, given.arguments, redactor)
+        scenario = [f"{name}={_literal(value, redactor)}" for name, value in test.arguments.items()]
     except TypeError:
         return ""
     if re.search(r"kind\W+Secret\b", " ".join(scenario)):
@@ -36,7 +43,10 @@ def regression_tests(test: OperatorTest, findings: Sequence[Failure], strict: bo
     imported = type(given).__name__
     if test.deployment:
         imported += ", read_deployment"
-    parts = [f"{_HOW_TO_RUN if test.runtime else ''}from kube_actors.operators import {imported}\n"]
+    head = _HOW_TO_RUN if test.runtime else ""
+    if any(_ENVIRONMENT in each for each in (operator, *scenario)):
+        head += "import os\n\n"
+    parts = [f"{head}from kube_actors.operators import {imported}\n"]
     names = set()
     for number, finding in enumerate(findings, 1):
         if finding.faults:
@@ -51,42 +61,50 @@ def regression_tests(test: OperatorTest, findings: Sequence[Failure], strict: bo
         arguments = [operator, *scenario, *_search_arguments(finding, strict)]
         body = "".join(f"        {argument},\n" for argument in arguments)
         parts.append(f"def {name}(kube_actors_test):\n    kube_actors_test(\n{body}    )\n")
-    return "\n\n".join(parts) if findings else ""
+    return "\n\n".join(parts)
 
 
-def _search_arguments(finding: Failure, strict: bool) -> list[str]:
+def _search_arguments(finding: WordedFailure, strict: bool) -> list[str]:
     """Return the source of the ``kube_actors_test`` arguments that repeat a finding's run."""
-    seed = finding.record.seed
+    seed, redactor = finding.record.seed, finding.redactor
     points = list(map(str, finding.faults or finding.revealed_by))
     if finding.scenario:
-        faults = f"inject={_literal(points)}" if points else "with_faults=False"
-        arguments = [f"scenarios={_literal(finding.scenario)}", faults]
+        faults = f"inject={_literal(points, redactor)}" if points else "with_faults=False"
+        arguments = [f"scenarios={_literal(finding.scenario, redactor)}", faults]
     elif points:
-        arguments = [f"inject={_literal(points)}", f"seeds=[{seed}]"]
+        arguments = [f"inject={_literal(points, redactor)}", f"seeds=[{seed}]"]
     else:
         arguments = [f"seeds=[{seed}]" if finding.run else "seeds=0"]
     warning = not finding.faults and finding.symptom.is_warning
     return [*arguments, "strict=True"] if strict or warning else arguments
 
 
-def _call(name: str, arguments: Mapping[str, Any]) -> str:
+def _call(name: str, arguments: Mapping[str, Any], redactor: Redactor) -> str:
     items, count = list(arguments.items()), int(name != OperatorImage.__name__)
-    positional = (_literal(value) for _, value in items[:count])
-    keywords = (f"{key}={_literal(value)}" for key, value in items[count:] if value)
+    positional = (_literal(value, redactor) for _, value in items[:count])
+    keywords = (f"{key}={_literal(value, redactor)}" for key, value in items[count:] if value)
     return f"{name}({', '.join((*positional, *keywords))})"
 
 
-def _literal(value: Any) -> str:
+def _string(part: str | Variable) -> str:
+    if isinstance(part, Variable):
+        return f'{_ENVIRONMENT}["{part.name}"]'
+    return json.dumps(part, ensure_ascii=not part.isprintable())
+
+
+def _literal(value: Any, redactor: Redactor) -> str:
     """Return Python source that recreates a value. Raises TypeError if there is none."""
     if isinstance(value, str | PurePath):
-        return json.dumps(str(value), ensure_ascii=not str(value).isprintable())
+        return " + ".join(map(_string, redactor.split(str(value))))
     if isinstance(value, Deployment):
-        return _call("read_deployment", value.origin)
+        return _call("read_deployment", value.origin, redactor)
     if isinstance(value, list | tuple):
-        return f"[{', '.join(map(_literal, value))}]"
+        return f"[{', '.join(_literal(item, redactor) for item in value)}]"
     if isinstance(value, Mapping):
-        items = (f"{_literal(key)}: {_literal(item)}" for key, item in value.items())
+        items = (
+            f"{_literal(key, redactor)}: {_literal(item, redactor)}" for key, item in value.items()
+        )
         return "{" + ", ".join(items) + "}"
-    if isinstance(value, int | float | bytes | None):
+    if isinstance(value, int | float | bytes | None) and redactor.text(repr(value)) == repr(value):
         return repr(value)
     raise TypeError(f"{value!r} cannot be written as a Python literal")

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from kube_actors.campaign import Recording
+from kube_actors.campaign.redaction import truncated
 from kube_actors.faults import Traced
 from kube_actors.operators.judge import JudgedRecord
 from kube_actors.operators.record import (
@@ -17,7 +18,6 @@ from kube_actors.operators.record import (
     fields_of,
     key_of,
     readable,
-    truncated,
     written,
 )
 from kube_actors.operators.report.wording import describe

@@ -5,10 +5,11 @@ from collections.abc import Collection, Iterator
 from copy import copy
 from typing import Any
 
-from attrs import define, evolve, fields
+from attrs import define, evolve, field, fields
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.campaign import CampaignVerdict, Ending, RunSummary, describe_exemptions
+from kube_actors.campaign.redaction import Redactor, current_redactor
 from kube_actors.campaign.report import closing
 from kube_actors.operators.judge import Gap, Tally
 from kube_actors.operators.plan import FAULTS, OperatorTest
@@ -40,6 +41,8 @@ _NOTHING_HAPPENED = notes.Advice(
 class Verdict(Tally[WordedFailure]):
     """The result of a search: the attributes of ``Tally``, and their wording."""
 
+    redactor: Redactor = field(factory=current_redactor, kw_only=True, eq=False, repr=False)
+
     faultless = OldAttribute()
     _kept = staticmethod(WordedFailure.wording)
 
@@ -56,7 +59,7 @@ class Verdict(Tally[WordedFailure]):
 
     def for_campaign(self, ending: Ending = Ending.COMPLETE) -> CampaignVerdict:
         """Return the verdict in the form that gives the exit code, and that every report shows."""
-        return CampaignVerdict(
+        verdict = CampaignVerdict(
             self.headline,
             list(self._summarize_runs()),
             [finding.to_finding() for finding in self.findings],
@@ -68,6 +71,7 @@ class Verdict(Tally[WordedFailure]):
             ending=ending,
             is_inconclusive=self.gap is not None,
         )
+        return self.redactor.data(verdict)
 
     def _summarize_runs(self) -> Iterator[RunSummary]:
         """Summarize the fault-free runs, each finding without a run, and the runs with faults."""
@@ -132,7 +136,7 @@ class Verdict(Tally[WordedFailure]):
     def coverage(self) -> list[str]:
         """Describe, line by line, what the search tested and what it left out."""
         lines = (*self._notes, describe_exemptions(self.exemptions), *self.not_measured)
-        return list(filter(None, lines))
+        return self.redactor.data(list(filter(None, lines)))
 
     @property
     def advice(self) -> list[str]:
@@ -158,7 +162,7 @@ class Verdict(Tally[WordedFailure]):
             *self.notes,
             *dict.fromkeys(_describe_remarks(self.fault_free)),
         ]
-        return list(filter(None, lines))
+        return self.redactor.data(list(filter(None, lines)))
 
     def _describe_scenario(self, test: OperatorTest) -> list[str]:
         """Return the report's lines on the test's steps, its fault-free runs and its wait times.

@@ -14,6 +14,7 @@ from attrs import evolve
 from kube_actors.actor import ActorError
 from kube_actors.api import Object
 from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, split_key
+from kube_actors.campaign.redaction import Redactor, current_redactor, is_plain_name, public_values
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.operators.plan import OperatorTest, failure, first_failing
 from kube_actors.operators.record import (
@@ -27,11 +28,8 @@ from kube_actors.operators.record import (
     Record,
     Remark,
     SecretValue,
-    is_plain_name,
     is_write,
     line_digests,
-    public_values,
-    redact_remark,
     redact_secret,
 )
 from kube_actors.operators.runners import A_POD, Output
@@ -74,6 +72,8 @@ class Observer:
         self.state: dict[Key, Object] = {}
         self.supplied = record.supplied
         self.secrets: dict[str, SecretValue] = {}
+        steps = (test.setup, *test.steps)
+        self._secret_versions = [obj for step in steps for obj in (*step.applied, *step.patched)]
         self.revision = 1
         self.step = -1
         self.changes = 0
@@ -205,10 +205,17 @@ class Observer:
                 Change(_NO_REVISION, key, before, self.state.get(key)), is_activity=False
             )
 
+    def redactor(self) -> Redactor:
+        """Return the redactor of the test's Secrets, and of all that the cluster has had so far."""
+        objects = {**self._record.objects, **self.state}
+        redactor = Redactor.of(reversed(self._secret_versions), objects.values())
+        current_redactor().update(redactor)
+        return redactor
+
     def public_secrets(self) -> dict[str, SecretValue]:
         """Return the Secret values that are not credentials, such as host names and public keys."""
         objects = {**self._record.objects, **self.state} if self.secrets else {}
-        public = public_values([*self.secrets], objects)
+        public = public_values([*self.secrets], [*objects.values()])
         for text, (name, key) in self.secrets.items():
             if is_plain_name(name, text, objects.get(key, {}).get("data") or ()):
                 public.add(text)
@@ -252,6 +259,7 @@ class Observer:
             self.observe(Incident(IncidentType.CHECK_FAILED, text, check=index))
 
     def _redact(self, key: Key, secret: Object) -> Object:
+        self._secret_versions.append(secret)
         redacted = redact_secret(secret, self._test.given, self._record.revisions)
         for name, value in (secret.get("data") or {}).items():
             if lines := line_digests(b64decode(value), self._test.given):
@@ -288,21 +296,6 @@ def lock_duration_s(obj: Object) -> float:
 def add_incident(record: Record, incident: Incident) -> None:
     """Append an incident to a record, after the record's latest event."""
     record.incidents.append(evolve(incident, position=len(record.moments)))
-
-
-def redact(record: Record, secret: str, replacement: str) -> None:
-    """Replace a secret in a record's log, incidents and remarks."""
-    record.log = record.log.replace(secret, replacement)
-    record.incidents = [
-        evolve(incident, subject=incident.subject.replace(secret, replacement))
-        for incident in record.incidents
-    ]
-    record.moments = [
-        moment._replace(what=redact_remark(moment.what, secret, replacement))
-        if isinstance(moment.what, Remark)
-        else moment
-        for moment in record.moments
-    ]
 
 
 class TimedOutput(Output):

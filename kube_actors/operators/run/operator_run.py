@@ -15,6 +15,7 @@ import anyio
 from attrs import evolve
 
 from kube_actors.campaign import describe_exception
+from kube_actors.campaign.redaction import with_spellings
 from kube_actors.campaign.runner import ClusterRun
 from kube_actors.cluster import Cluster, Timings
 from kube_actors.faults import ApiFault, FaultRule
@@ -42,16 +43,16 @@ from kube_actors.operators.record import (
     MachineNote,
     NamespacesDenied,
     Record,
+    Remark,
     RestartRequested,
     StepTaken,
     Timing,
     is_write,
     key_of,
     split_log,
-    with_spellings,
 )
 from kube_actors.operators.run.injector import Injector
-from kube_actors.operators.run.observer import Observer, TimedOutput, add_incident, redact
+from kube_actors.operators.run.observer import Observer, TimedOutput, add_incident
 from kube_actors.operators.run.real_pods import RealPods, pod_network_of
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.run.user import User
@@ -219,8 +220,7 @@ class OperatorRun(ClusterRun[Record]):
         else:
             return
         # A crash during the shutdown comes too late for the redaction in ``outcome``.
-        for secret, key in with_spellings(self.observer.secrets, text).items():
-            text = text.replace(secret, f"‹{key}›")
+        text = self.observer.redactor().text(text)
         add_incident(self.record, Incident(IncidentType.CLUSTER_ERROR, text))
 
     @property
@@ -427,33 +427,35 @@ class OperatorRun(ClusterRun[Record]):
         """Record the secrets in the operator's output, and redact them throughout the record."""
         if self._workload:
             self._workload.finish()
-        record, public = self.record, self.observer.public_secrets()
-        secrets = {text: each for text, each in self.observer.secrets.items() if text not in public}
-        record.log = self.output.getvalue().decode(errors="replace")
-        texts = [remark.text for remark in record.remarks]
-        texts += [incident.subject for incident in record.incidents]
-        secrets = with_spellings(secrets, "\n".join((record.log, *texts)))
-        public = with_spellings(public, record.log)
-        redactions = {secret: f"‹{value}›" for secret, value in secrets.items()}
-        record.output = split_log(self.output.getvalue(), self.output.writes, redactions)
+        record, redactor = self.record, self.observer.redactor()
+        log = self.output.getvalue().decode(errors="replace")
+        self._record_logged_secrets(log)
+        record.log = redactor.text(log)
+        record.output = split_log(self.output.getvalue(), self.output.writes, redactor)
+        # The judge compares the objects as they are, so these are redacted only when it words them.
+        remarks = [moment for moment in record.moments if isinstance(moment.what, Remark)]
+        record.incidents, redacted = redactor.data((record.incidents, remarks))
+        replacements = dict(zip(map(id, remarks), redacted, strict=True))
+        record.moments = [replacements.get(id(moment), moment) for moment in record.moments]
         record.counts_refusals = not self.real_time or (
             bool(self._pod and self._pod.has_private_network and not self.test.runtime)
             and not any(isinstance(remark, NamespacesDenied) for remark in record.remarks)
         )
-        names = (value for text, value in public.items() if text in record.log)
-        record.logged_names = tuple(dict.fromkeys(names))
-        for secret, value in secrets.items():
-            if secret in record.log:
-                lines = "\n".join(line for line in record.log.splitlines() if secret in line)
-                beside = (
-                    other
-                    for text, other in secrets.items()
-                    if text in lines or redactions[text] in lines
-                )
-                logged = tuple(dict.fromkeys((value, *beside)))
-                add_incident(record, Incident(IncidentType.SECRET_LOGGED, logged=logged))
-            redact(record, secret, redactions[secret])
         return record
+
+    def _record_logged_secrets(self, log: str) -> None:
+        public = self.observer.public_secrets()
+        self.record.logged_names = tuple(dict.fromkeys(with_spellings(public, log).values()))
+        secrets = {text: each for text, each in self.observer.secrets.items() if text not in public}
+        secrets = with_spellings(secrets, log)
+        lines = log.splitlines() if secrets else []
+        for secret, value in secrets.items():
+            if secret in log:  # Not if it was only a part of an earlier spelling.
+                shared = "\n".join(line for line in lines if secret in line)
+                beside = (other for text, other in secrets.items() if text in shared)
+                logged = tuple(dict.fromkeys((value, *beside)))
+                add_incident(self.record, Incident(IncidentType.SECRET_LOGGED, logged=logged))
+                log = log.replace(secret, "\n")
 
     async def _run_step(self, step: Step) -> None:
         """Arm the next step's faults, take the step, and wait for the operator's reaction."""

@@ -12,6 +12,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from kube_actors.campaign.redaction import current_redactor
 from kube_actors.operators.plan import OperatorTest, current_id
 from kube_actors.operators.record import Record
 from kube_actors.operators.run_cache.encoding import decode, encode
@@ -88,12 +89,14 @@ class Cache:
         return record
 
     def save(self, slot: str, value: object) -> None:
-        """Write an entry to the cache, ignoring any error."""
+        """Write an entry to the cache, unless it holds a Secret's value. Errors are ignored."""
         if self._directory:
             with suppress(OSError, TypeError):
-                data = zlib.compress(json.dumps(encode(value)).encode(), 1)
-                make_private_directory(self._directory)
-                write_private(self._directory / slot, data)
+                text = json.dumps(encode(value))
+                # A redacted record would differ from the new runs that it is compared with.
+                if current_redactor().text(text) == text:
+                    make_private_directory(self._directory)
+                    write_private(self._directory / slot, zlib.compress(text.encode(), 1))
 
     def clear(self) -> None:
         """Delete this test's cache entries, since the operator now behaves differently."""

@@ -15,6 +15,7 @@ from typing import Any
 import anyio
 from attrs import evolve
 
+from kube_actors.campaign.redaction import truncated
 from kube_actors.campaign.runner import CoalescingLoop
 from kube_actors.host import (
     is_skipping,
@@ -230,7 +231,7 @@ class Process:
     @property
     def _last_line(self) -> str:
         text = _STACK_FRAME.sub("", self._tail.decode(errors="replace"))
-        return text.strip().rpartition("\n")[2].replace("\t", " ")[:300]
+        return truncated(text.strip().rpartition("\n")[2].replace("\t", " "), 300)
 
     def _on_exit(self, code: int) -> None:
         self._exit_code = code

@@ -10,6 +10,7 @@ from pathlib import Path
 from attrs import evolve
 
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
+from kube_actors.campaign.redaction import redacting
 from kube_actors.operators.judge import (
     DRIFT,
     ORACLE,
@@ -87,6 +88,7 @@ def _all_scenarios(test: OperatorTest, own: JudgedRecord, mask: Mask) -> list[Sc
 
 
 @checked_as(InvalidTest)
+@redacting()
 def search_scenarios(
     test: OperatorTest,
     *,

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from kube_actors.api.patterns import example_matches
-from kube_actors.operators.record import name_ends_with
+from kube_actors.campaign.redaction import name_ends_with
 
 Schema = Mapping[str, Any]
 _DEPTH_MAX = 6

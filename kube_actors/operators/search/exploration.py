@@ -11,6 +11,7 @@ from attrs import evolve
 
 from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
+from kube_actors.campaign.redaction import redacting
 from kube_actors.host.features import NETWORK_NAMESPACES
 from kube_actors.operators.judge import (
     Cause,
@@ -54,6 +55,7 @@ Progress = Callable[[Verdict, int], None]
 
 @accepts_old_keywords
 @checked_as(InvalidTest)
+@redacting()
 def search(
     test: OperatorTest,
     *,

@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
+from kube_actors.campaign.redaction import current_redactor
 from kube_actors.operators.suite.points import Candidate, Promise
 from kube_actors.operators.suite.record import ERROR, Point, parse_point
 from kube_actors.operators.suite.schedule import Profile
@@ -62,10 +63,11 @@ class Progress:
         """Write the progress, and remove that of the oldest searches. Errors are ignored."""
         if not self._path:
             return
+        redact = current_redactor().text  # The name of a test may be the user's command.
         saved = {
             "sources": self._sources,
-            "suspects": [(name, str(point)) for name, point in suspects],
-            "tests": {name: _data(profile) for name, profile in profiles.items()},
+            "suspects": [(redact(name), str(point)) for name, point in suspects],
+            "tests": {redact(name): _data(profile) for name, profile in profiles.items()},
         }
         with suppress(OSError):
             make_private_directory(self._path.parent)

@@ -9,11 +9,12 @@ from itertools import groupby
 from typing import Final
 
 from kube_actors.campaign import CampaignVerdict, Ending, Finding, NextCommand, RunSummary
+from kube_actors.campaign.redaction import truncated
 from kube_actors.campaign.report import Block, Code, Report, Section, Table, Text
 from kube_actors.campaign.suite import Failure
 from kube_actors.faults import Evidence
 from kube_actors.operators.plan import FAULTS
-from kube_actors.operators.record import HOT_LOOP_WINDOW_S, NOISE, truncated
+from kube_actors.operators.record import HOT_LOOP_WINDOW_S, NOISE
 from kube_actors.operators.suite import judge
 from kube_actors.operators.suite.kinds import EVENT
 from kube_actors.operators.suite.record import ERROR, ERROR_LASTS_S, Call, Run

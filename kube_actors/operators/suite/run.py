@@ -13,6 +13,7 @@ from attrs import Factory, evolve, frozen
 from kube_actors.actor.loop import HelperWatch, short_collections, watch_helper
 from kube_actors.api import Object
 from kube_actors.campaign import captured_logs
+from kube_actors.campaign.redaction import current_redactor
 from kube_actors.campaign.suite import TestCase, TestProcess
 from kube_actors.cluster import Cluster, NodeSpec, Timings
 from kube_actors.cluster.kind_replacement import (
@@ -137,4 +138,9 @@ async def _run(
         outcome = await process.run(
             environment, limit_s, cluster.wiring.fabric if cluster else None
         )
-        return evolve(tap.record(outcome), uses_kubeconfig=cluster in tap.used)
+        current_redactor().update(redactor := tap.redactor(clusters.setup))
+        lines = zip(outcome.output, redactor.lines(outcome.texts), strict=True)
+        output = tuple(line._replace(text=text) for line, text in lines)
+        run = redactor.data(tap.record(evolve(outcome, output=())))
+        outcome = evolve(run.outcome, output=output)
+        return evolve(run, plan=plan, outcome=outcome, uses_kubeconfig=cluster in tap.used)

@@ -2,7 +2,7 @@
 
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from datetime import datetime
 from functools import partial
@@ -11,13 +11,14 @@ from typing import Any, Final
 
 import anyio
 from anyio.abc import TaskGroup
-from attrs import evolve
+from attrs import evolve, frozen
 
 from kube_actors.actor import ActorError
-from kube_actors.api import StatusError
+from kube_actors.api import Object, StatusError
 from kube_actors.apiserver import Request, decode_body
-from kube_actors.apiserver.cache import ResourceCache
+from kube_actors.apiserver.cache import Change, ResourceCache
 from kube_actors.apiserver.faults import INJECTED, Intercepted
+from kube_actors.campaign.redaction import Redactor
 from kube_actors.campaign.suite import Outcome, TestProcess
 from kube_actors.cluster import Cluster
 from kube_actors.faults import EVENTS, ContainerExit, FaultRule, Traced
@@ -66,6 +67,20 @@ _CALLS_MAX: Final = 100_000
 _CHECK_PERIOD_S: Final = 4.0
 
 
+@frozen
+class _Versions:
+    """Adds each version of the objects in a watch cache to ``seen``."""
+
+    objects: ResourceCache
+    seen: list[Object]
+
+    def changed(self, change: Change) -> None:
+        self.seen.append(change.subject.decode())
+
+    def reset(self) -> None:
+        self.seen.extend(entry.decode() for entry in self.objects.entries())
+
+
 class Tap:
     """Stands between a test's clients and every cluster that the test uses."""
 
@@ -84,6 +99,8 @@ class Tap:
         self._lineages: dict[int, tuple[int, ...]] = {}
         """For each client's TCP port, the PIDs from the test's root process down to the client."""
         self._objects: dict[str, ResourceCache] = {}
+        self._secrets: list[Object] = []
+        self._followed: list[ResourceCache] = []
         self.used: list[Cluster] = []
         """The clusters that have got a request."""
 
@@ -118,6 +135,22 @@ class Tap:
             has_operator_stopped=any(self._is_watched) and not self._is_watched[-1],
         )
 
+    def redactor(self, setup: Sequence[Object]) -> Redactor:
+        """Return the redactor of the Secrets in ``setup``, and of all that a request could see."""
+        names = {part for call in self._calls for part in call.name.split("/")}
+        return Redactor.of([*self._secrets, *setup], ({"name": name} for name in names))
+
+    def _remember_secrets(self, intercepted: Intercepted) -> None:
+        """Keep the cluster's Secrets from now on, and the one in the request, which may fail."""
+        if not any(intercepted.objects is each for each in self._followed):
+            self._followed.append(intercepted.objects)
+            intercepted.objects.follow(versions := _Versions(intercepted.objects, self._secrets))
+            versions.reset()
+        if intercepted.request.body and isinstance(body := _body(intercepted.request), dict):
+            subject = intercepted.subject
+            metadata = {"namespace": subject.namespace, "name": subject.name or "unnamed"}
+            self._secrets.append({**body, "kind": "Secret", "metadata": metadata})
+
     def _add(self, kind: Kind, namespace: str, name: str, **details: Any) -> int:
         self._counts[kind] += 1
         name = "/".join(filter(None, (namespace, name)))
@@ -133,6 +166,8 @@ class Tap:
 
     async def _intercept(self, cluster: Cluster, intercepted: Intercepted) -> FaultRule | None:
         subject, request = intercepted.subject, intercepted.request
+        if (subject.group, subject.resource) == ("", "secrets"):
+            self._remember_secrets(intercepted)
         if len(self._calls) >= _CALLS_MAX or request.query.has("dryRun"):
             return None
         if cluster not in self.used:

@@ -5,6 +5,7 @@ import json
 import pytest
 from attrs import evolve
 
+from kube_actors.campaign.redaction import Redactor
 from kube_actors.faults import Traced
 from kube_actors.operators import Diagnosis, Difference, Key, Mask, Moment, Record, Remark, Verdict
 from kube_actors.operators.judge.failures import add_finding
@@ -27,7 +28,7 @@ def traceback(line, exception="KeyError: 'colour'"):
 
 
 def output(text):
-    return split_log(text.encode(), [(0, 1.0, 0)], {})
+    return split_log(text.encode(), [(0, 1.0, 0)], Redactor())
 
 
 def failed(fault, missing, log, usual=""):

@@ -6,6 +6,7 @@ from typing import Any
 import orjson
 import pytest
 
+from kube_actors.campaign.redaction import Redactor
 from kube_actors.faults import Traced
 from kube_actors.operators import Change, Key, Mask, Moment, Record, Remark, redact_secret
 from kube_actors.operators.judge.goal import unfinished_work
@@ -267,8 +268,10 @@ def test_resource_version_in_a_secrets_annotation_is_not_hashed() -> None:
 
 
 def test_a_secret_that_json_has_escaped_is_redacted() -> None:
-    (line,) = split_log(rb'{"msg":"with pass\u0026word"}', [(0, 0.0, 0)], {"pass&word": "?"})
-    assert line.text == "with ?"
+    (line,) = split_log(
+        rb'{"msg":"with pass\u0026word"}', [(0, 0.0, 0)], Redactor({"pass&word": "p"})
+    )
+    assert line.text == '{"msg":"with ‹p›"}'
 
 
 @pytest.mark.parametrize(("later_code", "optional"), [(201, 1), (403, 0)])

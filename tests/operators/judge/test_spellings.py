@@ -10,8 +10,9 @@ from urllib.parse import quote, quote_plus
 import pytest
 import yaml
 
+from kube_actors.campaign.redaction import Redactor, with_spellings
 from kube_actors.operators import Key, OperatorTest, Record
-from kube_actors.operators.record import split_log, with_spellings
+from kube_actors.operators.record import split_log
 from kube_actors.operators.run.observer import Observer
 from tests.operators.never_run import never_run
 
@@ -42,10 +43,10 @@ def test_an_encoded_secret_is_found_in_full_and_a_similar_value_is_not(
     encode: Callable[[str], str],
 ) -> None:
     text = encode(VALUE)
-    _, spelling = with_spellings({VALUE: "password"}, f"INFO {text} is set")
+    (spelling,) = with_spellings({VALUE: "password"}, f"INFO {text} is set")
     assert spelling in text
     assert len(text) - len(spelling) <= 14
-    assert [*with_spellings({VALUE: "password"}, encode(VALUE.replace("&", "!")))] == [VALUE]
+    assert [*with_spellings({VALUE: "password"}, encode(VALUE.replace("&", "!")))] == []
 
 
 BODY = "MC4CAQAwBQYDK2VwBCIEIJ1hsZ3v/VpguoRK9JLsLMREScVpezJpGXA7rAMcrn9g"
@@ -68,11 +69,13 @@ def test_a_line_wrapped_secret_is_found_and_redacted_and_a_different_key_is_not(
     text = f"before {lay_out(PEM)} after"
     found = with_spellings({PEM: "?"}, text)
     assert any(spelling in text for spelling in found)
-    left = "".join(line.text for line in split_log(text.encode(), [(0, 0.0, 0)], found))
+    left = "".join(
+        line.text for line in split_log(text.encode(), [(0, 0.0, 0)], Redactor({PEM: "p"}))
+    )
     assert left.startswith("before")
     assert left.endswith("after")
     assert not any(part in left for part in ("MC4C", "rn9g", "Qz9", "LS0t"))
-    assert [*with_spellings({PEM: "?"}, lay_out(PEM.replace("Vpg", "Vph")))] == [PEM]
+    assert [*with_spellings({PEM: "?"}, lay_out(PEM.replace("Vpg", "Vph")))] == []
 
 
 @pytest.mark.anyio

@@ -13,6 +13,7 @@ import anyio
 from anyio.abc import Process, TaskGroup, TaskStatus
 from anyio.streams.buffered import BufferedByteReceiveStream
 
+from kube_actors.campaign.redaction import truncated
 from kube_actors.chaos.plan import (
     SET_SIGNATURES,
     SIGNATURES,
@@ -132,7 +133,7 @@ class Copy:
             raise BrokenClient(f"the client {self._file.path} is broken:{text}")
         if "error" not in reply:
             return reply
-        message = " ".join(reply["message"].split())[:_EXCERPT_CHARACTERS]
+        message = truncated(" ".join(reply["message"].split()), _EXCERPT_CHARACTERS)
         self._logs.add(self._name, self._name, f"{reply['error']}: {message}")
         return Rejection(f"raised {reply['error']}", message, reply["traceback"])
 

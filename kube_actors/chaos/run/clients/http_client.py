@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
+from kube_actors.campaign.redaction import truncated
 from kube_actors.chaos.plan import VALUE, Request, Requests
 from kube_actors.chaos.record import Rejection
 from kube_actors.chaos.run.clients.writer import READ_S, WRITE_S
@@ -67,5 +68,6 @@ def _exchange(request: Request, value: str) -> Exchange:
 
 
 def _rejection(exchange: Exchange, reason: str) -> Rejection:
-    excerpt = " ".join(exchange.body[:_EXCERPT_CHARACTERS].decode(errors="replace").split())
+    body = truncated(exchange.body.decode(errors="replace"), _EXCERPT_CHARACTERS)
+    excerpt = " ".join(body.split())
     return Rejection(reason or f"got status {exchange.status}", excerpt)

@@ -1,12 +1,17 @@
 """Distinguishes public values of Secrets from credentials, which must stay out of logs. Pure."""
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from kube_actors.operators.record.events import State
-from kube_actors.operators.record.fields import name_ends_with
+type Object = Mapping[str, Any]
 
+_WORD = re.compile(r"[A-Z]{2,}s(?![a-z])|[A-Z]+(?![a-z])|[A-Z]?[a-z]+|\d+")
+_GLUED = re.compile(
+    "pg|db|https?|tcp|udp|api|host|node|base|work|data|file|sub|log|max|min|num|user|super",
+    re.IGNORECASE,
+)
+"""Words that are often written without a separator before the next one."""
 _IDENTIFYING = ("name", "namespace", "image")
 _PLAIN_KEY = r"(user|host)(name)?|namespace"
 _NAMING_KEY = rf"{_PLAIN_KEY}|name|database|db|type"
@@ -21,7 +26,7 @@ _SERVICE_HOST = re.compile(
 )
 
 
-def public_values(values: list[str], objects: State) -> set[str]:
+def public_values(values: list[str], objects: Sequence[Object]) -> set[str]:
     """Return the Secret ``values`` that are public keys, or names of things in ``objects``.
 
     Such values are not credentials. A value is not public merely because some other field of an
@@ -29,13 +34,12 @@ def public_values(values: list[str], objects: State) -> set[str]:
     """
     if not values:
         return set()
-    services = {(key.name, key.namespace) for key in objects if key[:2] == ("", "services")}
-    names = {
-        name
-        for key, obj in objects.items()
-        if key.resource != "customresourcedefinitions"
-        for name in _identifiers(obj)
+    services = {
+        (metadata.get("name"), metadata.get("namespace"))
+        for obj in objects
+        if obj.get("kind") == "Service" and isinstance(metadata := obj.get("metadata"), dict)
     }
+    names = identifiers(objects)
     # An image is named by its repository, whatever its registry and tag.
     names |= {re.split("[:@]", name.rpartition("/")[2])[0] for name in names}
 
@@ -56,6 +60,23 @@ def is_plain_name(key: str, value: str, keys: Collection[str] = ()) -> bool:
     has_credential = any(not name_ends_with(each, _NAMING_KEY) for each in keys)
     is_named = name_ends_with(key, _NAMING_KEY if has_credential else _PLAIN_KEY)
     return is_named and bool(_WORDS.fullmatch(value))
+
+
+def name_ends_with(name: str, pattern: str) -> bool:
+    """Check whether the last whole words of a name match a pattern in lower case.
+
+    ``port`` ends ``hostPort``, ``HOST_PORT`` and ``PGPORT``, but not ``transport``.
+    """
+    starts = {word.start() for word in _WORD.finditer(name)}
+    starts |= {prefix.end() for start in starts if (prefix := _GLUED.match(name, start))}
+    expression = re.compile(pattern)
+    return any(expression.fullmatch(name.lower(), start) for start in starts)
+
+
+def identifiers(objects: Sequence[Object]) -> set[str]:
+    """Return the names, namespaces and images that some objects have or refer to."""
+    named = [obj for obj in objects if obj.get("kind") != "CustomResourceDefinition"]
+    return set(_identifiers(named))
 
 
 def _identifiers(value: Any) -> Iterator[str]:

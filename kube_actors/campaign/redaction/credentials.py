@@ -1,0 +1,101 @@
+"""Lists the strings in Secrets that must stay out of reports. Pure."""
+
+import json
+import re
+from base64 import b64decode
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, Final
+from urllib.parse import unquote
+
+from kube_actors.campaign.redaction.public_values import (
+    Object,
+    identifiers,
+    is_plain_name,
+    public_values,
+)
+
+_LENGTH_MIN: Final = 4
+"""Even the base64 of a shorter value may occur by chance."""
+_LINE_MIN: Final = 12
+_LOCATION: Final = re.compile(r"(localhost|\d+(\.\d+){3})(:\d+)?|(/[a-z_.-]+)+/?")
+"""An address or a directory, by which a search may have to find a pod or a file."""
+_USER_INFO: Final = re.compile(r"(?:^|://)[\w.%+-]*:(?!//)([^\s@]+)@")
+"""The password of a URL, or of a Go driver's ``user:password@tcp(host)``."""
+_SETTING: Final = re.compile(
+    r"""(?:(?P<password>pass(?:word|wd)?|pwd)|secret|token|auth|key)["']?[ \t]*[:=][ \t]*"""
+    r"""(?:(?P<json>"(?:[^"\\\n]|\\.)*")|'(?P<quoted>[^'\n]*)'|(?P<bare>[^\s;&,]+))""",
+    re.IGNORECASE,
+)
+"""A credential in JSON, YAML, an INI file, a connection string or a query."""
+
+
+def credentials(objects: Sequence[Object], others: Sequence[Object]) -> dict[str, str]:
+    """Return the values of the Secrets among ``objects``, each with the place where it is stored.
+
+    A value also contributes its lines and the passwords in it. A string is left out if it is
+    public, or if it is a part of a key, or of a name or label in ``objects`` or ``others``.
+    """
+    found: dict[str, str] = {}
+    keys: set[str] = set()
+    for secret in objects:
+        if secret.get("kind") != "Secret":
+            continue
+        data, metadata = dict(_values(secret)), _mapping(secret, "metadata")
+        name = "/".join(str(metadata[each]) for each in ("namespace", "name") if metadata.get(each))
+        keys |= data.keys()
+        for key, value in data.items():
+            if not (is_plain_name(key, value.strip(), data) or public_values([value], ())):
+                for part in filter(lambda part: len(part) >= _LENGTH_MIN, _parts(value)):
+                    found.setdefault(part, f"{key} of secrets {name}")
+    if not found:
+        return found
+    every = [*objects, *others]
+    labels = (_mapping(_mapping(obj, "metadata"), "labels").values() for obj in every)
+    words = {*keys, *identifiers(every), *(str(label) for each in labels for label in each)}
+    names, public = "\0".join(words).lower(), public_values([*found], every)
+    return {
+        value: place
+        for value, place in found.items()
+        if not (value in public or value.lower() in names or _LOCATION.fullmatch(value))
+    }
+
+
+def _mapping(obj: Object, field: str) -> Mapping[str, Any]:
+    """Return a field of an object that the API may not have validated."""
+    value = obj.get(field)
+    return value if isinstance(value, Mapping) else {}
+
+
+def _values(secret: Object) -> Iterator[tuple[str, str]]:
+    for field, decode in (("data", _decoded), ("stringData", str)):
+        for key, value in _mapping(secret, field).items():
+            if value is not None:
+                yield str(key), decode(str(value))
+
+
+def _decoded(text: str) -> str:
+    """Decode base64. Other text is the value itself, which its author forgot to encode."""
+    try:
+        return b64decode("".join(text.split()), validate=True).decode(errors="surrogateescape")
+    except ValueError:
+        return text
+
+
+def _parts(value: str) -> Iterator[str]:
+    """Yield a value, and the parts of it that a program may log on their own."""
+    yield value.strip()
+    for line in map(str.strip, value.splitlines()):
+        if len(line) >= _LINE_MIN and not line.startswith("-----"):
+            yield line
+    for password in _USER_INFO.findall(value):
+        yield from (password, unquote(password))
+    for setting in _SETTING.finditer(value):
+        text = setting["bare"] or setting["quoted"] or ""
+        with suppress(ValueError):
+            text = text or json.loads(setting["json"] or '""')
+        if setting["password"] or not text.isalpha():  # Not so in `auth: required`.
+            yield text
+            # A .dockerconfigjson has `user:password` in base64.
+            if (login := _decoded(text)) != text and login.isprintable():
+                yield login.partition(":")[2]
