@@ -1,10 +1,12 @@
 """The section of a failed test's report with the Warning events and the logs of failing pods."""
 
 import json
+import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from typing import NamedTuple
 from urllib import request
 from urllib.error import HTTPError
@@ -22,6 +24,9 @@ EVENTS_MAX, CONTAINERS_MAX, LOG_LINES, LINE_CHARACTERS = 30, 8, 20, 500
 TIMEOUT_S = 10
 REMOTE_LAG_S = 2
 """How far the clock of a cluster in another process may lag behind the machine's clock."""
+_HISTORY_S = 0.2
+"""How long a watch is given to send the past changes, whose end it does not mark."""
+_OLDEST = re.compile(r"too old resource version: \d+ \((\d+)\)")
 
 
 class FailingContainer(NamedTuple):
@@ -35,7 +40,7 @@ class FailingContainer(NamedTuple):
 
 
 class _Remote:
-    """The two reads of ``Client`` that a report needs, over blocking HTTPS and with no extra."""
+    """The reads that a report needs, over blocking HTTPS and with no extra."""
 
     def __init__(self, kubeconfig: str) -> None:
         config = load_config(kubeconfig)
@@ -45,6 +50,10 @@ class _Remote:
 
     async def items(self, kind: str) -> list[Object]:
         return list(json.loads(self._get(kind))["items"])
+
+    async def changes(self, kind: str, since: str) -> list[Object]:
+        text = self._get(f"{kind}?watch=true&resourceVersion={since}&timeoutSeconds=1")
+        return [json.loads(line)["object"] for line in text.split("\n") if line]
 
     async def logs(
         self, namespace: str, pod: str, *, container: str, previous: bool, tail_lines: int
@@ -113,11 +122,13 @@ async def describe_failures(client: Client | _Remote, since_s: float = 0) -> str
     redactor = Redactor()
     try:
         with anyio.fail_after(TIMEOUT_S):
+            warnings = warning_lines(await client.items("events"), since_s)
             pods = await client.items("pods")
-            redactor = Redactor.of(await client.items("secrets"), pods)
-            lines += warning_lines(await client.items("events"), since_s)
             pods.sort(key=lambda pod: pod["metadata"]["creationTimestamp"], reverse=True)
             failing = [container for pod in pods for container in failing_containers(pod)]
+            if warnings or failing:
+                redactor = Redactor.of(await _secrets(client), pods)
+            lines += warnings
             for container in failing[:CONTAINERS_MAX]:
                 lines += await _log_lines(client, container, redactor)
             if len(failing) > CONTAINERS_MAX:
@@ -127,6 +138,29 @@ async def describe_failures(client: Client | _Remote, since_s: float = 0) -> str
     return "\n".join(
         printable(each.expandtabs()[:LINE_CHARACTERS]) for each in redactor.data(lines)
     )
+
+
+async def _secrets(client: Client | _Remote) -> list[Object]:
+    """Return the Secrets, and the earlier versions that the API server's watch cache still has."""
+    secrets = await client.items("secrets")
+    read = client.changes if isinstance(client, _Remote) else partial(_changes, client)
+    changes = await read("secrets", "1")
+    if changes and (oldest := _OLDEST.fullmatch(changes[0].get("message", ""))):
+        changes = await read("secrets", oldest[1])
+    return [{"kind": "Secret"} | each for each in (*secrets, *changes)]
+
+
+async def _changes(client: Client, kind: str, since: str) -> list[Object]:
+    """Return an object for each change after a resourceVersion, or the Status of an error."""
+    objects: list[Object] = []
+    try:
+        async with client.watch(kind, resource_version=since) as events:
+            with anyio.move_on_after(_HISTORY_S):
+                async for event in events:
+                    objects.append(event.decode())  # noqa: PERF401 - it is cancelled
+    except StatusError as error:
+        objects.append({"kind": "Status", "message": error.message})
+    return objects
 
 
 async def _log_lines(

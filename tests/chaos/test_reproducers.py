@@ -55,7 +55,10 @@ def unpacked(home, text):  # noqa: F811
     assert f"maintainer: out/{archive.name}" in text
     assert f'href="{archive.name}"' in (home / "out/report.html").read_text("utf-8")
     assert list(home.glob("kube-actors-volumes-*")) == []
+    assert archive.stat().st_mode & 0o777 == 0o600
+    assert "with any password or data in them" in text
     with tarfile.open(archive) as tar:
+        assert tar.getmembers()[0].mode == 0o700
         assert max(member.mtime for member in tar) <= time.time()
         tar.extractall(home, filter="tar")
     return home / archive.name.removesuffix(".tar.gz")
@@ -64,6 +67,7 @@ def unpacked(home, text):  # noqa: F811
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="Redis is not installed")
 def test_redis_lacks_the_lost_values_when_started_on_the_reported_volume(home):  # noqa: F811
     manifests = (SYSTEMS / "redis.yaml").read_text().replace("always", '"no"') + SECRET
+    manifests += "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: c}, data: {a: hunter2}}\n"
     (home / "redis.yaml").write_text(manifests)
     (home / "client.py").write_text(REDIS_CLIENT)
     result, text = run(

@@ -508,7 +508,11 @@ def single_timeout_or_single_loss(bug: bool) -> Judged:
 
 def logging_value(value: str, *writes: tuple[Key, Any]) -> Judged:
     secret = SecretValue("user", Key("", "secrets", "n", "login"))
-    public = public_values([value], [*writing(*writes).end.values()])
+    objects = [
+        {"kind": key.resource.removesuffix("s").title(), "metadata": key._asdict(), **fields}
+        for key, fields in writes
+    ]
+    public = public_values([value], objects)
     record = Record(0, logged_names=(secret,) * len(public))
     return Judged(not public, exempted_in(record, Mask()))
 

@@ -11,10 +11,10 @@ from kube_actors.testing import BlockingCluster
 from kube_actors.testing.state import PluginState
 
 
-def warn(cluster, reason, timestamp):
+def warn(cluster, reason, timestamp, message=""):
     about = {"kind": "Pod", "namespace": "default", "name": "web"}
     event = {"apiVersion": "v1", "kind": "Event", "metadata": {"name": reason.lower()}}
-    details = {"type": "Warning", "reason": reason, "lastTimestamp": timestamp}
+    details = {"type": "Warning", "reason": reason, "lastTimestamp": timestamp, "message": message}
     cluster.create({**event, **details, "involvedObject": about})
 
 
@@ -48,3 +48,21 @@ def test_a_cluster_in_another_process_may_lag_by_a_second(pytestconfig, monkeypa
         started_s = 1577836860.0  # 2020-01-01T00:01:00Z
         text = report_of_a_failure(PluginState(pytestconfig), started_s)
     assert text == "Warning events:\n  Pod default/web: During: "
+
+
+@pytest.mark.parametrize("is_remote", [False, True])
+def test_the_values_of_present_and_deleted_secrets_are_redacted(
+    is_remote, pytestconfig, monkeypatch, tmp_path
+):
+    with BlockingCluster(masters=1, nodes=1, listen="127.0.0.1:0") as cluster:
+        cluster.cluster.write_kubeconfig(tmp_path / "kubeconfig")
+        monkeypatch.setenv("KUBE_ACTORS_KUBECONFIG", str(tmp_path / "kubeconfig"))
+        state = PluginState(pytestconfig)
+        state.lent = None if is_remote else cluster
+        for name, value in (("old", "Bn4cLs61Yd"), ("new", "Zq7xWv93Kp")):
+            head = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}}
+            cluster.create(head | {"stringData": {"p": value}})
+        cluster.delete("secrets", "old", "default")
+        warn(cluster, "Denied", cluster.run(timestamp, cluster), "Bn4cLs61Yd, Zq7xWv93Kp")
+        text = report_of_a_failure(state, time.time() - 60)
+    assert text.endswith("Denied: ‹p of secrets default/old›, ‹p of secrets default/new›")

@@ -90,9 +90,11 @@ class Redactor:
         cause: BaseException | None = error
         while cause and id(cause) not in seen:
             seen.add(id(cause))
-            cause.args = self.data(cause.args)
-            for name in vars(cause).keys() & {"message", "__notes__"}:
-                vars(cause)[name] = self.data(vars(cause)[name])
+            fields = attrs.fields_dict(type(cause)) if attrs.has(type(cause)) else ()
+            for name in ("args", "__notes__", *vars(cause).keys() & {"message"}, *fields):
+                old = getattr(cause, name, None)
+                if (new := self.data(old)) is not old:
+                    object.__setattr__(cause, name, new)  # Some exceptions are frozen.
             cause = cause.__cause__ or cause.__context__
 
     def split(self, text: str) -> Iterator[str | Variable]:

@@ -107,11 +107,14 @@ def _cut_spans[T](values: Mapping[str, T], text: str) -> Iterator[tuple[int, int
             cut.start()
         )
         after.setdefault(text[cut.end() : cut.end() + _CUT_MIN], []).append(cut.end())
-    for value, meaning in values.items() if before else ():
+    edges = [edge for edge in {*before, *after} if len(edge) == _CUT_MIN]
+    for value, meaning in values.items() if edges else ():
         if not _LONG <= len(value) <= _CUT_VALUE_MAX:
             continue
         escaped = json.dumps(value)[1:-1], repr(value)[1:-1], quote(_bytes(value), safe="")
         for form in {value, *escaped, *_padded_base64(value)}:
+            if len(edges) < len(form) and not any(edge in form for edge in edges):
+                continue
             for index in range(len(form) - _CUT_MIN + 1):
                 edge = form[index : index + _CUT_MIN]
                 for end in before.get(edge, ()):
@@ -140,6 +143,8 @@ class _Text:
         """Yield the passages that equal a value, ignoring line breaks and indentation."""
         bare = _LAYOUT.sub("", value)
         start = self._bare.find(bare) if len(bare) >= _WRAPPED_MIN and self._may_have(value) else -1
+        if start >= 0 and self._bare.count(bare) == self.whole.count(value):
+            return  # No occurrence is wrapped, and to locate them would be dear.
         while start >= 0:
             end = start + len(bare)
             passage = self.whole[self._position(start) : self._position(end - 1) + 1]
@@ -219,10 +224,10 @@ def _character(character: str) -> str:
     forms = [f"(?i:{'|'.join(numeric)})", re.escape(html.escape(character)), re.escape(character)]
     if character in _CONTROLS:
         forms.append(_ESCAPE + _CONTROLS[character])
-    elif character.isascii():  # JSON escapes a few of these with a backslash, and shells many.
-        forms.append(_ESCAPE + re.escape(character))
-    elif len(data) == 1:
+    if "\ud800" <= character <= "\udfff":
         forms.append("\ufffd")  # A byte that is not valid UTF-8.
+    else:  # JSON escapes a few characters with a backslash, and shells many.
+        forms.append(_ESCAPE + re.escape(character))
     if character == " ":
         forms.append(r"\+")
     elif character == "'":  # As shells and YAML quote it.

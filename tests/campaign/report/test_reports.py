@@ -143,6 +143,13 @@ def test_every_report_block_escapes_html() -> None:
     assert [name for name, _ in nasty.attributes] == [name for name, _ in plain.attributes]
 
 
+def test_report_shows_control_characters_as_escapes() -> None:
+    text = "a\x00\x1b[2J\u202e\tb\nc"
+    page = Report("t", CampaignVerdict(text), [text, Code(text), Table(["h"], [[text]])]).render()
+    assert page.count("a\\x00\\x1b[2J\\u202e\tb\nc") >= 4
+    assert set(page).isdisjoint("\x00\x1b\u202e")
+
+
 def test_page_loads_no_external_resources() -> None:
     text = page()
     assert re.findall(r"https?://|src=|@import|url\(|fetch\(|XMLHttp|import\(", text) == []

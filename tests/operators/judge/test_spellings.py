@@ -43,7 +43,7 @@ def test_an_encoded_secret_is_found_in_full_and_a_similar_value_is_not(
     encode: Callable[[str], str],
 ) -> None:
     text = encode(VALUE)
-    (spelling,) = with_spellings({VALUE: "password"}, f"INFO {text} is set")
+    spelling, *_ = with_spellings({VALUE: "password"}, f"INFO {text} is set")
     assert spelling in text
     assert len(text) - len(spelling) <= 14
     assert [*with_spellings({VALUE: "password"}, encode(VALUE.replace("&", "!")))] == []
