@@ -34,7 +34,7 @@ def credentials(objects: Sequence[Object], others: Sequence[Object]) -> dict[str
     """Return the values of the Secrets among ``objects``, each with the place where it is stored.
 
     A value also contributes its lines and the passwords in it. A string is left out if it is
-    public, or if it is a part of a key, or of a name or label in ``objects`` or ``others``.
+    public, or if it is a part of a name, kind, label or field name in ``objects`` or ``others``.
     """
     found: dict[str, str] = {}
     keys: set[str] = set()
@@ -51,14 +51,26 @@ def credentials(objects: Sequence[Object], others: Sequence[Object]) -> dict[str
     if not found:
         return found
     every = [*objects, *others]
-    labels = (_mapping(_mapping(obj, "metadata"), "labels").values() for obj in every)
-    words = {*keys, *identifiers(every), *(str(label) for each in labels for label in each)}
+    words = {*keys, *identifiers(every), *_vocabulary(every)}
     names, public = "\0".join(words).lower(), public_values([*found], every)
     return {
         value: place
         for value, place in found.items()
         if not (value in public or value.lower() in names or _LOCATION.fullmatch(value))
     }
+
+
+def _vocabulary(objects: Sequence[Object]) -> set[str]:
+    """Return the kinds, labels and field names of objects, which judges and reports rely on."""
+    words = {f"{obj.get('kind')}s" for obj in objects}
+    pending: list[Any] = [obj for obj in objects if obj.get("kind") != "CustomResourceDefinition"]
+    while pending:
+        if isinstance(value := pending.pop(), dict):
+            words.update(map(str, (*value, *_mapping(value, "labels").values())))
+            pending += value.values()
+        elif isinstance(value, list):
+            pending += value
+    return words
 
 
 def _mapping(obj: Object, field: str) -> Mapping[str, Any]:

@@ -67,8 +67,9 @@ class Redactor:
         return ["\n".join(next(redacted) for _ in line.split("\n")) for line in lines]
 
     def data[T](self, value: T) -> T:
-        """Redact the strings in JSON data, tuples, sets and attrs classes, but not their keys.
+        """Redact the strings in JSON data, tuples, sets and attrs classes.
 
+        A key is redacted only if it is a phrase, as in a count of error messages.
         The argument is not changed, and shares with the result whatever has no secret.
         """
         if not self._places:
@@ -90,7 +91,7 @@ class Redactor:
         cause: BaseException | None = error
         while cause and id(cause) not in seen:
             seen.add(id(cause))
-            fields = attrs.fields_dict(type(cause)) if attrs.has(type(cause)) else ()
+            fields = [name for name, _ in _children(cause)]
             for name in ("args", "__notes__", *vars(cause).keys() & {"message"}, *fields):
                 old = getattr(cause, name, None)
                 if (new := self.data(old)) is not old:
@@ -149,6 +150,11 @@ def _children(value: Any) -> Iterable[tuple[Any, Any]]:
     ]
 
 
+def _phrase_keys(value: object) -> list[str]:
+    keys = value if isinstance(value, dict) else ()
+    return [key for key in keys if isinstance(key, str) and " " in key]
+
+
 def _is_constant(value: object) -> bool:
     return value is None or isinstance(value, float | int | Enum)
 
@@ -160,6 +166,7 @@ def _strings(value: Any) -> Iterator[str]:
             yield item
         elif id(item) not in seen:
             seen.add(id(item))
+            pending += _phrase_keys(item)
             pending += (child for _, child in _children(item) if not _is_constant(child))
 
 
@@ -174,6 +181,9 @@ def _replaced(value: Any, changes: Mapping[str, str], done: dict[int, Any]) -> A
         pairs = ((key, old, _replaced(old, changes, done)) for key, old in _children(value))
         if new := {key: item for key, old, item in pairs if item is not old}:
             done[id(value)] = _with_children(value, new)
+        for key in filter(changes.__contains__, _phrase_keys(value)):
+            renamed = done[id(value)] = copy(done[id(value)])
+            renamed[changes[key]] = renamed.pop(key)
     return done[id(value)]
 
 

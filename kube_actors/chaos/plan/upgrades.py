@@ -8,7 +8,7 @@ from attrs import evolve
 from kube_actors.api import Object
 from kube_actors.chaos.plan.application import Application, Objects, can_roll, name_of
 from kube_actors.chaos.plan.experiment import Experiment, is_wanted
-from kube_actors.chaos.plan.plan import Chart, Plan
+from kube_actors.chaos.plan.plan import Chart, Plan, Version
 from kube_actors.chaos.plan.visits import Page, Visit
 from kube_actors.client import objects_of
 from kube_actors.faults import Entry, Rollback, Schedule, Upgrade
@@ -120,7 +120,7 @@ def for_both_versions(visit: Visit, new: Plan, fresh: Visit | None) -> Visit:
 
 def input_objects(plan: Plan) -> list[Object]:
     """Return the objects and hooks of both versions, including those that no run installs."""
-    versions = (plan, *filter(None, [plan.upgrade_from]))
+    versions: list[Plan | Version] = [plan, plan.upgrade_from] if plan.upgrade_from else [plan]
     hooks = (hook for each in versions for chart in each.charts for hook in chart.hooks)
     objects = (obj for each in versions for obj in objects_of(each.manifests))
     return [*objects, *hooks, *plan.upgrade_objects]

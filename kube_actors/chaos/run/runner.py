@@ -216,6 +216,8 @@ def _redacted(record: Record, redactor: Redactor) -> Record:
         redactor.data(without_secret_data(evolve(record, pod_logs=()))),
         pod_logs=tuple(logs),
         schedule=record.schedule,
+        group=record.group,
+        title=record.title,
         disk_activity=record.disk_activity,
         saved_volumes=record.saved_volumes,
     )

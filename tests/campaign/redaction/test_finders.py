@@ -77,6 +77,24 @@ def test_chaos_run_redacts_a_copy_in_an_object_and_its_record_still_opens() -> N
     assert pod["spec"]["containers"][0]["env"][0]["value"] == "‹TOKEN of secrets default/web›"
 
 
+def test_secrets_that_are_ordinary_words_do_not_change_the_verdict_of_a_chaos_run() -> None:
+    def verdict(words: str) -> tuple[int, list[tuple[str, str, float]]]:
+        other = {"metadata": {"name": "other"}, "stringData": {}}
+        other["stringData"] = {f"k{number}": word for number, word in enumerate(words.split())}
+        Path("app.yaml").write_text(f"{application(VALUE)}---\n{json.dumps(secret('') | other)}")
+        options = "--masters 1 --nodes 1 --schedule faults.yaml --max-outage 1s --no-shrink --json"
+        done = CliRunner().invoke(main, f"chaos run -f app.yaml --no-remedies {options}")
+        findings = json.loads(done.stdout)["findings"]
+        return done.exit_code, [
+            (each["property"], each["object"], each["time_s"]) for each in findings
+        ]
+
+    fault = "{at_s: 1, for_s: 5, fault: kill, targets: [node/node-1]}"
+    Path("faults.yaml").write_text(f"{{format: 1, faults: [{fault}]}}")
+    words = "1 true web default deployment hostname replicas recovery Available Scheduled container"
+    assert verdict(words) == verdict("1") != (0, [])
+
+
 @pytest.mark.system("helm")
 @pytest.mark.timeout(300)
 def test_chaos_run_redacts_set_options_and_the_logged_secrets_that_helm_generates() -> None:

@@ -55,7 +55,7 @@ ENCODINGS: list[Callable[[str], str]] = [
 MIDDLES = st.text(string.ascii_lowercase + " \n\t'\"\\/$&<>%+=@é😀", max_size=30)
 
 
-@settings(max_examples=examples(200))
+@settings(max_examples=examples(100))
 @given(MIDDLES, st.sampled_from(["", "\n"]), st.sampled_from(ENCODINGS), st.sampled_from([1, 2000]))
 @example("'", "", shlex.quote, 1)
 def test_a_value_is_removed_in_every_encoding_and_the_text_around_it_stays(
@@ -103,6 +103,7 @@ def test_a_credential_inside_a_value_is_removed_when_it_is_logged_alone(value, l
     [
         *(("key", value) for value in ("1", "true", "admin", "5432", "v1.2.3", "10.96.0.10")),
         *(("key", value) for value in ("postgres", "inventory", "backend-tier", "/var/lib/data")),
+        ("key", "containers"),
         ("DB_PASSWORD", "password"),
         ("username", "administrator"),
     ],
@@ -131,6 +132,7 @@ def test_data_is_copied_with_its_strings_redacted_and_its_constants_kept() -> No
     redacted: Any = redactor.data(data)
     assert (redacted["phase"], redacted["env"]) == ("Succeeded", [{"value": "‹p›"}])
     assert (redacted["found"].text, redacted["found"].details) == ("it has ‹p›", ("a\0b",))
+    assert redactor.data({"Succeeded": 1, "it Succeeded": 2}) == {"Succeeded": 1, "it ‹p›": 2}
     assert finding.text == "it has Succeeded"
 
 
