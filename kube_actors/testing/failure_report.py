@@ -1,10 +1,12 @@
 """The section of a failed test's report with the Warning events and the logs of failing pods."""
 
 import json
+import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from typing import NamedTuple
 from urllib import request
 from urllib.error import HTTPError
@@ -13,6 +15,7 @@ import anyio
 
 from kube_actors.actor import ActorError, Clock
 from kube_actors.api import Object, StatusError
+from kube_actors.campaign.redaction import Redactor
 from kube_actors.client import Client
 from kube_actors.kubeconfig import Credentials, load_config
 from kube_actors.serialization import printable
@@ -21,6 +24,9 @@ EVENTS_MAX, CONTAINERS_MAX, LOG_LINES, LINE_CHARACTERS = 30, 8, 20, 500
 TIMEOUT_S = 10
 REMOTE_LAG_S = 2
 """How far the clock of a cluster in another process may lag behind the machine's clock."""
+_HISTORY_S = 0.2
+"""How long a watch is given to send the past changes, whose end it does not mark."""
+_OLDEST = re.compile(r"too old resource version: \d+ \((\d+)\)")
 
 
 class FailingContainer(NamedTuple):
@@ -34,7 +40,7 @@ class FailingContainer(NamedTuple):
 
 
 class _Remote:
-    """The two reads of ``Client`` that a report needs, over blocking HTTPS and with no extra."""
+    """The reads that a report needs, over blocking HTTPS and with no extra."""
 
     def __init__(self, kubeconfig: str) -> None:
         config = load_config(kubeconfig)
@@ -44,6 +50,10 @@ class _Remote:
 
     async def items(self, kind: str) -> list[Object]:
         return list(json.loads(self._get(kind))["items"])
+
+    async def changes(self, kind: str, since: str) -> list[Object]:
+        text = self._get(f"{kind}?watch=true&resourceVersion={since}&timeoutSeconds=1")
+        return [json.loads(line)["object"] for line in text.split("\n") if line]
 
     async def logs(
         self, namespace: str, pod: str, *, container: str, previous: bool, tail_lines: int
@@ -109,22 +119,53 @@ async def describe_failures(client: Client | _Remote, since_s: float = 0) -> str
     ``since_s`` is a Unix time by the cluster's clock, which dates the events.
     """
     lines: list[str] = []
+    redactor = Redactor()
     try:
         with anyio.fail_after(TIMEOUT_S):
-            lines += warning_lines(await client.items("events"), since_s)
+            warnings = warning_lines(await client.items("events"), since_s)
             pods = await client.items("pods")
             pods.sort(key=lambda pod: pod["metadata"]["creationTimestamp"], reverse=True)
             failing = [container for pod in pods for container in failing_containers(pod)]
+            if warnings or failing:
+                redactor = Redactor.of(await _secrets(client), pods)
+            lines += warnings
             for container in failing[:CONTAINERS_MAX]:
-                lines += await _log_lines(client, container)
+                lines += await _log_lines(client, container, redactor)
             if len(failing) > CONTAINERS_MAX:
                 lines.append(f"({len(failing) - CONTAINERS_MAX} more containers are left out)")
     except (StatusError, ActorError, OSError) as error:
         lines.append(f"The cluster does not respond: {str(error) or 'timed out'}")
-    return "\n".join(printable(line.expandtabs()[:LINE_CHARACTERS]) for line in lines)
+    return "\n".join(
+        printable(each.expandtabs()[:LINE_CHARACTERS]) for each in redactor.data(lines)
+    )
 
 
-async def _log_lines(client: Client | _Remote, failing: FailingContainer) -> list[str]:
+async def _secrets(client: Client | _Remote) -> list[Object]:
+    """Return the Secrets, and the earlier versions that the API server's watch cache still has."""
+    secrets = await client.items("secrets")
+    read = client.changes if isinstance(client, _Remote) else partial(_changes, client)
+    changes = await read("secrets", "1")
+    if changes and (oldest := _OLDEST.fullmatch(changes[0].get("message", ""))):
+        changes = await read("secrets", oldest[1])
+    return [{"kind": "Secret"} | each for each in (*secrets, *changes)]
+
+
+async def _changes(client: Client, kind: str, since: str) -> list[Object]:
+    """Return an object for each change after a resourceVersion, or the Status of an error."""
+    objects: list[Object] = []
+    try:
+        async with client.watch(kind, resource_version=since) as events:
+            with anyio.move_on_after(_HISTORY_S):
+                async for event in events:
+                    objects.append(event.decode())  # noqa: PERF401 - it is cancelled
+    except StatusError as error:
+        objects.append({"kind": "Status", "message": error.message})
+    return objects
+
+
+async def _log_lines(
+    client: Client | _Remote, failing: FailingContainer, redactor: Redactor
+) -> list[str]:
     namespace, pod, name, problem, restarted = failing
     lines = [f"Pod {namespace}/{pod}: container {name} {problem}"]
     for previous in (True, False) if restarted else (False,):
@@ -132,7 +173,8 @@ async def _log_lines(client: Client | _Remote, failing: FailingContainer) -> lis
             log = await client.logs(
                 namespace, pod, container=name, previous=previous, tail_lines=LOG_LINES
             )
-            lines += (f"  {'previous ' if previous else ''}| {line}" for line in log.splitlines())
+            prefix = "  previous | " if previous else "  | "
+            lines += (prefix + line for line in redactor.text(log).splitlines())
     return lines
 
 
