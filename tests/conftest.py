@@ -49,6 +49,9 @@ os.environ["KUBE_ACTORS_NO_CACHE"] = "1"
 os.environ["DOCKER_HOST"] = os.environ["CONTAINER_HOST"] = "unix:///nonexistent"
 os.environ["DOCKER_CONFIG"] = "/nonexistent"
 os.environ.pop("DOCKER_AUTH_CONFIG", None)
+# Commands must start where the developer's kubeconfig cannot be hidden, and must not touch ~/.kube.
+# The tests of hiding use the fixture `own_clusters`.
+os.environ["KUBE_ACTORS_ALLOW_OWN_CLUSTERS"] = "1"
 # matplotlib would keep its list of fonts in the home directory.
 os.environ["MPLCONFIGDIR"] = str(Path(__file__).parents[1] / "build" / "matplotlib")
 # Every pytest that a test starts would spend a second on importing this plugin.
@@ -83,6 +86,19 @@ def socket_directory():
     """A directory with a short path: on macOS, ``tmp_path`` is too long for a Unix socket."""
     with tempfile.TemporaryDirectory() as directory:
         yield Path(directory)
+
+
+@pytest.fixture
+def own_clusters(tmp_path, monkeypatch):
+    """Return a new home directory, whose kubeconfigs are hidden from commands as a user's are."""
+    (home := tmp_path / "home").mkdir(exist_ok=True)
+    monkeypatch.setenv("HOME", str(home))
+    for name in [name for name in os.environ if "KUBE" in name and name != "KUBE_ACTORS_NO_CACHE"]:
+        monkeypatch.delenv(name)
+    entry = SimpleNamespace(pw_dir=str(home), pw_name="user")
+    monkeypatch.setattr("pwd.getpwuid", lambda uid: entry)
+    monkeypatch.setattr("kube_actors.host.credentials._OF_DISTRIBUTIONS", ())
+    return home
 
 
 @pytest.fixture

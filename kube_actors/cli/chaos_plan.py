@@ -167,6 +167,10 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         raise ValueError("--client and --requests cannot be combined: give only one of them")
     if options["max_stale"] is not None and not (options["client"] or options["requests"]):
         raise ValueError("--max-stale checks reads, so it needs --client or --requests")
+    if options["client"] or options["suite"]:
+        from kube_actors.cluster.kind_replacement import require_hiding
+
+        require_hiding()
     client = options["client"] and chaos.read_client(options["client"])
     check_model(options["model"] or "", client)
     if not 0.1 <= (options["rate"] or 1) <= _RATE_MAX:

@@ -18,15 +18,24 @@ import click
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
-from kube_actors.cli.errors import as_failure
+from kube_actors.cli.errors import as_failure, as_usage_error
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import receive_signals
 from kube_actors.cli.store_verdict import judging_store, wait_for_store
-from kube_actors.cluster import Cluster, check_kubeconfig, has_one_cluster, in_kubeconfig
+from kube_actors.cluster import (
+    Cluster,
+    InvalidConfig,
+    check_kubeconfig,
+    has_one_cluster,
+    in_kubeconfig,
+)
 from kube_actors.cluster.kind_replacement import (
+    Hiding,
     command_environment,
     describe_cluster,
+    hide_credentials,
     prepare_for_tests,
+    require_hiding,
     temporary_kubeconfig,
     write_temporary_kubeconfig,
 )
@@ -57,6 +66,8 @@ def run_command(
         problem = "is not executable" if exists else "was not found: check its name and $PATH"
         echo(f"error: the command {command[0]!r} {problem}", err=True)
         sys.exit(126 if exists else 127)
+    with as_usage_error(InvalidConfig):
+        require_hiding()
     run = _Run(command, ClusterOptions(options))
     # Collections find next to nothing during the start, and are of no use at the exit.
     atexit.register(gc.freeze)
@@ -88,6 +99,7 @@ class _Run:
     def __init__(self, command: Sequence[str], options: ClusterOptions) -> None:
         self._command, self._options = command, options
         self._forward: Callable[[int], object] | None = None
+        self._hiding = Hiding()
         self._tool: Tool | None = None
         if options["tool"]:
             from kube_actors.cli.stand_ins import tool_of
@@ -98,7 +110,10 @@ class _Run:
     async def main(self) -> None:
         # Under nohup the command must inherit that a signal is ignored.
         numbers = [number for number in FORWARDED if signal.getsignal(number) != signal.SIG_IGN]
-        with receive_signals(numbers) as signals, temporary_kubeconfig() as kubeconfig:
+        with ExitStack() as stack:
+            signals = stack.enter_context(receive_signals(numbers))
+            kubeconfig = stack.enter_context(temporary_kubeconfig())
+            self._hiding = hide_credentials(stack, kubeconfig, keeps_files=True)
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(self._handle_signals, signals, tasks.cancel_scope)
                 if self._tool:
@@ -118,12 +133,9 @@ class _Run:
                     self._forward(number)
 
     async def _run_with_stand_ins(self, tool: "Tool", kubeconfig: Path) -> None:
-        from kube_actors.cli.stand_ins import kubeconfig_warnings
         from kube_actors.cluster.stand_ins import serving
 
-        async with serving(tool, kubeconfig, _say) as environment:
-            for warning in kubeconfig_warnings():
-                _say(warning)
+        async with serving(tool, kubeconfig, _say, self._hiding) as environment:
             await self._execute(environment, None)
         for note in tool.closing_notes():
             _say(note)
@@ -143,17 +155,17 @@ class _Run:
                 echo(f"kube-actors: {line}", err=True)
             await prepare_for_tests(cluster)
             await options.apply_manifests(cluster, partial(echo, err=True))
-            environment = _environment(cluster, named, kubeconfig)
+            visible = named if named and not self._hiding.hides(named) else None
+            environment = _environment(cluster, visible, kubeconfig)
             written = _content(kubeconfig)
             await self._execute(
                 environment, cluster.wiring.fabric if options["pod_access"] else None
             )
             if named and _content(kubeconfig) != written:
-                echo(
-                    "kube-actors: the command changed a temporary kubeconfig; those changes "
-                    f"are not in {named}. To change that file, pass it to kubectl with "
-                    "--kubeconfig",
-                    err=True,
+                advice = ". To change that file, pass it to kubectl with --kubeconfig"
+                _say(
+                    "the command changed a temporary kubeconfig; those changes are not in "
+                    f"{named}{advice if visible else ''}"
                 )
             forward, self._forward = self._forward, None  # A signal ends the wait.
             await wait_for_store(cluster)
@@ -180,11 +192,13 @@ class _Run:
         own = [signals] if holder is None else [signals, holder]
         argv = init_command(self._command, signals, holder, network.routes if network else {})
         inherited = [*own, *_inheritable_descriptors()]
+        prefix = self._hiding.prefix
         process: Child
         if is_skipping():  # The tracer cannot follow it out of a user namespace.
-            process = subprocess.Popen(as_real_user(argv), env=environment, pass_fds=inherited)
+            argv = [*prefix, *as_real_user(argv)]
+            process = subprocess.Popen(argv, env=environment, pass_fds=inherited)
         else:
-            process = start_outside(argv, environment, pass_fds=inherited)
+            process = start_outside([*prefix, *argv], environment, pass_fds=inherited)
         stack.enter_context(process)
         stack.callback(os.close, writer)  # Kills a command that still runs.
         for descriptor in own:

@@ -1,9 +1,8 @@
 """Reads ``run --as``: the tool whose programs get stand-ins, and the options that apply to it."""
 
-from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from functools import partial
-from pathlib import Path
 from typing import Any, Final
 
 import click
@@ -15,13 +14,8 @@ from kube_actors.cli.flags import NODE_OPTIONS
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import is_given
 from kube_actors.cluster import Cluster, InvalidConfig
-from kube_actors.cluster.kind_replacement import (
-    describe_cluster,
-    kube_directories,
-    wait_for_defaults,
-)
+from kube_actors.cluster.kind_replacement import describe_cluster, wait_for_defaults
 from kube_actors.cluster.stand_ins import Envtest, Kind, Tool
-from kube_actors.serialization import InputError, read_document
 
 _OF_EVERY_TOOL: Final = ("tool", "command", "skip_idle", "backend", "log_level", "log_format")
 _OF_KIND: Final = (
@@ -41,22 +35,6 @@ def tool_of(options: ClusterOptions) -> Tool:
     _reject_options_except("controllers", reason="the suite configures each of its control planes")
     with as_usage_error(InvalidConfig):
         return Envtest(options.controllers())
-
-
-def kubeconfig_warnings() -> Iterator[str]:
-    """Yield a warning for each ``~/.kube/config`` that leads to a cluster. Not for Windows.
-
-    The file is not hidden: that takes a user namespace, in which sudo and rootless Podman fail.
-    """
-    for directory in kube_directories():
-        with suppress(InputError, OSError):
-            config = read_document(path := Path(directory, "config")).value
-            if isinstance(config, dict) and (context := config.get("current-context")):
-                yield (
-                    f"warning: if the command reads {path} in place of $KUBECONFIG, it works on "
-                    f"your cluster {context!r}. To prevent that, first run `kubectl config unset "
-                    "current-context`"
-                )
 
 
 def _kind(options: ClusterOptions) -> Kind:

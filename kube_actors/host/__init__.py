@@ -52,6 +52,13 @@ if TYPE_CHECKING:
         with_default_signals,
     )
     from kube_actors.host.command_init import FORWARDED, exit_code, init_command
+    from kube_actors.host.credentials import (
+        ACCOUNT_DIRECTORY,
+        SUBSTITUTE_PREFIX,
+        kube_directories,
+        names_cluster,
+        user_kubeconfigs,
+    )
     from kube_actors.host.helper_process import (
         HelperDied,
         HelperProcess,
@@ -101,6 +108,13 @@ else:
                 "with_default_signals",
             ],
             "kube_actors.host.command_init": ["FORWARDED", "exit_code", "init_command"],
+            "kube_actors.host.credentials": [
+                "ACCOUNT_DIRECTORY",
+                "SUBSTITUTE_PREFIX",
+                "kube_directories",
+                "names_cluster",
+                "user_kubeconfigs",
+            ],
             "kube_actors.host.helper_process": [
                 "HelperDied",
                 "HelperProcess",
@@ -143,6 +157,11 @@ else:
     )
 
 __all__ = [
+    "ACCOUNT_DIRECTORY",
+    "SUBSTITUTE_PREFIX",
+    "kube_directories",
+    "names_cluster",
+    "user_kubeconfigs",
     "FORWARDED",
     "LOST_STATUS",
     "Listener",

@@ -72,6 +72,11 @@ def enter_user_namespace(clean_up: Callable[[], object]) -> str:
     return ""
 
 
+def real_user_id() -> int:
+    """Return the user's UID, even after this process has entered a user namespace as root."""
+    return _real_ids[0] if _real_ids else os.getuid()
+
+
 def as_real_user(argv: Sequence[str]) -> list[str]:
     """Wrap a command so that it sees the user's real UID and GID instead of root.
 

@@ -1,10 +1,12 @@
 """Keeps this process away from the developer's own clusters while a test uses one of ours.
 
 A client that was configured before the fixture began has another server's address. An audit hook
-(PEP 578) refuses its connections. The hook is installed only if there is a cluster to protect.
+(PEP 578) refuses its connections, and subprocesses whose command line names such a kubeconfig. The
+hook is installed only if there is a cluster to protect.
 """
 
 import os
+import re
 import socket
 import sys
 from collections.abc import Iterator, Mapping
@@ -17,6 +19,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from kube_actors.cluster.kind_replacement import OWN_KUBECONFIG, client_environment
+from kube_actors.host import kube_directories, names_cluster
 from kube_actors.kubeconfig import BadKubeconfig, merge_files
 
 Server = tuple[str, int]
@@ -24,7 +27,11 @@ Server = tuple[str, int]
 _EVENTS = frozenset(
     ("socket.connect", "socket.getaddrinfo", "http.client.send", "subprocess.Popen")
 )
-_SELECTING = ("HOME", "KUBECONFIG", "KUBERNETES_SERVICE_HOST")
+_SELECTING = ("KUBECONFIG", "KUBERNETES_SERVICE_HOST")
+_SEPARATORS = re.compile(r"""[\s"'=:;&|<>()]+""")
+"""What ends a path in a shell's command line, in a flag, or in a list of paths."""
+_HOME = re.compile(r"^(~|\$HOME|\$\{HOME\})(?=/)")
+_TO_ALLOW = "To allow it, set `kube_actors_guard = false` in pytest's configuration"
 
 
 class WrongCluster(RuntimeError):
@@ -40,16 +47,27 @@ def server_of(url: str) -> Server:
     return parts.hostname or "", parts.port or (80 if parts.scheme == "http" else 443)
 
 
+def _real_path(path: str) -> str:
+    return os.path.realpath(os.path.expanduser(path))
+
+
+def _other_kubeconfigs(environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the kubeconfigs with clusters that clients find, each by its real path."""
+    paths = [f"{directory}/config" for directory in kube_directories()]
+    paths += ["~/.kube/config", *filter(None, environment.get("KUBECONFIG", "").split(os.pathsep))]
+    found = {_real_path(path): path for path in paths if names_cluster(_real_path(path))}
+    found.pop(_real_path(environment.get(OWN_KUBECONFIG, "")), None)
+    return found
+
+
 def other_servers(environment: Mapping[str, str]) -> dict[Server, str]:
     """Return the API servers that clients find in this environment, each with its source."""
     servers = {}
-    paths = ["~/.kube/config", *environment.get("KUBECONFIG", "").split(os.pathsep)]
-    for path in paths:
-        if path and path != environment.get(OWN_KUBECONFIG):
-            with suppress(BadKubeconfig):
-                for cluster in merge_files([Path(os.path.expanduser(path))]).clusters.values():
-                    with suppress(ValueError):
-                        servers[server_of(cluster.text("server"))] = path
+    for path in _other_kubeconfigs(environment).values():
+        with suppress(BadKubeconfig):
+            for cluster in merge_files([Path(os.path.expanduser(path))]).clusters.values():
+                with suppress(ValueError):
+                    servers[server_of(cluster.text("server"))] = path
     with suppress(KeyError, ValueError):
         port = int(environment["KUBERNETES_SERVICE_PORT"])
         servers[environment["KUBERNETES_SERVICE_HOST"], port] = "$KUBERNETES_SERVICE_HOST"
@@ -62,6 +80,7 @@ class ClientGuard:
     def __init__(self, environment: Mapping[str, str]) -> None:
         self._environment = environment
         self._servers = other_servers(environment)
+        self._kubeconfigs = _other_kubeconfigs(environment)
         self._active: list[tuple[Server, Path, pytest.MonkeyPatch]] = []
         self._install = cache(lambda: sys.addaudithook(self._audit))
 
@@ -83,6 +102,7 @@ class ClientGuard:
             return
         if event == "subprocess.Popen":
             self._update_copy(arguments[3])
+            self._check_command(*arguments[1:4])
         elif event == "socket.getaddrinfo":
             self._check(arguments)
         elif event == "socket.connect":
@@ -102,13 +122,37 @@ class ClientGuard:
                 f"this test has a kube_actors cluster, but a client tried to reach {host}:"
                 f"{server[1]}, a cluster in {self._servers[server]}. Create the client in the "
                 "test, or run `pytest --kube-actors`, which sets $KUBECONFIG before any import. "
-                "To allow it, set `kube_actors_guard = false` in pytest's configuration"
+                f"{_TO_ALLOW}"
             )
 
+    def _check_command(self, words: Any, directory: Any, environment: Any) -> None:
+        """Refuse a subprocess whose arguments or ``$KUBECONFIG`` name a protected kubeconfig."""
+        variables = os.environ if environment is None else environment
+        words = [words] if isinstance(words, str | bytes) else words
+        texts = [*map(os.fsdecode, words), os.fsdecode(variables.get("KUBECONFIG", ""))]
+        home = os.fsdecode(variables.get("HOME") or os.path.expanduser("~"))
+        names = {name for text in texts for name in (text, *_SEPARATORS.split(text)) if name}
+        for name in names:
+            path = os.path.join(os.fsdecode(directory or ""), _HOME.sub(lambda _: home, name))
+            is_file = os.path.isfile(path)  # False for a text that cannot be a path.
+            if is_file and (found := self._kubeconfigs.get(os.path.realpath(path))):
+                raise WrongCluster(
+                    f"this test has a kube_actors cluster, but a subprocess was given {found}, "
+                    "your own kubeconfig. Let it use $KUBECONFIG, or run `kube-actors run -- "
+                    f"pytest`, which puts a test cluster into that file. {_TO_ALLOW}"
+                )
+
     def _update_copy(self, environment: object) -> None:
-        """Lead a subprocess to the test cluster if its environment was copied too early."""
-        if isinstance(environment, dict) and all(
-            environment.get(name) == self._environment.get(name) for name in _SELECTING
+        """Lead a subprocess to the test cluster, unless its environment chooses another itself.
+
+        The environment may have been copied too early, or be made without ``$KUBECONFIG``.
+        """
+        if (
+            isinstance(environment, dict)
+            and environment.get("HOME") == self._environment.get("HOME")
+            and all(
+                environment.get(key) in (None, self._environment.get(key)) for key in _SELECTING
+            )
         ):
             _, kubeconfig, patches = self._active[-1]
             set_variables(patches, environment, kubeconfig)

@@ -32,12 +32,11 @@ time.sleep(999)
 @pytest.mark.system
 @pytest.mark.parametrize("real_time", [False, True])
 def test_the_operator_sees_the_test_kubeconfig_in_place_of_the_users_kubeconfig(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, real_time: bool
+    tmp_path: Path, own_clusters: Path, real_time: bool
 ) -> None:
-    user_config = tmp_path / ".kube" / "config"
+    user_config = own_clusters / ".kube" / "config"
     user_config.parent.mkdir()
     user_config.write_text("production")
-    monkeypatch.setenv("HOME", str(tmp_path))
     operator = script(tmp_path, WITH_CERTIFICATE)
     if real_time:
         as_process()  # Skips the test on a machine without namespaces.

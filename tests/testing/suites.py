@@ -5,6 +5,8 @@ import subprocess
 import sys
 import textwrap
 
+from kube_actors.cluster.kind_replacement import ALLOW_OWN_CLUSTERS
+
 
 def run_suite(directory, files, *arguments, prefix=(), command=(), plugin=True, **variables):
     """Write ``files``, run pytest on them, and return its output. ``command`` starts pytest."""
@@ -12,6 +14,7 @@ def run_suite(directory, files, *arguments, prefix=(), command=(), plugin=True, 
     for name, text in files.items():
         (directory / name).write_text(textwrap.dedent(text))
     inherited = {k: v for k, v in os.environ.items() if not k.startswith(("PYTEST_", "KUBE"))}
+    inherited[ALLOW_OWN_CLUSTERS] = "1"
     done = subprocess.run(
         [*command, "-q", *("-p", "kube_actors") * plugin, *arguments],
         cwd=directory,

@@ -1,9 +1,12 @@
 """With a cluster fixture, clients reach that cluster and never the developer's own."""
 
+import os
+import subprocess
+
 import pytest
 
 from kube_actors.testing import BlockingCluster
-from kube_actors.testing.client_guard import other_servers
+from kube_actors.testing.client_guard import ClientGuard, WrongCluster, other_servers
 from tests.testing.suites import outcome, run_suite
 
 SUITE = """
@@ -39,9 +42,15 @@ def copied_environment():
     script += f"lightkube.Client().create(v1.Secret.from_dict({SECRET}))"
     subprocess.run([sys.executable, "-c", script], env=ENVIRONMENT, check=True)
 
+def bare_environment():
+    script = "import os; assert os.environ['KUBECONFIG']"
+    subprocess.run([sys.executable, "-c", script], env={"HOME": os.environ["HOME"]}, check=True)
+    loaded_now()
+
 @pytest.mark.parametrize(
     "create",
-    [loaded_on_import, loaded_now, imported_now, imported_now, cached_by_kr8s, copied_environment],
+    [loaded_on_import, loaded_now, imported_now, imported_now, cached_by_kr8s, copied_environment,
+     bare_environment],
 )
 def test_led_to_the_fixture(cluster, create):
     create()
@@ -71,7 +80,7 @@ def test_only_a_test_without_a_fixture_writes_to_the_home_cluster(tmp_path):
         own.write_kubeconfig(tmp_path / ".kube" / "config")
         output = run_suite(tmp_path, {"test_it.py": SUITE}, "-p", "trio", HOME=str(tmp_path))
         assert [secret["metadata"]["name"] for secret in own.items("secrets")] == ["meant"], output
-    assert outcome(output).startswith("9 passed"), output
+    assert outcome(output).startswith("10 passed"), output
 
 
 @pytest.mark.parametrize(
@@ -82,12 +91,36 @@ def test_only_a_test_without_a_fixture_writes_to_the_home_cluster(tmp_path):
         ({"KUBERNETES_SERVICE_HOST": "h", "KUBERNETES_SERVICE_PORT": "1"}, {("h", 1)}),
     ],
 )
-def test_every_configured_server_is_protected(tmp_path, monkeypatch, environment, expected):
+def test_every_configured_server_is_protected(
+    tmp_path, own_clusters, monkeypatch, environment, expected
+):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / "broken").write_text("[")
     (tmp_path / "two").write_text(
         "clusters: [{name: a, cluster: {server: 'https://A.example/k8s'}},"
         " {name: b, cluster: {server: 'http://[::1]:8080'}}]"
     )
     assert set(other_servers(environment)) == expected
+
+
+@pytest.mark.parametrize(
+    ("command", "variables"),
+    [
+        ("true --kubeconfig ~/.kube/config", {}),
+        ('true --kubeconfig="$HOME/.kube/config"', {}),
+        ("KUBECONFIG=other:.kube/config true", {}),
+        ("true", {"KUBECONFIG": ".kube/config"}),
+    ],
+)
+def test_a_subprocess_that_is_given_the_users_kubeconfig_is_refused(
+    own_clusters, command, variables
+):
+    (own_clusters / ".kube").mkdir()
+    (own_clusters / ".kube/config").write_text(
+        "clusters: [{name: a, cluster: {server: 'https://a.example'}}]"
+    )
+    options = {"shell": True, "cwd": own_clusters}
+    with ClientGuard(dict(os.environ)).allowing_only("https://127.0.0.1:1", own_clusters / "test"):
+        subprocess.check_call("true ~/.kube/cache", **options)
+        with pytest.raises(WrongCluster, match="your own kubeconfig"):
+            subprocess.check_call(command, env=os.environ | variables, **options)

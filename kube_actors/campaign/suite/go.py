@@ -7,7 +7,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from datetime import datetime
 from functools import cache
 from pathlib import Path
@@ -26,6 +26,7 @@ from kube_actors.campaign.suite.cases import (
     TestCase,
 )
 from kube_actors.campaign.suite.commands import Command
+from kube_actors.cluster.kind_replacement import hide_credentials
 
 _REPLACED: Final = re.compile(
     r"-test\.(timeout|count|v|testlogfile|outputdir|gocoverdir|\w*profile|trace|shuffle)(=|$)"
@@ -56,14 +57,15 @@ def build(command: Command, directory: Path, variables: Mapping[str, str]) -> li
     environment = {**os.environ, **variables}
     ours = '-vet=off -count=1 -exec "$KUBE_ACTORS_GO_EXEC"'
     line = re.sub(r"(\bgo[\d.]*\s+(-C[ =]\S+\s+)?test(\s+-C[ =]\S+)?)", rf"\1 {ours}", command.line)
-    done = subprocess.run(
-        ["/bin/sh", "-c", line],
-        env=environment | {"KUBE_ACTORS_GO_EXEC": execute},
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        check=False,
-    )
+    with ExitStack() as stack:
+        done = subprocess.run(
+            [*hide_credentials(stack).prefix, "/bin/sh", "-c", line],
+            env=environment | {"KUBE_ACTORS_GO_EXEC": execute},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            check=False,
+        )
     if done.returncode:
         output = done.stdout.decode(errors="replace").splitlines()
         raise SuiteError.quoting(f"the build failed with exit code {done.returncode}:", output)

@@ -4,7 +4,7 @@ import os
 import subprocess
 import time
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
@@ -28,16 +28,17 @@ class TestProcess:
 
     Attributes:
         pid: The process below which all of the test's processes stay; 0 until the test starts.
+        prefix: The words before the test's command, which hide the user's credentials.
     """
 
     __test__ = False
 
-    def __init__(self, test: TestCase, scratch: Path) -> None:
+    def __init__(self, test: TestCase, scratch: Path, prefix: Sequence[str]) -> None:
         self._test, self._report = test, scratch / "report.json"
         self._began_s, self._began_at = anyio.current_time(), time.time()
         self._lines: deque[Line] = deque(maxlen=_LINES_MAX)
         self._limit = anyio.CancelScope()
-        self.pid = 0
+        self.pid, self.prefix = 0, prefix
 
     def end(self) -> None:
         """End the test now, as if it had reached its time limit."""
@@ -102,7 +103,7 @@ class TestProcess:
             arguments = list(map(filled, self._test.arguments))
             routes = network.routes if network else {}
             process = subprocess.Popen(
-                as_real_user(init_command(arguments, signals, holder, routes)),
+                [*self.prefix, *as_real_user(init_command(arguments, signals, holder, routes))],
                 cwd=self._test.directory,
                 env={name: filled(value) for name, value in environment.items()},
                 stdin=subprocess.DEVNULL,

@@ -1,6 +1,7 @@
 """Runs the user's own tests (``--suite``) against the application, before and after the faults."""
 
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import ExitStack
 from copy import deepcopy
 from typing import Final, NamedTuple
 
@@ -21,6 +22,7 @@ from kube_actors.chaos.run.health import RunStopped
 from kube_actors.cluster import Cluster
 from kube_actors.cluster.kind_replacement import (
     command_environment,
+    hide_credentials,
     temporary_kubeconfig,
     write_temporary_kubeconfig,
 )
@@ -129,14 +131,15 @@ class Suite:
 
     async def _run(self, test: TestCase, limit_s: float) -> Outcome:
         cluster = self._cluster
-        with temporary_kubeconfig() as kubeconfig:
+        with temporary_kubeconfig() as kubeconfig, ExitStack() as stack:
             content = deepcopy(cluster.kubeconfig)
             for each in content["contexts"]:
                 each["context"]["namespace"] = self._namespace
             write_temporary_kubeconfig(kubeconfig, content)
             environment = command_environment(kubeconfig, cluster.kubeconfig)
             environment |= {k: text for k, text in test.variables.items() if k != "KUBECONFIG"}
-            process = TestProcess(test, kubeconfig.parent)
+            prefix = hide_credentials(stack, kubeconfig).prefix
+            process = TestProcess(test, kubeconfig.parent, prefix)
             return await process.run(environment, limit_s, cluster.wiring.fabric)
 
 

@@ -76,6 +76,7 @@ def record_option(command: Callable[..., None]) -> Callable[..., None]:
 def _record(line: str, options: dict[str, Any]) -> Path:
     """Record a shell command line in a file that does not exist yet, and return its path."""
     from kube_actors import operators
+    from kube_actors.cluster.kind_replacement import require_hiding
 
     paths = (
         Path(f"{_STEM}-{number}.yaml" if number > 1 else f"{_STEM}.yaml") for number in count(1)
@@ -89,6 +90,7 @@ def _record(line: str, options: dict[str, Any]) -> Path:
         echo(f"recording {line}, with KUBECONFIG={kubeconfig}{advice}", err=True)
 
     try:
+        require_hiding()
         operator = make_runner(options.pop("operator"), options["python"], options["pace"], options)
         options["deployment"] = make_deployment(options)
         names = options.keys() & inspect.signature(operators.OperatorTest).parameters

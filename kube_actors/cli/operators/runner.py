@@ -2,6 +2,7 @@
 
 import shlex
 from collections.abc import Iterable
+from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -47,6 +48,7 @@ def _build(command: str, sandbox: bool) -> str:
     """Run the build, and describe its failure if it fails."""
     import subprocess
 
+    from kube_actors.cluster.kind_replacement import hide_credentials
     from kube_actors.operators.discovery import build_prefix
 
     echo(f"building: {command}", err=True)
@@ -58,7 +60,9 @@ def _build(command: str, sandbox: bool) -> str:
             if line.startswith("sandbox: "):
                 echo(f"warning: {line}; if the operator needs it, build it first", err=True)
     else:
-        done = subprocess.run(command, shell=True, capture_output=True, check=False)
+        with ExitStack() as stack:
+            argv = [*hide_credentials(stack, keeps_files=True).prefix, "/bin/sh", "-c", command]
+            done = subprocess.run(argv, capture_output=True, check=False)
     if done.returncode:
         output = (done.stdout + done.stderr).decode(errors="replace")[-2000:]
         return f"--build failed with exit code {done.returncode}\n{output}".strip()

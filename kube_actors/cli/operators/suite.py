@@ -41,9 +41,12 @@ def test_suite(options: dict[str, Any], campaign: CampaignOptions) -> int:
     from kube_actors.api import StatusError
     from kube_actors.campaign.suite import SuiteError
     from kube_actors.cluster import NoFreeBlock, NotReady
+    from kube_actors.cluster.kind_replacement import require_hiding
     from kube_actors.operators.suite import Search, Tally, prepared
 
     settings = _settings(options, campaign)
+    with as_usage_error(ValueError):
+        require_hiding()
     with as_usage_error(ValueError, OSError, prefix="--"):
         if options["update_accepted"]:
             operators.add_accepted(options["accepted"], [])

@@ -2,17 +2,22 @@
 
 Unmodified clients find the cluster through the environment. Their first request comes after the
 cluster's default objects exist, and no pod runs without namespaces unless the user has asked.
+A command finds the test cluster in place of the user's own, or does not start.
 """
 
 from kube_actors.cluster.kind_replacement.environment import (
-    KUBECONFIG_VARIABLE,
     OWN_KUBECONFIG,
     client_environment,
     command_environment,
-    kube_directories,
     temporary_kubeconfig,
-    user_kubeconfigs,
     write_temporary_kubeconfig,
+)
+from kube_actors.cluster.kind_replacement.hiding import (
+    ALLOW_OWN_CLUSTERS,
+    Hiding,
+    has_credentials,
+    hide_credentials,
+    require_hiding,
 )
 from kube_actors.cluster.kind_replacement.start import (
     describe_cluster,
@@ -26,18 +31,20 @@ from kube_actors.cluster.kind_replacement.start import (
 )
 
 __all__ = [
-    "kube_directories",
-    "user_kubeconfigs",
-    "KUBECONFIG_VARIABLE",
+    "ALLOW_OWN_CLUSTERS",
     "OWN_KUBECONFIG",
+    "Hiding",
     "client_environment",
     "command_environment",
     "describe_cluster",
     "describe_pods",
     "describe_size",
     "describe_switches",
+    "has_credentials",
+    "hide_credentials",
     "machine_runtime",
     "prepare_for_tests",
+    "require_hiding",
     "require_isolation",
     "temporary_kubeconfig",
     "wait_for_defaults",

@@ -1,14 +1,13 @@
 """The kubeconfig and the environment variables through which clients find a test cluster."""
 
 import os
-import re
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
 from kube_actors.cluster.directory import cluster_directory
-from kube_actors.serialization import InputError, read_text, write_private
+from kube_actors.serialization import write_private
 
 OWN_KUBECONFIG: Final = "KUBE_ACTORS_KUBECONFIG"
 """The variable that tells the pytest plugin that ``$KUBECONFIG`` leads to a test cluster."""
@@ -24,52 +23,7 @@ _OF_TOOLS: Final = (
     *("KUBE_CONFIG_PATH", "KUBE_CONFIG_PATHS"),
     *("KAPP_KUBECONFIG", "SKAFFOLD_KUBECONFIG", "WERF_KUBECONFIG", "WERF_KUBE_CONFIG"),
 )
-"""Terraform and other tools prefer these to ``$KUBECONFIG``. A script's own variables, such as
-``STAGING_KUBECONFIG``, stay, since a test may mean to use a second cluster."""
-KUBECONFIG_VARIABLE: Final = re.compile(r".*KUBE_?CONFIG(_?(PATHS?|FILE))?")
-"""The variables that name kubeconfigs, such as Terraform's ``KUBE_CONFIG_PATH``."""
-_OF_DISTRIBUTIONS: Final = (
-    "/etc/kubernetes/admin.conf",
-    "/etc/rancher/k3s/k3s.yaml",
-    "/etc/rancher/rke2/rke2.yaml",
-    "/var/snap/microk8s/current/credentials/client.config",
-)
-
-
-def kube_directories() -> list[str]:
-    """Return the real paths of the user's ``.kube`` directories. Not for Windows."""
-    import pwd
-
-    homes = {os.path.expanduser("~")}
-    with suppress(KeyError):  # Java asks the user database, and not $HOME.
-        homes.add(pwd.getpwuid(os.getuid()).pw_dir)
-    return sorted(filter(os.path.isdir, {os.path.realpath(f"{home}/.kube") for home in homes}))
-
-
-def user_kubeconfigs() -> list[str]:
-    """Return the real paths of the kubeconfigs that a client may find unasked. Not for Windows."""
-    paths = list(_OF_DISTRIBUTIONS)
-    for name in filter(KUBECONFIG_VARIABLE.fullmatch, os.environ):
-        paths += map(os.path.expanduser, os.environ[name].split(os.pathsep))
-    seen = set[str]()
-    for directory in kube_directories():
-        paths.append(f"{directory}/config")
-        # A shell's start-up file may set $KUBECONFIG to any of these.
-        for folder, folders, names in os.walk(directory, followlinks=True):
-            real = os.path.realpath(folder)
-            if real in seen or Path(real) in Path(directory).parents:
-                folders.clear()
-                continue
-            seen.add(real)
-            folders[:] = [name for name in folders if not name.endswith("cache")]
-            paths += filter(_has_clusters, (f"{folder}/{name}" for name in names))
-    return sorted({os.path.realpath(path) for path in paths if os.path.isfile(path)})
-
-
-def _has_clusters(path: str) -> bool:
-    with suppress(InputError, OSError):
-        return os.path.isfile(path) and bool(re.search(r'clusters"?:', read_text(Path(path))))
-    return False
+"""Terraform and other tools prefer these to ``$KUBECONFIG``."""
 
 
 def client_environment(kubeconfig: Path) -> dict[str, str | None]:

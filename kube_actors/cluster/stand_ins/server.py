@@ -20,6 +20,7 @@ from kube_actors.cluster.config import InvalidConfig
 from kube_actors.cluster.directory import cluster_directory
 from kube_actors.cluster.kind_replacement import (
     OWN_KUBECONFIG,
+    Hiding,
     client_environment,
     write_temporary_kubeconfig,
 )
@@ -44,6 +45,7 @@ class Invocation:
         stop_requested: Set when the process gets SIGTERM or SIGINT, or is killed.
         background: For tasks that outlive the process. They are cancelled after the command.
         report: Tells the user of the command something, once for each distinct text.
+        hiding: How the process's view of the files differs from ours.
     """
 
     def __init__(
@@ -54,9 +56,10 @@ class Invocation:
         environment: Mapping[str, str],
         background: TaskGroup,
         report: Callable[[str], object],
+        hiding: Hiding,
     ) -> None:
         self.arguments, self.directory, self.environment = arguments, directory, environment
-        self.background, self.report = background, report
+        self.background, self.report, self.hiding = background, report, hiding
         self.stop_requested = anyio.Event()
         self._stream = stream
         self._answer: str | int = errno.EINTR
@@ -116,14 +119,14 @@ class Tool(Protocol):
 
 @asynccontextmanager
 async def serving(
-    tool: Tool, kubeconfig: Path, report: Callable[[str], None]
+    tool: Tool, kubeconfig: Path, report: Callable[[str], None], hiding: Hiding
 ) -> AsyncIterator[dict[str, str]]:
     """Serve a tool's stand-ins, and yield the whole environment for a command that uses them.
 
     The command's ``$KUBECONFIG`` is ``kubeconfig``, which is created without a cluster, so that the
     command cannot reach the user's clusters. The scripts and the socket are put into that file's
     directory, which must be private. ``report`` gets each distinct refusal, because test tools
-    often hide the output of the programs that they start.
+    often hide the output of the programs that they start. ``hiding`` is the command's.
 
     Raises InvalidConfig if the scripts cannot run.
     """
@@ -148,7 +151,7 @@ async def serving(
         return is_new
 
     async with await _listen(address) as listener, anyio.create_task_group() as tasks:
-        tasks.start_soon(listener.serve, partial(_serve, tool, tasks, report_once))
+        tasks.start_soon(listener.serve, partial(_serve, tool, tasks, report_once, hiding))
         merged = {**os.environ, **client_environment(kubeconfig), **tool.environment(scripts)}
         # Go's test cache does not see the variables that TestMain reads. It would return a result
         # from one control plane for another.
@@ -204,7 +207,11 @@ async def _receive(messages: BufferedByteReceiveStream) -> Any:
 
 
 async def _serve(
-    tool: Tool, background: TaskGroup, report: Callable[[str], bool], stream: ByteStream
+    tool: Tool,
+    background: TaskGroup,
+    report: Callable[[str], bool],
+    hiding: Hiding,
+    stream: ByteStream,
 ) -> None:
     async with stream, anyio.create_task_group() as tasks:
         messages = BufferedByteReceiveStream(stream)
@@ -212,7 +219,9 @@ async def _serve(
             name, arguments, directory, environment, stderr = await _receive(messages)
         except _DISCONNECTED:
             return
-        invocation = Invocation(stream, arguments, Path(directory), environment, background, report)
+        invocation = Invocation(
+            stream, arguments, Path(directory), environment, background, report, hiding
+        )
         tasks.start_soon(invocation._listen, messages)
         programs = {Path(path).name: program for path, program in tool.programs.items()}
         try:

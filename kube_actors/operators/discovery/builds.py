@@ -7,7 +7,6 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from kube_actors.cluster.kind_replacement import user_kubeconfigs
 from kube_actors.node.runtimes import process
 from kube_actors.operators.discovery.languages import cargo_target
 from kube_actors.operators.discovery.repository import Repository
@@ -40,7 +39,6 @@ def build_prefix(command: str, show: Callable[[str], None]) -> list[str]:
         os.makedirs(cache, exist_ok=True)
     return process.sandbox_prefix(
         needs.caches,
-        hidden=user_kubeconfigs(),
         host_network=needs.downloads,
         keeps_new_files=True,
         outputs=needs.outputs,

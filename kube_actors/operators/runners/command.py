@@ -16,6 +16,7 @@ import anyio
 from attrs import evolve
 
 from kube_actors.campaign.runner import CoalescingLoop
+from kube_actors.cluster.kind_replacement import require_hiding
 from kube_actors.host import (
     is_skipping,
     runs_processes,
@@ -55,8 +56,9 @@ class Command:
 
     ``command`` is a shell command line or a list of arguments. It inherits this process's
     environment, plus ``env`` and $KUBECONFIG. In-cluster configuration works too, if Linux allows a
-    mount namespace for the pod's files. The cluster's clock runs ``pace`` times as fast as the
-    operator's, which speeds up leases, CronJobs and back-offs.
+    mount namespace for the pod's files. Your own kubeconfigs are hidden from it; if they name a
+    cluster and cannot be hidden, ValueError is raised. The cluster's clock runs ``pace`` times as
+    fast as the operator's, which speeds up leases, CronJobs and back-offs.
 
     With ``skip_idle``, the clocks of its processes and of the cluster jump ahead together whenever
     all wait. That is the default without a pace; if skipping is impossible, the result says why.
@@ -88,6 +90,7 @@ class Command:
             )
         if skip_idle and pace != 1:
             raise ValueError("pace cannot be combined with skipping idle time: leave out either")
+        require_hiding()
         self._line = command if isinstance(command, str) else shlex.join(map(str, command))
         self._env = dict(env or {})
         self._copies = copies

@@ -14,6 +14,7 @@ from anyio.abc import ByteStream
 from kube_actors.actor.tcp import BareStream
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import connection_handler
+from kube_actors.cluster.kind_replacement import has_credentials, hide_credentials
 from kube_actors.host import resolver_files
 from kube_actors.host.features import NAMESPACES, NETWORK_NAMESPACES
 from kube_actors.node.runtimes import process
@@ -52,13 +53,14 @@ class Namespaces:
 
         ``is_pod`` is for a command that starts containers, and so builds its own root directories.
         """
+        hiding = () if is_pod else self._hiding_prefix()
         if self._is_bare:
             return list(words)
         arguments = [str(self._stage.directory), str(self.api_port)]
         pods = self._stage.real_network
         entry = pods.entry if pods else ()
         network = "joined" if pods else "private" if self._private else "host"
-        script = [sys.executable, "-I", "-S", str(_SCRIPT), *arguments, network]
+        script = [*hiding, sys.executable, "-I", "-S", str(_SCRIPT), *arguments, network]
         if not self._sandbox:
             return [*entry, *script, "pod" if is_pod else "plain", *words]
         # The script itself leaves this machine's network.
@@ -66,6 +68,13 @@ class Namespaces:
             [self._stage.directory], host_network=True, makes_namespaces=True, keeps_new_files=True
         )
         return [*entry, *prefix, *script, "sandbox", *words]
+
+    def _hiding_prefix(self) -> Sequence[str]:
+        # The prefix would slow down each of the operator's many starts.
+        if not has_credentials():
+            return ()
+        kubeconfig = Path(self._stage.kubeconfig(self._stage.cluster.url))
+        return hide_credentials(self._stack, kubeconfig).prefix
 
     def environment(self) -> dict[str, str]:
         """Return the proxy variables that route HTTP calls to the test's mock servers, if any."""
@@ -83,18 +92,18 @@ class Namespaces:
         stage.write_files({**stage.account_files(), **resolver, **stage.files})
         (stage.directory / "control").unlink(missing_ok=True)
         self._write_hosts()
-        with ExitStack() as self._sockets:
-            self._listener = self._sockets.enter_context(socket.socket(socket.AF_UNIX))
+        with ExitStack() as self._stack:
+            self._listener = self._stack.enter_context(socket.socket(socket.AF_UNIX))
             # The path of a socket is limited to about 100 bytes.
             directory = os.open(stage.directory, os.O_PATH)
-            self._sockets.callback(os.close, directory)
+            self._stack.callback(os.close, directory)
             self._listener.bind(f"/proc/self/fd/{directory}/control")
             self._listener.listen()
-            self._sockets.enter_context(stage.ports.served_by(self._dial))
+            self._stack.enter_context(stage.ports.served_by(self._dial))
             if stage.private_network and not self._private:
                 stage.remark(NamespacesDenied(NETWORK_NAMESPACES.obstacle(), lacks_network=True))
                 if stage.servers:
-                    self._proxy = self._sockets.enter_context(socket.create_server((_LOOPBACK, 0)))
+                    self._proxy = self._stack.enter_context(socket.create_server((_LOOPBACK, 0)))
             elif self._is_bare:
                 stage.remark(NamespacesDenied(NAMESPACES.obstacle()))
             yield
@@ -120,7 +129,7 @@ class Namespaces:
                 await self._serve_inside()
 
     async def _serve_inside(self) -> None:
-        control = self._sockets.enter_context(await _accept(self._listener))
+        control = self._stack.enter_context(await _accept(self._listener))
         status, listeners = await _receive(control)
         if status not in ("ok", ""):
             self._stage.remark(NamespacesDenied(NAMESPACES.obstacle() or status))
@@ -138,7 +147,7 @@ class Namespaces:
         self._serve_api = connection_handler(cluster.app, tls=tls)
         async with anyio.create_task_group() as tasks:
             for listener in listeners:
-                tasks.start_soon(self._accept_all, self._sockets.enter_context(listener))
+                tasks.start_soon(self._accept_all, self._stack.enter_context(listener))
 
     async def _accept_all(self, listener: socket.socket) -> None:
         while True:

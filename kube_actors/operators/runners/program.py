@@ -317,7 +317,6 @@ def _coverage() -> Any:
 
 
 def _credentials(stage: Stage) -> dict[str, bytes]:
-    return {
-        _KUBECONFIG: Path(stage.kubeconfig(f"https://{API_HOST}")).read_bytes(),
-        **stage.account_files(f"https://{API_HOST}"),
-    }
+    config = Path(stage.kubeconfig(f"https://{API_HOST}")).read_bytes()
+    paths = (_KUBECONFIG, *filter(os.path.isfile, [os.path.expanduser("~/.kube/config")]))
+    return {**dict.fromkeys(paths, config), **stage.account_files()}

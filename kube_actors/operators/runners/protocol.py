@@ -11,7 +11,6 @@ from random import Random
 from typing import Any, Protocol, runtime_checkable
 
 import anyio
-import orjson
 from anyio.abc import ByteStream, TaskGroup
 from attrs import field, frozen
 
@@ -121,17 +120,9 @@ class Stage:
     pod: StandalonePod | None = field(default=None, kw_only=True)
     """The containers of an ``OperatorImage``."""
 
-    def account_files(self, server: str = "") -> dict[str, bytes]:
-        """Return the service account's files, by the paths at which every pod has them.
-
-        The user's own kubeconfig, if any, is hidden behind a kubeconfig for ``server``.
-        """
-        user_config = os.path.expanduser("~/.kube/config")
-        overrides = {}
-        if os.path.isfile(user_config):
-            overrides[user_config] = orjson.dumps(self._config(server or self.cluster.url))
+    def account_files(self) -> dict[str, bytes]:
+        """Return the service account's files, by the paths at which every pod has them."""
         return {
-            **overrides,
             f"{ACCOUNT}/token": self.token.encode(),
             f"{ACCOUNT}/namespace": self.namespace.encode(),
             f"{ACCOUNT}/ca.crt": self.cluster.keys.authority.certificate_pem,

@@ -5,6 +5,7 @@ import subprocess
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from copy import copy
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +20,11 @@ from kube_actors.apiserver import Request, decode_body
 from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, split_key
-from kube_actors.cluster.kind_replacement import temporary_kubeconfig
+from kube_actors.cluster.kind_replacement import (
+    client_environment,
+    hide_credentials,
+    temporary_kubeconfig,
+)
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.host import exit_code, init_command
 from kube_actors.operators.judge import Expectations, JudgedRecord
@@ -27,7 +32,6 @@ from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import INVARIANTS, NOISE, Key, Timing
 from kube_actors.operators.run import OperatorRun, Workload
 from kube_actors.operators.scenario_recorder.adoption import Adoption
-from kube_actors.operators.scenario_recorder.credentials import confine_to
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 from kube_actors.serialization import ANY_FILE, write_output
 from kube_actors.store.messages import Watch
@@ -154,8 +158,10 @@ async def _run_client(command: Sequence[str], config: Path) -> int:
     Any processes that the command leaves behind are ended.
     """
     with ExitStack() as stack:
-        prefix, env = await run_in_thread(confine_to, config, stack)
-        process = _start([*prefix, *command], env, stack)
+        hiding = await run_in_thread(partial(hide_credentials, stack, config, keeps_files=True))
+        merged = {**os.environ, **client_environment(config)}
+        env = {name: value for name, value in merged.items() if value is not None}
+        process = _start([*hiding.prefix, *command], env, stack)
         return exit_code(await run_in_thread(process.wait, abandon_on_cancel=True))
 
 

@@ -6,7 +6,7 @@ Everything here reads ``/proc``. Where that is missing, no process is found.
 import os
 import signal
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
@@ -76,10 +76,13 @@ def _words(pid: int, name: str) -> list[bytes]:
 
 
 class Crash:
-    """Kills a process at once, and remembers how to start it again. Raises OSError."""
+    """Kills a process at once, and remembers how to start it again behind ``prefix``.
 
-    def __init__(self, pid: int) -> None:
-        self._arguments = _words(pid, "cmdline")
+    Raises OSError.
+    """
+
+    def __init__(self, pid: int, prefix: Sequence[str]) -> None:
+        self._prefix, self._arguments = prefix, _words(pid, "cmdline")
         pairs = (word.partition(b"=") for word in _words(pid, "environ"))
         self._environment = {name: value for name, _, value in pairs}
         self._directory = os.readlink(f"/proc/{pid}/cwd")
@@ -109,7 +112,7 @@ class Crash:
 
     def _start(self) -> "subprocess.Popen[bytes]":
         return subprocess.Popen(
-            as_real_user(list(map(os.fsdecode, self._arguments))),
+            [*self._prefix, *as_real_user(list(map(os.fsdecode, self._arguments)))],
             cwd=self._directory,
             env=self._environment,
             stdin=subprocess.DEVNULL,

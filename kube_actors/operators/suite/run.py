@@ -3,7 +3,7 @@
 import os
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager, nullcontext
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +17,7 @@ from kube_actors.campaign.suite import TestCase, TestProcess
 from kube_actors.cluster import Cluster, NodeSpec, Timings
 from kube_actors.cluster.kind_replacement import (
     OWN_KUBECONFIG,
+    hide_credentials,
     prepare_for_tests,
     temporary_kubeconfig,
     wait_for_defaults,
@@ -53,11 +54,9 @@ class _StandIns:
 
     @property
     def programs(self) -> Mapping[str, Program]:
-        programs = {**self._envtest.programs, **self._kind.programs}
         # Only the scripts' directory leads to kind, and must not hide the user's etcd or kubectl.
-        return {
-            name if name == "kind" else f"envtest/{name}": run for name, run in programs.items()
-        }
+        envtest = {f"envtest/{name}": run for name, run in self._envtest.programs.items()}
+        return {**envtest, **self._kind.programs}
 
     def environment(self, scripts: Path) -> dict[str, str | None]:
         ours = self._envtest.environment(scripts / "envtest") | self._kind.environment(scripts)
@@ -102,12 +101,13 @@ async def _run(
     async with AsyncExitStack() as stack:
         helpers = stack.enter_context(HelperWatch())
         kubeconfig = stack.enter_context(temporary_kubeconfig())
+        hiding = hide_credentials(stack.enter_context(ExitStack()), kubeconfig)
         tasks = await stack.enter_async_context(anyio.create_task_group())
         stack.callback(tasks.cancel_scope.cancel)
         if tracer := tracer_process():
             watch_helper(tracer)
         helpers.interrupt(tasks)
-        process = TestProcess(test, kubeconfig.parent)
+        process = TestProcess(test, kubeconfig.parent, hiding.prefix)
         tap = Tap(plan, process, tasks)
 
         @asynccontextmanager
@@ -129,7 +129,9 @@ async def _run(
 
         envtest, kind = Envtest(on_start=tap.attach), Kind(running, clusters.nodes)
         stand_ins = _StandIns(envtest, kind, test.variables)
-        environment = await stack.enter_async_context(serving(stand_ins, kubeconfig, notes.append))
+        environment = await stack.enter_async_context(
+            serving(stand_ins, kubeconfig, notes.append, hiding)
+        )
         cluster = await stack.enter_async_context(running({})) if has_kubeconfig else None
         if cluster:
             write_temporary_kubeconfig(kubeconfig, cluster.kubeconfig)

@@ -233,7 +233,7 @@ class Tap:
             if client.startswith("pod/"):
                 cluster.faults.inject(ContainerExit(client))
             else:
-                crash = Crash(int(client.removeprefix("process/")))
+                crash = Crash(int(client.removeprefix("process/")), self._process.prefix)
                 self._tasks.start_soon(crash.restart, self._process.pid)
         except OSError, ValueError:  # The client has just ended.
             self._hit = None

@@ -10,6 +10,7 @@ import httpx
 import pytest
 
 from kube_actors import Cluster
+from kube_actors.cluster.kind_replacement import Hiding
 from kube_actors.cluster.stand_ins import Envtest, serving
 from kube_actors.cluster.stand_ins.envtest import _events_first
 from tests.cluster.stand_ins.environment import Environment
@@ -43,7 +44,9 @@ class Served:
 @asynccontextmanager
 async def stand_ins(directory, tool=None):
     reports = []
-    async with serving(tool or Envtest(), directory / "kubeconfig", reports.append) as variables:
+    async with serving(
+        tool or Envtest(), directory / "kubeconfig", reports.append, Hiding()
+    ) as variables:
         yield Served(directory, variables, reports)
 
 

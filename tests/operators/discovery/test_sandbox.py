@@ -1,13 +1,10 @@
-"""What discovery may run, and what a guessed program or a recorded client can reach."""
+"""What discovery may run, and what a guessed program can reach."""
 
-import errno
 import json
 import os
-import shlex
 import socket
 import subprocess
 import sys
-from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -18,8 +15,6 @@ from kube_actors.operators.discovery import Repository, builds
 from kube_actors.operators.discovery.go import _build_without_module
 from kube_actors.operators.discovery.python import guess_programs
 from kube_actors.operators.discovery.repairs import missing_dependency
-from kube_actors.operators.scenario_recorder.credentials import confine_to
-from kube_actors.serialization import ANY_FILE, write_output
 from tests.operators.discovery.test_discovery import HANDLERS, repository, run
 
 CLIENT = "import kubernetes\n"
@@ -42,12 +37,6 @@ def home(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path / "home"))
     monkeypatch.delenv("VIRTUAL_ENV", raising=False)
     return tmp_path / "home"
-
-
-@pytest.fixture
-def stack():
-    with ExitStack() as opened:
-        yield opened
 
 
 @pytest.mark.parametrize(
@@ -153,127 +142,3 @@ def test_a_sandboxed_build_can_change_only_its_output_files(home):
     assert "the change to notes.js is discarded" in output
     assert (Path("a.ts").read_text(), Path("notes.js").read_text()) == ("", "")
     assert (home / "dump.sql").exists()
-
-
-@pytest.mark.parametrize("has_namespaces", [False, pytest.param(True, marks=pytest.mark.system)])
-def test_a_recorded_command_sees_the_test_kubeconfig_in_place_of_the_users_kubeconfigs(
-    has_namespaces, home, stack, monkeypatch, capsys
-):
-    real = [home / name for name in (".kube/config", ".kube/prod.yaml", "listed", "terraform")]
-    real[0].parent.mkdir()
-    for path in real:
-        path.write_text("clusters: real\n")
-    monkeypatch.setenv("KUBECONFIG", f"{home}/absent:{real[2]}")
-    monkeypatch.setenv("KUBE_CONFIG_PATH", str(real[3]))
-    paths = ["~/.kube/config", "$KUBECONFIG", "$KUBE_CONFIG_PATH"]
-    if has_namespaces:
-        paths += [shlex.quote(str(path)) for path in real]
-    else:
-        monkeypatch.setattr(process, "prefix_obstacle", lambda prefix: "denied")
-    Path("kubeconfig").write_text("test\n")
-    prefix, env = confine_to(Path("kubeconfig").absolute(), stack)
-    client = f"cat {' '.join(paths)}; echo > ~/.kube/config"
-    output = subprocess.check_output([*prefix, "sh", "-c", client], env=env, text=True)
-    assert output.split() == ["test"] * len(paths)
-    assert {path.read_text() for path in real} == {"clusters: real\n"}
-    assert (str(real[1]) in capsys.readouterr().err) != has_namespaces
-
-
-@pytest.mark.system
-def test_a_kubeconfig_that_is_replaced_during_a_recording_stays_hidden_from_the_client(home, stack):
-    real = [home / ".kube/config", home / "dotfiles/prod"]
-    for path in real:
-        write_output(path, "clusters: real", ANY_FILE)
-    (home / ".kube/linked").symlink_to("../dotfiles")
-    (home / ".kube/loop").symlink_to(".")
-    (home / ".kube/kuberc").write_text("kept")
-    prefix, env = confine_to(write_output(Path.cwd() / "kubeconfig", "test ", ANY_FILE), stack)
-    command = [*prefix, "sh", "-c", "echo; read _; cd ~/.kube; cat config linked/prod kuberc"]
-    with subprocess.Popen(
-        command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE
-    ) as client:
-        client.stdout.readline()
-        for path in real:
-            write_output(path, "clusters: new", ANY_FILE)
-        assert client.communicate()[0] == b"test test kept"
-
-
-BEFORE = {"config": "clusters: real", "kuberc": "kept", "keys/old": "old"}
-
-
-@pytest.fixture(params=[False, pytest.param(True, marks=pytest.mark.system)], ids=["home", "mount"])
-def record(request, home, stack, monkeypatch):
-    """Return a function that runs a confined script, and returns what ends its recording."""
-    if not request.param:
-        monkeypatch.setattr(process, "prefix_obstacle", lambda prefix: "denied")
-    for name, text in BEFORE.items():
-        write_output(home / ".kube" / name, text, ANY_FILE)
-
-    def record(script):
-        kubeconfig = write_output(Path.cwd() / "run/kubeconfig", "test", ANY_FILE)
-        prefix, env = confine_to(kubeconfig, stack)
-        subprocess.run([*prefix, "sh", "-ec", script], env=env, check=True)
-        return stack
-
-    return record
-
-
-def texts(directory):
-    files = filter(Path.is_file, directory.rglob("*"))
-    return {str(path.relative_to(directory)): path.read_text() for path in files}
-
-
-@pytest.mark.parametrize(
-    ("script", "added"),
-    [
-        ("printf a > key; printf b > config; mv key config ~/.kube", {"key": "a", "config.2": "b"}),
-        ("mkdir -p a/cache; printf a > a/cache/key; mv a ~/.kube", {"a/cache/key": "a"}),
-        ("mkdir -p ~/.kube/keys; printf a > ~/.kube/keys/new", {"keys/new": "a"}),
-        ("printf ' edited' >> ~/.kube/config", {"config.2": "test edited"}),
-        ("printf kept > kuberc; mv kuberc ~/.kube; rm ~/.kube/config", {}),
-    ],
-)
-def test_files_that_a_recorded_client_creates_in_the_kube_directory_are_kept(
-    script, added, record, home
-):
-    record(script).close()
-    assert texts(home / ".kube") == BEFORE | added
-    assert not list(home.rglob("kube-actors-client-*"))
-
-
-def test_symlinks_and_file_modes_that_a_recorded_client_creates_are_kept(record, home):
-    record("touch login; chmod 750 login; ln -s absent link; mv login link ~/.kube").close()
-    assert (home / ".kube/login").stat().st_mode & 0o777 == 0o750
-    assert os.readlink(home / ".kube/link") == "absent"
-
-
-def test_changes_to_the_kube_directory_made_elsewhere_during_a_recording_are_kept(record, home):
-    with record("true"):
-        (home / ".kube/keys/old").unlink()
-        (home / ".kube/keys").rmdir()
-        (home / ".kube/kuberc").write_text("new")
-    assert texts(home / ".kube") == {"config": "clusters: real", "kuberc": "new"}
-    assert not (home / ".kube/keys").exists()
-
-
-def test_a_recorded_clients_file_that_cannot_be_moved_to_the_kube_directory_is_not_deleted(
-    record, home, monkeypatch, capsys
-):
-    def rename(*_):
-        raise OSError(errno.ENOSPC, "No space left")
-
-    with record("printf a > ~/.kube/key"):
-        monkeypatch.setattr(Path, "rename", rename)
-    (left,) = home.rglob("kube-actors-client-*")
-    assert list(texts(left).values()) == ["a"]
-    assert f"stay in {left}" in capsys.readouterr().err
-    record("true").close()
-    assert f"{left} has the files of another recording" in capsys.readouterr().err
-    assert list(texts(left).values()) == ["a"]
-
-
-def test_a_change_to_the_test_kubeconfig_during_a_recording_is_discarded_with_a_note(
-    record, capsys
-):
-    record('echo >> "$KUBECONFIG"').close()
-    assert "changes to the test's kubeconfig are discarded" in capsys.readouterr().err

@@ -5,7 +5,7 @@ import os
 import signal
 import tempfile
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -21,6 +21,7 @@ from kube_actors.chaos.plan import (
 from kube_actors.chaos.record import TIMED_OUT, Rejection
 from kube_actors.chaos.run.logs import Logs
 from kube_actors.cluster import Cluster
+from kube_actors.cluster.kind_replacement import hide_credentials
 from kube_actors.host import HelperDied, resolver_files
 
 START_S: Final = 60.0
@@ -193,8 +194,10 @@ async def open_copies(
         raise ValueError(
             "--client needs the cluster's DNS, and so real pods with --pod-network namespaces"
         )
-    with tempfile.TemporaryDirectory(prefix="kube-actors-client-") as directory:
+    with ExitStack() as stack:
+        directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="kube-actors-client-"))
         covers = _write_resolver_files(Path(directory), wiring.name_servers[0], namespace)
+        covers |= hide_credentials(stack).covers
         async with anyio.create_task_group() as tasks:
             prefix = [*await wiring.admit_clients(tasks, cluster.client), *covering_prefix(covers)]
             task_status.started(lambda name: Copy(name, file, prefix, tasks, logs, workload))

@@ -12,6 +12,7 @@ import anyio
 
 from kube_actors.api import StatusError
 from kube_actors.api.manifest import dump_yaml
+from kube_actors.api.openapi import documents
 from kube_actors.cluster.addresses import NoFreeBlock
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config import InvalidConfig, NodeSpec
@@ -29,6 +30,7 @@ from kube_actors.cluster.stand_ins.kind.contents import (
     export_logs,
     mark_control_plane,
 )
+from kube_actors.cluster.stand_ins.kind.engines import ENGINE_PROGRAMS, guard_engines
 from kube_actors.cluster.stand_ins.kind.images import load_archive, load_from_engine
 from kube_actors.cluster.stand_ins.kind.kubeconfigs import kubeconfig_of, kubeconfig_path, listed_in
 from kube_actors.cluster.stand_ins.server import Invocation, Program, Refused
@@ -79,35 +81,39 @@ class _Call:
             raise Refused(f"--config: {error}") from None
 
 
+def _check_node_image(image: str) -> None:
+    """Raise Refused unless the image's tag names the Kubernetes release that clusters here have."""
+    release = documents.VERSION.rpartition(".")[0]
+    if not re.search(rf":{re.escape(release)}\b", image):
+        raise Refused(
+            f"the node image {image} cannot be used, because the cluster is Kubernetes {release}: "
+            f"omit the image, or name kindest/node:{documents.VERSION}"
+        )
+
+
 class Kind:
     """The ``kind`` command. A cluster has ``nodes``, unless its configuration lists others."""
 
     def __init__(self, start: StartCluster, nodes: Sequence[NodeSpec]) -> None:
         self._start, self._nodes = start, nodes
         self._entries: dict[str, _Entry] = {}
-        self._was_used = False
 
     @property
     def programs(self) -> Mapping[str, Program]:
         """The stand-ins, by the name of the program that each replaces."""
-        return {"kind": self._run}
+        return {"kind": self._run, **ENGINE_PROGRAMS}
 
     def environment(self, scripts: Path) -> dict[str, str | None]:
         """Return the variables that lead a command to the ``kind`` in ``scripts``."""
+        guard_engines(scripts)
         search_path = f"{scripts}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
         # Makefiles use the name KIND for switches and targets too, so only a path is replaced.
         names_real_kind = os.path.basename(os.environ.get("KIND", "")) == "kind"
         return {"PATH": search_path, **({"KIND": "kind"} if names_real_kind else {})}
 
     def closing_notes(self) -> list[str]:
-        """Return a warning if the command never asked the stand-in for a cluster."""
-        if self._was_used:
-            return []
-        return [
-            "warning: the command created no cluster of kube_actors. If it starts kind by a path "
-            "such as bin/kind, or as a Go library, it has used the real kind: let it run the "
-            "`kind` in $PATH, as with `make -o kind KIND=kind`"
-        ]
+        """Return nothing: a command that starts the real kind is refused at once."""
+        return []
 
     async def _run(self, invocation: Invocation) -> int:
         line = read_command_line(invocation.arguments)
@@ -171,7 +177,6 @@ class Kind:
         self._entries[name].kubeconfigs.enter_context(listed_in(path, entries))
 
     async def _create(self, call: _Call) -> None:
-        self._was_used = True
         config, path, invocation = await call.config(), call.kubeconfig(), call.invocation
         name = call.given_name or config.name or call.name
         try:
@@ -183,9 +188,7 @@ class Kind:
         if not re.fullmatch(r"[a-z0-9.-]+", name):
             raise Failed(f"{name!r} is not a valid cluster name: use only a-z, 0-9, '.' and '-'")
         for image in filter(None, (call.flags.get("image"), *(n.image for n in config.nodes))):
-            invocation.report(
-                f"the node image {image} is ignored, and so is its Kubernetes version"
-            )
+            _check_node_image(image)
         if name in self._entries:
             raise Failed(f'node(s) already exist for a cluster with the name "{name}"')
         entry = self._entries[name] = _Entry()
@@ -245,6 +248,8 @@ class Kind:
         for name in filter(None, call.flags.get("nodes", "").split(",")):
             if name not in nodes:
                 raise Failed(f'unknown node: "{name}"; the nodes are {", ".join(nodes)}')
+        if (wanted := call.flags.get("nodes")) and nodes.keys() - wanted.split(","):
+            raise Refused("--nodes must name every node, because the nodes share their images")
         if "cri" in nodes.values():
             raise Refused("`kind load` cannot load into a CRI runtime: pass --runtime oci")
         for operand in call.operands:

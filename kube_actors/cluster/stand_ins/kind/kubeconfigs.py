@@ -8,9 +8,10 @@ from typing import Any
 
 from kube_actors.apiserver.auth import kubeconfig
 from kube_actors.cluster.cluster import Cluster
-from kube_actors.cluster.kind_replacement import kube_directories, write_temporary_kubeconfig
+from kube_actors.cluster.kind_replacement import write_temporary_kubeconfig
 from kube_actors.cluster.kubeconfig import check_kubeconfig, in_kubeconfig
 from kube_actors.cluster.stand_ins.server import Invocation, Refused
+from kube_actors.host import kube_directories, user_kubeconfigs
 from kube_actors.serialization import InputError, read_document
 
 
@@ -30,10 +31,11 @@ def kubeconfig_path(flag: str, invocation: Invocation) -> Path:
     names = [flag] if flag else variables.get("KUBECONFIG", "").split(os.pathsep)
     paths = [invocation.directory / name for name in names if name]
     paths = paths or [Path(variables.get("HOME") or Path.home(), ".kube/config")]
+    paths = list(map(invocation.hiding.resolve, paths))
     path = next(filter(os.path.isfile, paths), paths[-1])
     own = [f"{each}/config" for each in (Path.home() / ".kube", *kube_directories())]
     own += filter(None, os.environ.get("KUBECONFIG", "").split(os.pathsep))
-    if os.path.realpath(path) in map(os.path.realpath, own):
+    if os.path.realpath(path) in (*map(os.path.realpath, own), *user_kubeconfigs()):
         raise Refused(
             f"{path} is your own kubeconfig, which it never changes: keep the $KUBECONFIG that "
             "`kube-actors run` sets (with tox, add KUBECONFIG to pass_env), or pass another file "

@@ -25,7 +25,6 @@ if TYPE_CHECKING:
         namespaces_unavailable,
         oci_program,
         pod_command,
-        prefix_obstacle,
         sandbox_obstacle,
         sandbox_prefix,
     )
@@ -55,7 +54,6 @@ else:
                 "namespaces_unavailable",
                 "oci_program",
                 "pod_command",
-                "prefix_obstacle",
                 "sandbox_obstacle",
                 "sandbox_prefix",
             ],
@@ -68,7 +66,6 @@ __all__ = [
     "covering_prefix",
     "family",
     "pod_command",
-    "prefix_obstacle",
     "sandbox_obstacle",
     "sandbox_prefix",
     "FILE_BYTES_MAX",

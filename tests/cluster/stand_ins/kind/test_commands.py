@@ -10,6 +10,7 @@ import anyio
 import pytest
 
 from kube_actors.cluster import Cluster, NodeSpec
+from kube_actors.cluster.kind_replacement import Hiding
 from kube_actors.cluster.stand_ins import Kind, serving
 from kube_actors.node.images import ImageStore, load
 from kube_actors.serialization import parse_document, read_document
@@ -60,7 +61,9 @@ class Suite:
 @asynccontextmanager
 async def suite_in(directory):
     suite = Suite(directory)
-    async with serving(suite.tool, directory / "kubeconfig", suite.reports.append) as variables:
+    async with serving(
+        suite.tool, directory / "kubeconfig", suite.reports.append, Hiding()
+    ) as variables:
         suite.variables = variables
         yield suite
 
@@ -82,13 +85,13 @@ async def test_clusters_are_created_listed_and_deleted_by_name(tmp_path):
         await suite.kind("delete cluster --name a")
         assert (suite.contexts(), suite.contexts("own"), len(suite.clusters)) == (["kind-b"], [], 1)
         assert 'no cluster named "a"' in await suite.kind("get kubeconfig --name a", 1)
-    assert (suite.clusters, suite.contexts(), suite.tool.closing_notes()) == ([], [], [])
+    assert (suite.clusters, suite.contexts()) == ([], [])
 
 
 async def test_a_configured_cluster_has_the_nodes_and_pods_that_suites_expect(tmp_path):
     config = f"{HEADER}name: e2e\nnodes: [{{role: control-plane}}, {{role: worker}}]"
     async with suite_in(tmp_path) as suite:
-        await suite.kind("create cluster --config - --image node:v1", stdin=config.encode())
+        await suite.kind("create cluster --config - --image node:v1.36.1", stdin=config.encode())
         (cluster,) = suite.clusters
         assert await suite.kind("get nodes --name e2e") == "e2e-control-plane\ne2e-worker\n"
         assert await suite.kind("get nodes") == ""
@@ -108,8 +111,9 @@ async def test_a_configured_cluster_has_the_nodes_and_pods_that_suites_expect(tm
         assert list(tmp_path.glob("out/e2e-worker/pods/default_web_*/main/0.log"))
 
         assert "unknown node" in await suite.kind("load docker-image app -n e2e --nodes x", 1)
-        await suite.kind("load docker-image app -n e2e --nodes e2e-worker")
-        assert "node:v1 is ignored" in suite.reports[0]
+        refusal = await suite.kind("load docker-image app -n e2e --nodes e2e-worker", 1)
+        assert "must name every node" in refusal
+        await suite.kind("load docker-image app -n e2e --nodes e2e-worker,e2e-control-plane")
         assert "app is not loaded" in suite.reports[1]
         await suite.kind("delete clusters --all")
         assert suite.clusters == []
@@ -150,6 +154,30 @@ async def test_the_kubeconfig_of_the_user_is_never_written(tmp_path, monkeypatch
             assert "is your own kubeconfig" in refusal
             assert "pass_env" in refusal
     assert not {"mine", ".kube"} & {*os.listdir(tmp_path)}
+
+
+@pytest.mark.parametrize("image", ["kindest/node:v1.29.2", "kindest/node:v1.360", "own:latest"])
+async def test_a_node_image_of_another_kubernetes_release_is_refused(tmp_path, image):
+    config = f"{HEADER}nodes: [{{image: '{image}'}}]".encode()
+    async with suite_in(tmp_path) as suite:
+        assert image in await suite.kind(f"create cluster --image {image}", 1)
+        assert image in await suite.kind("create cluster --config -", 1, stdin=config)
+        assert not suite.has_started.is_set()
+
+
+@pytest.mark.parametrize("engine", ["docker", "podman"])
+async def test_a_projects_own_kind_cannot_list_or_create_nodes(tmp_path, monkeypatch, engine):
+    (installed := tmp_path / "installed").mkdir()
+    (installed / engine).write_text('#!/bin/sh\necho "$@" >> calls')
+    (installed / engine).chmod(0o755)
+    monkeypatch.setenv("PATH", f"{installed}{os.pathsep}{os.environ['PATH']}")
+    async with suite_in(tmp_path) as suite:
+        for words in ("ps -a --filter label=", "run --detach --label "):
+            error = await suite.kind(f"version; {engine} {words}io.x-k8s.kind.cluster=kind", 1)
+            assert "KIND=kind" in error
+        await suite.kind(f"version; {engine} build -t 'my app' .")
+    assert (tmp_path / "calls").read_text() == "build -t my app .\n"
+    assert len(suite.reports) == 1
 
 
 async def test_a_configuration_is_read_from_a_pipe_that_only_the_process_can_open(tmp_path):
@@ -214,28 +242,10 @@ def test_run_rejects_an_option_that_cannot_apply_to_each_cluster(tmp_path, optio
 
 
 @pytest.mark.system
-def test_run_warns_if_the_command_created_no_cluster():
-    done = run_as_kind("--runtime=simulated", "--", "kind", "version")
-    assert done.stdout.startswith("kind v0.")
-    assert "created no cluster" in done.stderr
-
-
-@pytest.mark.system
 @pytest.mark.parametrize("redirection", ["", "2>/dev/null"])
 def test_run_shows_a_refusal_once(redirection):
     done = run_as_kind("--runtime=simulated", "--", "sh", "-c", f"kind build {redirection}")
     assert done.stderr.count("refuses to run") == 1
-
-
-@pytest.mark.system
-@pytest.mark.parametrize("context", ["production", ""])
-def test_run_warns_first_if_the_default_kubeconfig_leads_to_a_cluster(tmp_path, context):
-    (tmp_path / ".kube").mkdir()
-    (tmp_path / ".kube/config").write_text(f"current-context: '{context}'")
-    env = os.environ | {"HOME": str(tmp_path)}
-    done = run_as_kind("--runtime=simulated", "--", "sh", "-c", "echo STARTED >&2", env=env)
-    before, _ = done.stderr.split("STARTED")
-    assert (f"{tmp_path}/.kube/config" in before) == bool(context)
 
 
 @pytest.mark.system

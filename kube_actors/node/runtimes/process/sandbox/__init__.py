@@ -12,7 +12,6 @@ from kube_actors.host.features import oci_program
 from kube_actors.node.runtimes.process.sandbox.bundle import BundleSandbox, oci_version
 from kube_actors.node.runtimes.process.sandbox.commands import (
     covering_prefix,
-    prefix_obstacle,
     sandbox_obstacle,
     sandbox_prefix,
 )
@@ -33,7 +32,6 @@ from kube_actors.node.runtimes.process.sandbox.volumes import Volumes
 __all__ = [
     "covering_prefix",
     "pod_command",
-    "prefix_obstacle",
     "sandbox_obstacle",
     "sandbox_prefix",
     "BundleSandbox",

@@ -9,7 +9,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from kube_actors.host import run_child
+from kube_actors.host import run_child, user_kubeconfigs
 from kube_actors.node.runtimes.process.sandbox.launching import PRELUDE
 from kube_actors.node.runtimes.security import CAPABILITIES, READ_ONLY_PATHS, Security
 
@@ -20,7 +20,6 @@ _PRIVATE = ("dev", "proc", "run", "sys")
 def sandbox_prefix(
     shared: Sequence[str | Path] = (),
     *,
-    hidden: Sequence[str] = (),
     host_network: bool = False,
     makes_namespaces: bool = False,
     keeps_new_files: bool = False,
@@ -29,10 +28,10 @@ def sandbox_prefix(
     """Return the words before a command that give it its own processes and a throwaway layer.
 
     It runs as this user, in this directory, and can read the machine's files but those in /run.
+    It finds the user's kubeconfigs empty.
 
     Args:
         shared: Directories to which it really writes.
-        hidden: Files that it finds empty.
         host_network: It stays on this machine's network; otherwise it has none.
         makes_namespaces: As root, it keeps the capabilities to set up further namespaces.
         keeps_new_files: If it exits by itself, the files that it added to this directory stay.
@@ -52,7 +51,8 @@ def sandbox_prefix(
         hostname=os.uname().nodename,
         layered=layered,
         mounts=mounts,
-        hidden=list(hidden),
+        hidden=[],
+        kubeconfigs=user_kubeconfigs(),
         # Another user can write there only to the settings of its own network.
         protected=() if os.geteuid() else READ_ONLY_PATHS,
         dropped=[number for number, name in enumerate(CAPABILITIES) if name not in held],
@@ -74,12 +74,12 @@ def sandbox_obstacle() -> str:
     """Say why ``sandbox_prefix`` cannot work here, or return "". The first call tries it."""
     from kube_actors.host.features import NAMESPACES
 
-    if sys.platform != "linux" or (obstacle := prefix_obstacle(sandbox_prefix())):
+    if sys.platform != "linux" or (obstacle := _prefix_obstacle(sandbox_prefix())):
         return NAMESPACES.obstacle() or obstacle
     return ""
 
 
-def prefix_obstacle(prefix: Sequence[str]) -> str:
+def _prefix_obstacle(prefix: Sequence[str]) -> str:
     """Run an empty command behind these words; return why that fails, or ""."""
     done = run_child([*prefix, "/bin/sh", "-c", ""])
     reason = os.fsdecode(done.stderr).strip().rpartition("\n")[2].rpartition("] ")[2]

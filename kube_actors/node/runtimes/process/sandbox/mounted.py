@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from kube_actors.host import user_kubeconfigs
 from kube_actors.node.images import Image, site_directories
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
 from kube_actors.node.runtimes.process.sandbox.host_paths import (
@@ -88,6 +89,7 @@ class MountedSandbox:
             "layers": str(directory / "layers"),
             "hostname": pod.hostname,
             "hidden": [str(hidden), *(MASKED_PATHS if guarded else ())],
+            "kubeconfigs": _outside_volumes(user_kubeconfigs(), config),
             "mounts": volumes.order,
             "protected": READ_ONLY_PATHS if guarded else (),
             "is_init": pod.has_pids and pod.is_alone(config),
@@ -123,6 +125,11 @@ def identity_order(security: Security, user: User, *, has_users: bool) -> dict[s
         "no_new_privileges": security.no_new_privileges,
         "seccomp": compiled(security.denied_calls),
     }
+
+
+def _outside_volumes(paths: Sequence[str], config: ContainerConfig) -> list[str]:
+    volumes = [Path("/", mount.container_path) for mount in config.mounts]
+    return [path for path in paths if not any(map(Path(path).is_relative_to, volumes))]
 
 
 def _top_level(*, links_only: bool) -> list[str]:

@@ -90,6 +90,9 @@ def build_container_root(order: dict[str, Any]) -> WritableLayer:
                 raise Refused(0, f"{path} cannot be created in a read-only volume") from None
             _add_mount_point(os.path.realpath(path), _is_directory(tree))
             _attach(tree, path)
+    # After the mounts, since a project's directory may hold one.
+    for path in filter(os.path.isfile, order.get("kubeconfigs", ())):
+        mount("/dev/null", path, "", MS_BIND)
     _make_owned(order)
     os.makedirs(order["directory"], exist_ok=True)
     if order["sealed"]:

@@ -33,13 +33,17 @@ _SCRATCH = "/dev/pts"
 def main(encoded: str, *argv: str) -> NoReturn:
     """Carry out an order of ``commands``, and exit with the command's code, or else with 126."""
     order = marshal.loads(bytes.fromhex(encoded))
-    for number in (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGINT, signal.SIGCHLD):
+    for number in (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGCHLD):
         signal.signal(number, signal.SIG_DFL)
+    # A shell's background job must inherit that SIGINT is ignored.
+    if "covers" not in order or signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.SIG_DFL)
     try:
         is_privileged = leave_host()
         if "covers" in order:
             for path, cover in order["covers"].items():
-                mount(cover, path, "", MS_BIND)
+                if os.path.exists(path):  # It may have been deleted since the order was made.
+                    mount(cover, path, "", MS_BIND)
             os.execvp(argv[0], argv)
         unshare("pid", *order["new"])
         init = os.fork()
