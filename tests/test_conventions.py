@@ -188,8 +188,8 @@ OWN_FILES = (
 RAW_WRITERS = {
     "chaos/run/clients/driver.py": {"open"},  # its pipes
     "chaos/run/clients/copies.py": {"write_bytes"},  # in its temporary directory
-    # It deletes only its own entries, and renames a client's to free names.
-    "operators/scenario_recorder/credentials.py": {
+    # It deletes only its own entries, and renames a command's to free names.
+    "cluster/kind_replacement/kube_directory.py": {
         "copy",
         "rename",
         "rmdir",
@@ -212,6 +212,8 @@ RAW_WRITERS = {
     "cli/operators/file_options.py": {"write_private"},
     "cluster/assembly.py": {"remove_tree"},
     "cluster/kind_replacement/environment.py": {"write_private"},
+    "cluster/kind_replacement/hiding.py": {"touch"},
+    "cluster/stand_ins/kind/engines.py": {"write_bytes"},
     "cluster/stand_ins/envtest.py": {"symlink_to", "unlink"},
     "cluster/stand_ins/relay.py": {"open"},
     "cluster/stand_ins/server.py": {"write_bytes"},

@@ -10,6 +10,7 @@ import sys
 from contextlib import ExitStack
 from pathlib import Path
 
+import anyio
 import pytest
 from click.testing import CliRunner
 
@@ -23,14 +24,24 @@ from kube_actors.cluster.kind_replacement import (
     require_hiding,
 )
 from kube_actors.host.features import NAMESPACES, Lack
+from kube_actors.operators.suite.processes import Crash
 from kube_actors.serialization import ANY_FILE, write_output
 from kube_actors.testing import BlockingCluster
+from tests.chaos.test_suite import write_app
+from tests.operators.scripts import script as write_operator
 
 MINE = "clusters: [{name: mine, cluster: {server: 'https://mine.example'}}]\n"
 BEFORE = {"config": MINE, "kuberc": "kept", "keys/old": "old"}
 USERS = pytest.mark.parametrize(
     "user", [(), ("unshare", "--map-user=1000", "--map-group=1000")], ids=["same", "ordinary"]
 )
+CLIENT = """
+import os
+os.system("sh peek.sh")
+raise ImportError
+def read(): ...
+def write(value): ...
+"""
 POD = "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: a}]}}"
 
 
@@ -268,15 +279,19 @@ def test_the_default_kubeconfig_of_a_command_leads_to_the_test_cluster(
     [
         "run --as envtest -- sh peek.sh",
         "test --jobs 1 --time 10s --suite 'sh peek.sh'",
-        "chaos run -f pod.yaml --runtime simulated --suite 'sh peek.sh; exit 1'",
+        "chaos run -f web.yaml --suite 'sh peek.sh; exit 1'",
+        "chaos run -f web.yaml --client client.py",
         "test --operator 'sh peek.sh; exit 127'",
         "test --operator 'exit 127' --build 'sh peek.sh'",
+        "test --python main.py --settle 5 --record 'sh peek.sh; exit 1'",
     ],
 )
 def test_no_program_of_the_user_reads_the_users_kubeconfigs(user, line, kube, home, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", str(write_output(home / "listed", MINE, ANY_FILE)))
     Path("peek.sh").write_text(f"cat {kube}/config {home}/listed >> seen")
-    Path("pod.yaml").write_text(POD)
+    Path("client.py").write_text(CLIENT)
+    write_app(Path("web.yaml"), 0)
+    write_operator(Path.cwd(), "api(MAPS), time.sleep(999)")
     done = kube_actors(*shlex.split(line), user=user)
     assert Path("seen").exists(), done.stderr
     assert "mine.example" not in Path("seen").read_text()
@@ -284,7 +299,25 @@ def test_no_program_of_the_user_reads_the_users_kubeconfigs(user, line, kube, ho
 
 
 @pytest.mark.system
-def test_a_real_pod_finds_the_users_kubeconfigs_empty(kube, monkeypatch):
+@pytest.mark.anyio
+@pytest.mark.real_time
+async def test_a_process_that_a_fault_restarts_does_not_see_the_users_kubeconfig(kube, stack):
+    os.mkfifo("seen")
+    prefix = hide_credentials(stack).prefix
+    script = (
+        '[ -e began ] || { : > began; echo >&2; read _; }; echo "$(cat ~/.kube/config)end" > seen'
+    )
+    async with await anyio.open_process(["sh", "-c", script]) as process:
+        await process.stderr.receive()
+        crash = Crash(process.pid, prefix)
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(crash.restart, os.getpid())
+        assert await anyio.Path("seen").read_text() == "end\n"
+        tasks.cancel_scope.cancel()
+
+
+@pytest.mark.system
+def test_a_real_pod_finds_the_users_kubeconfigs_empty(kube):
     # A pod has its own /tmp, but sees the paths that its image names.
     images = {"peek": ["sh", "-c", 'cat "$0/kuberc" "$0/config"', str(kube)]}
     with BlockingCluster(1, 1, runtime="process", images=images) as cluster:
