@@ -199,9 +199,8 @@ def test_the_login_is_found_where_podman_login_has_put_it(home, before):
 
 
 def test_a_suite_runs_as_the_user_and_its_pods_get_what_it_builds(home):
-    code, output = shell(
-        home, "podman images; kube-actors run --runtime oci -- pytest test_shop.py"
-    )
+    script = "unset KUBE_ACTORS_ALLOW_OWN_CLUSTERS KUBECONFIG; podman images"
+    code, output = shell(home, f"{script}; kube-actors run --runtime oci -- pytest test_shop.py")
     assert code == 0, output
     assert list(home.glob("tmp/kube-actors*")) == []
 

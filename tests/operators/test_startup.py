@@ -12,9 +12,10 @@ from tests.operators.scripts import ORDER, QUICK, script
 from tests.operators.widgets import CRD, widget
 
 WITH_CERTIFICATE = """
-import base64, tempfile
-user = json.load(open(os.path.expanduser("~/.kube/config")))["users"][0]["user"]
-assert user["client-key-data"] in open(os.environ["KUBECONFIG"]).read()
+import base64, re, tempfile
+config = open(os.path.expanduser("~/.kube/config")).read()
+assert config == open(os.environ["KUBECONFIG"]).read()
+user = dict(re.findall(r"(client-[a-z]+-data): (.+)", config))
 HEADERS.clear()
 try:
     api(MAPS)

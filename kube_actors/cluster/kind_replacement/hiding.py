@@ -20,7 +20,13 @@ from kube_actors.cluster.kind_replacement.kube_directory import (
     lasting_substitute,
     throwaway_substitute,
 )
-from kube_actors.host import ACCOUNT_DIRECTORY, kube_directories, names_cluster, user_kubeconfigs
+from kube_actors.host import (
+    ACCOUNT_DIRECTORY,
+    has_subordinate_ids,
+    kube_directories,
+    names_cluster,
+    user_kubeconfigs,
+)
 
 ALLOW_OWN_CLUSTERS: Final = "KUBE_ACTORS_ALLOW_OWN_CLUSTERS"
 """If this variable is 1, nothing is hidden. It is the only way on without namespaces."""
@@ -63,6 +69,14 @@ def has_credentials() -> bool:
     return bool(user_kubeconfigs()) or os.path.isdir(ACCOUNT_DIRECTORY)
 
 
+def _ways_to_clusters() -> list[str]:
+    of_outer_test = os.path.realpath(os.environ.get(OWN_KUBECONFIG, os.devnull))
+    found = [path for path in user_kubeconfigs() if path != of_outer_test and names_cluster(path)]
+    if "KUBERNETES_SERVICE_HOST" in os.environ and os.path.isfile(f"{ACCOUNT_DIRECTORY}/token"):
+        found.append(ACCOUNT_DIRECTORY)
+    return found
+
+
 def require_hiding() -> bool:
     """Return whether commands run with the user's credentials hidden. Blocks.
 
@@ -74,11 +88,7 @@ def require_hiding() -> bool:
         return False
     if not (obstacle := NAMESPACES.obstacle()):
         return True
-    of_outer_test = os.path.realpath(os.environ.get(OWN_KUBECONFIG, os.devnull))
-    exposed = [path for path in user_kubeconfigs() if path != of_outer_test and names_cluster(path)]
-    if "KUBERNETES_SERVICE_HOST" in os.environ and os.path.isfile(f"{ACCOUNT_DIRECTORY}/token"):
-        exposed.append(ACCOUNT_DIRECTORY)
-    if exposed:
+    if exposed := _ways_to_clusters():
         raise InvalidConfig(
             f"the command could change your own clusters through {', '.join(exposed)}. Hiding "
             f"files from it needs a mount namespace: {obstacle}. Move the files away, or set "
@@ -94,7 +104,7 @@ def hide_credentials(
 
     Args:
         stack: Gets the clean-up.
-        kubeconfig: What the commands find in place of the user's kubeconfigs, and always at
+        kubeconfig: What the commands find in place of the user's kubeconfigs, and at
             ``~/.kube/config``. It must exist when they start. Without it they find an empty file.
         keeps_files: The files that the commands add to ``~/.kube`` stay there. A search discards
             them, so that no run depends on another.
@@ -103,6 +113,9 @@ def hide_credentials(
         InvalidConfig: As for ``require_hiding``.
     """
     if not (require_hiding() and (kubeconfig or has_credentials())):
+        return Hiding()
+    # Pods then run images that the command may build, and rootless Podman fails in a namespace.
+    if keeps_files and has_subordinate_ids() and not _ways_to_clusters():
         return Hiding()
     scratch = stack.enter_context(cluster_directory(None))
     if kubeconfig:

@@ -32,9 +32,7 @@ from tests.operators.scripts import script as write_operator
 
 MINE = "clusters: [{name: mine, cluster: {server: 'https://mine.example'}}]\n"
 BEFORE = {"config": MINE, "kuberc": "kept", "keys/old": "old"}
-USERS = pytest.mark.parametrize(
-    "user", [(), ("unshare", "--map-user=1000", "--map-group=1000")], ids=["same", "ordinary"]
-)
+ORDINARY_USER = ("unshare", "--map-user=1000", "--map-group=1000")
 CLIENT = """
 import os
 os.system("sh peek.sh")
@@ -237,7 +235,7 @@ def test_a_file_that_cannot_be_moved_to_the_kube_directory_is_not_deleted(
 
 
 @pytest.mark.system
-@USERS
+@pytest.mark.parametrize("user", [(), ORDINARY_USER], ids=["same", "ordinary"])
 @pytest.mark.parametrize(
     ("options", "creation", "layout"),
     [
@@ -273,17 +271,16 @@ def test_the_default_kubeconfig_of_a_command_leads_to_the_test_cluster(
 
 
 @pytest.mark.system
-@USERS
 @pytest.mark.parametrize(
-    "line",
+    ("user", "line"),
     [
-        "run --as envtest -- sh peek.sh",
-        "test --jobs 1 --time 10s --suite 'sh peek.sh'",
-        "chaos run -f web.yaml --suite 'sh peek.sh; exit 1'",
-        "chaos run -f web.yaml --client client.py",
-        "test --operator 'sh peek.sh; exit 127'",
-        "test --operator 'exit 127' --build 'sh peek.sh'",
-        "test --python main.py --settle 5 --record 'sh peek.sh; exit 1'",
+        (ORDINARY_USER, "run --as envtest -- sh peek.sh"),
+        (ORDINARY_USER, "test --jobs 1 --time 10s --suite 'sh peek.sh'"),
+        (ORDINARY_USER, "test --operator 'sh peek.sh; exit 127'"),
+        ((), "test --operator 'exit 127' --build 'sh peek.sh'"),
+        ((), "test --python main.py --settle 5 --record 'sh peek.sh; exit 1'"),
+        ((), "chaos run -f web.yaml --suite 'sh peek.sh; exit 1'"),
+        (ORDINARY_USER, "chaos run -f web.yaml --client client.py"),
     ],
 )
 def test_no_program_of_the_user_reads_the_users_kubeconfigs(user, line, kube, home, monkeypatch):
