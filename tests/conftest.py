@@ -51,7 +51,7 @@ os.environ["DOCKER_CONFIG"] = "/nonexistent"
 os.environ.pop("DOCKER_AUTH_CONFIG", None)
 # Commands must start where the developer's kubeconfig cannot be hidden, and must not touch ~/.kube.
 # The tests of hiding use the fixture `own_clusters`.
-os.environ["KUBE_ACTORS_ALLOW_OWN_CLUSTERS"] = "1"
+os.environ.setdefault("KUBE_ACTORS_ALLOW_OWN_CLUSTERS", "1")
 # matplotlib would keep its list of fonts in the home directory.
 os.environ["MPLCONFIGDIR"] = str(Path(__file__).parents[1] / "build" / "matplotlib")
 # Every pytest that a test starts would spend a second on importing this plugin.

@@ -20,7 +20,6 @@ from kube_actors.actor import (
     Child,
     RestrictedNetwork,
     Supervisor,
-    log_event,
 )
 from kube_actors.api import CNI_LABEL, StatusError
 from kube_actors.client import Client, LazyLeases, ShutDown, read_manifest
@@ -320,9 +319,7 @@ def kwok_child(manifest: Any, apiservers: Sequence[Address], timings: Timings) -
     others = {
         each["kind"]: None for each in objects if each["kind"] not in ("Stage", "Kustomization")
     }
-    if others and not stages:
-        raise InvalidConfig(f"stages: there is no Stage among {', '.join(others)}")
     if others:
-        log_event(logger, logging.WARNING, "kwok", "passed-over", kinds=",".join(others))
+        raise InvalidConfig(f"stages: only Stages are played; leave out {', '.join(others)}")
     play = partial(kwok.run_stages, stages=stages, heartbeat_s=timings.node_grace_s / 4)
     return Child("kwok", partial(play, apiservers=apiservers))

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from kube_actors.node.runtimes import process
 from kube_actors.operators.discovery.languages import cargo_target
 from kube_actors.operators.discovery.repository import Repository
-from kube_actors.operators.runners import has_sandbox
+from kube_actors.operators.runners import require_sandbox
 
 _COMPILED = r"(\.[cm]?js|\.d\.ts)(\.map)?"
 
@@ -31,8 +31,8 @@ def build_prefix(command: str, show: Callable[[str], None]) -> list[str]:
     """Return the command prefix that sandboxes a build, and ``show`` what the build can reach."""
     if (needs := _needs(command)) is None:
         show("  you gave this build command yourself, so it runs outside the sandbox")
-    if needs is None or not has_sandbox():
         return []
+    require_sandbox()
     network = "use this machine's network, and " if needs.downloads else ""
     show(f"  the build can {network}change {', '.join(filter(None, (needs.text, *needs.caches)))}")
     for cache in needs.caches:

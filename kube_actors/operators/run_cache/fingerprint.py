@@ -24,7 +24,7 @@ from kube_actors.node.runtimes import process
 from kube_actors.operators.deployment import Deployment
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import fields_of
-from kube_actors.operators.runners import as_given, has_sandbox
+from kube_actors.operators.runners import as_given
 
 _FILES_MAX = 200_000
 _READ_FILES_MAX, _READ_BYTES_MAX, _PROGRAM_BYTES_MAX = 200, 1 << 20, 1 << 29
@@ -63,7 +63,7 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
     )
     test_strings += _strings(list(map(_sources_of, test.images.values())))
     env = inherited | dict(test.operator.arguments.get("env") or {})
-    files = _Files(outputs, env, sandbox="sandbox" in test.operator.arguments and has_sandbox())
+    files = _Files(outputs, env, sandbox="sandbox" in test.operator.arguments)
     try:
         files.add_tree(Path(__file__).parents[2])
         if not as_given(test.operator).real_time:

@@ -26,12 +26,12 @@ from kube_actors.operators.runners.protocol import (
     given_arguments,
 )
 from kube_actors.operators.runners.refusals import A_POD
-from kube_actors.operators.runners.sandbox import has_sandbox
+from kube_actors.operators.runners.sandbox import require_sandbox
 from kube_actors.operators.runners.servers import Servers
 
 __all__ = [
     "runs_directory",
-    "has_sandbox",
+    "require_sandbox",
     "A_POD",
     "Command",
     "ForkableLoop",

@@ -38,7 +38,7 @@ from kube_actors.operators.runners.loops import ScaledTimeLoop
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
 from kube_actors.operators.runners.refusals import watch_refusals
-from kube_actors.operators.runners.sandbox import has_sandbox
+from kube_actors.operators.runners.sandbox import require_sandbox
 from kube_actors.serialization import checked
 from kube_actors.simulation.files import copy_sources
 
@@ -96,8 +96,9 @@ class Command:
         self._env = dict(env or {})
         self._copies = copies
         self._copied = read_copies(copies or {})
-        self._wants_sandbox = sandbox
-        self._has_sandbox = sandbox and has_sandbox()
+        if sandbox:
+            require_sandbox()
+        self._has_sandbox = sandbox
         self.pace = pace
         self._wants_skipping = skip_idle is not False and pace == 1
         self._notes: list[str] = []
@@ -149,7 +150,7 @@ class Command:
     def in_real_time(self) -> "Command":
         """Return a copy of this operator that neither speeds up the clock nor skips idle time."""
         return Command(
-            self._line, self._env, skip_idle=False, copies=self._copies, sandbox=self._wants_sandbox
+            self._line, self._env, skip_idle=False, copies=self._copies, sandbox=self._has_sandbox
         )
 
     def lines_missed(self) -> str:

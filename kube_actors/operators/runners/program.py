@@ -28,7 +28,7 @@ from kube_actors.operators.runners.protocol import (
     environment_without,
     given_arguments,
 )
-from kube_actors.operators.runners.sandbox import has_sandbox, shared_directory
+from kube_actors.operators.runners.sandbox import require_sandbox, shared_directory
 from kube_actors.serialization import checked
 from kube_actors.simulation import determinism
 from kube_actors.simulation.files import HostView
@@ -127,7 +127,8 @@ class Program:
             raise ValueError(
                 "sandbox applies only if the operator is a file or module, not a function"
             )
-        if sandbox and isinstance(self._source, Invocation) and has_sandbox():
+        if sandbox and isinstance(self._source, Invocation):
+            require_sandbox()
             self._shared = shared_directory(self)
             prefix = process.sandbox_prefix([self._shared], makes_namespaces=True)
             self._source = evolve(self._source, sandbox=tuple(prefix))

@@ -1,9 +1,7 @@
 """Checks that this machine can sandbox an operator, and makes a directory to share with it."""
 
 import os
-import sys
 import weakref
-from functools import cache
 from pathlib import Path
 from tempfile import mkdtemp
 
@@ -11,19 +9,13 @@ from kube_actors.node.runtimes import process
 from kube_actors.serialization import remove_tree
 
 
-def has_sandbox() -> bool:
-    """Check that this machine can sandbox an operator; if it cannot, warn the user once."""
+def require_sandbox() -> None:
+    """Raise ValueError unless this machine can sandbox an operator."""
     if obstacle := process.sandbox_obstacle():
-        _warn_once(obstacle)
-    return not obstacle
-
-
-@cache
-def _warn_once(obstacle: str) -> None:
-    sys.stderr.write(
-        f"warning: there is no sandbox here ({obstacle}): the operator and its build can change "
-        "your files and signal your processes, and may reach this machine's network\n"
-    )
+        raise ValueError(
+            f"there is no sandbox here ({obstacle}), so the operator and its build could change "
+            "your files: pass --no-sandbox, or sandbox=False in Python, if you trust them"
+        )
 
 
 def shared_directory(owner: object) -> str:

@@ -107,10 +107,10 @@ def test_a_discovered_program_cannot_reach_the_users_files_processes_or_servers(
 
 
 @pytest.mark.linux("operators as commands")
-def test_the_user_is_warned_before_a_program_starts_without_a_sandbox(monkeypatch, capsys):
+def test_a_program_that_needs_the_sandbox_does_not_start_without_one(monkeypatch):
     monkeypatch.setattr(process, "sandbox_obstacle", lambda: "denied")
-    Command("true", sandbox=True, skip_idle=False)
-    assert "(denied): the operator and its build can change your files" in capsys.readouterr().err
+    with pytest.raises(ValueError, match=r"\(denied\), .* pass --no-sandbox"):
+        Command("true", sandbox=True, skip_idle=False)
 
 
 def test_only_go_and_cargo_builds_get_the_network():
