@@ -137,18 +137,12 @@ def test_weights_and_delays_are_drawn() -> None:
     assert b.delay_s(obj, 0, random) == 1
 
 
-async def test_what_stands_beside_stages_is_passed_over_with_a_warning(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_an_object_that_is_no_stage_is_refused(tmp_path: Path) -> None:
     others = [
         {"apiVersion": "config.kwok.x-k8s.io/v1alpha1", "kind": "KwokConfiguration"},
         yaml.safe_load(MAP),
     ]
-    (path := tmp_path / "kwok.yaml").write_text(yaml.safe_dump_all(others))
-    with pytest.raises(InvalidConfig, match="no Stage among KwokConfiguration, ConfigMap"):
-        staged(path)
+    path = tmp_path / "kwok.yaml"
     path.write_text(yaml.safe_dump_all([*others, stage("next: {delete: true}")]))
-    async with staged(path) as cluster:
-        await cluster.client.apply(MAP)
-        await cluster.wait_for("configmap/m", "delete")
-    assert "kwok passed-over kinds=KwokConfiguration,ConfigMap" in caplog.messages
+    with pytest.raises(InvalidConfig, match="leave out KwokConfiguration, ConfigMap"):
+        staged(path)
