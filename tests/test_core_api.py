@@ -236,7 +236,7 @@ async def test_an_argument_that_a_request_would_ignore_is_refused():
         for call, text in (
             (partial(client.delete_collection, "storageclasses", "default"), "in no namespace"),
             (partial(client.delete_collection, "pv", "a", label_selector="a"), "in no namespace"),
-            (partial(client.wait_for, "cm/default/a", namespace="shop"), "not in namespace='shop'"),
+            (partial(client.wait_for, "cm/default/a", "create", namespace="b"), "not in namespace"),
             (partial(patch, validation="Ignore"), "always rejects unknown fields"),
             (partial(patch, dry_run="false"), "dry_run takes True or False"),
             (partial(client.list, "namespaces", limit="1"), "limit takes an integer"),

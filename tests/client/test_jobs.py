@@ -14,6 +14,7 @@ SCRIPTS = {
 
 
 async def slow(container):
+    container.log("working")
     await anyio.sleep(30)
 
 
@@ -179,7 +180,7 @@ async def test_the_log_is_read_after_a_short_outage_of_the_kubelet():
 async def test_a_timeout_shows_the_log_or_why_no_pod_was_created():
     quota = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}, spec: {hard: {pods: '0'}}}"
     async with cluster_of() as cluster:
-        with pytest.raises(TimeoutError, match="ends with 'simulated slow started"):
+        with pytest.raises(TimeoutError, match="ends with 'working"):
             await cluster.client.run_job("slow", timeout_s=10)
         await cluster.client.apply(quota)
         await anyio.sleep(1)

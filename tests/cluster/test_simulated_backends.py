@@ -153,6 +153,7 @@ async def test_a_webhook_admits_with_a_warning_unless_annotations_script_otherwi
         ("services", {"webhook": "fail"}, (500, failed + "no secrets"), 0),
         (configurations, {"webhook": "allow", "webhook-s": "3"}, (201, admits), 3),
         (configurations, {"webhook-s": "inf"}, (500, failed + late), 10),
+        (configurations, {"webhook-s": "0"}, (201, admits), 0),
     ]
     async with with_backend(ip_family=family) as cluster:
         await apply(cluster, webhook(BEHIND, sort))

@@ -56,7 +56,7 @@ def test_a_cluster_in_another_process_may_lag_by_a_second(pytestconfig, monkeypa
 def test_the_values_of_present_and_deleted_secrets_are_redacted(
     is_remote, pytestconfig, monkeypatch, tmp_path
 ):
-    with BlockingCluster(masters=1, nodes=1, listen="127.0.0.1:0") as cluster:
+    with BlockingCluster(masters=1, nodes=1, runtime="simulated") as cluster:
         cluster.cluster.write_kubeconfig(tmp_path / "kubeconfig")
         monkeypatch.setenv("KUBE_ACTORS_KUBECONFIG", str(tmp_path / "kubeconfig"))
         state = PluginState(pytestconfig)

@@ -203,7 +203,8 @@ class ConfiguredCommand(SectionedCommand):
             return super().invoke(ctx)
         except click.UsageError as error:
             if ctx.params["operator_image"] and _lacks_image(error):
-                error.message += "; without --runtime, all pods but the operator's are simulated"
+                advice = "without --runtime, all pods but the operator's are simulated"
+                ctx.fail(f"{error.message}; {advice}")
             raise
 
 

@@ -30,6 +30,7 @@ from kube_actors.operators.judge import JudgedRecord
 from kube_actors.operators.plan import NeedsProcess, OperatorTest, has_custom_group
 from kube_actors.operators.record import last_error
 from kube_actors.operators.report import describe_start_cause, describe_start_failure
+from kube_actors.operators.runners import require_sandbox
 
 _RUNS_MAX, _REPAIRS_MAX, _STARTED_MAX = 24, 8, 3
 _FAILURES_MAX = 2
@@ -104,7 +105,7 @@ class Selection:
 
         Raises:
             NotDiscovered: There is no candidate. The subclass NothingWorks means that none works.
-            ValueError: The user's own manifests cannot be rendered.
+            ValueError: The user's own manifests cannot be rendered, or there is no sandbox.
         """
         given, errors = self._candidates.given, list[str]()
         # Stand-ins are drafted for an operator that cannot work yet.
@@ -131,6 +132,8 @@ class Selection:
                     f"the search for the operator has used up --time; not tried: {candidate}"
                 )
                 break
+            if any(choice[:2] == ("sandbox", True) for choice in candidate.choices):
+                require_sandbox()
             is_fallback = self._results or errors
             last = self._try(self._isolated(candidate) if is_fallback else candidate)
             self._results.append(last)

@@ -79,9 +79,16 @@ def test_discovery_names_the_missing_dependency_of_a_program_that_fails_to_start
 
 def test_discovery_stops_trying_programs_once_a_dependency_is_missing():
     repository({"a.py": "import absent", "h.py": HANDLERS, "Dockerfile": "FROM a\nCMD python a.py"})
-    code, output = run("--without", "goal")
+    code, output = run("--without", "goal", "--no-sandbox")
     assert (code, output.count("trying ")) == (2, 1)
     assert "dependency absent is missing" in output
+
+
+def test_discovery_tries_no_program_on_a_machine_without_a_sandbox(monkeypatch):
+    monkeypatch.setattr(process, "sandbox_obstacle", lambda: "denied")
+    repository({"h.py": HANDLERS, "Dockerfile": "FROM a\nCMD python h.py"})
+    code, output = run()
+    assert (code, "trying " in output, "pass --no-sandbox" in output) == (2, False, True), output
 
 
 @pytest.mark.system("bash", "unshare")

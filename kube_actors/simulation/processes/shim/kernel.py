@@ -55,6 +55,8 @@ class Kernel(Scheduler):
         self.socket_states: dict[int, int] = {}
         self.hostname, self.ip, self.subject = "localhost", "127.0.0.1", "the program"
         self.is_operator = self._is_init = False
+        self.exposes_machine = False
+        """True in a container without a mount namespace: its subprocesses would be unconfined."""
         self.signals: list[int] = []
         self.signals_handled = 0
         self.file_faults: list[int] = []

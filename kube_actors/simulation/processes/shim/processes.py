@@ -13,7 +13,6 @@ from typing import Any
 
 from .builtin_types import Builtin
 from .kernel import kernel, real_exit
-from .mounts import table
 from .origins import importing_library, location
 
 _API_CLIENTS = ("kubectl", "helm", "oc")
@@ -97,7 +96,7 @@ def _watch_subprocesses(popen: Any) -> None:
         name = os.path.basename(str(words[0] if isinstance(words, (list, tuple)) else words))
         if name in _API_CLIENTS:
             kernel.reject(f"it runs {name}, which cannot reach the simulated API server,")
-        if table.exposes_machine and not importing_library():
+        if kernel.exposes_machine and not importing_library():
             kernel.reject(
                 f"it runs {name}, which could change the machine's files,",
                 "allow mount namespaces, as `kube-actors doctor` describes",

@@ -7,6 +7,5 @@ that a power cut can undo the rest.
 
 from .faults import check_data, damaged
 from .replacement import install, mount
-from .table import table
 
-__all__ = ["check_data", "damaged", "install", "mount", "table"]
+__all__ = ["check_data", "damaged", "install", "mount"]

@@ -92,7 +92,7 @@ def mount(spec: dict[str, Any]) -> None:
         _translate_imports()
         _translate_sqlite()
         if root.kind != "host":
-            table.exposes_machine = True
+            kernel.exposes_machine = True
             kernel.note("there is no mount namespace: only Python code and sqlite see its volumes")
     sys.path_importer_cache.clear()
     tempfile.tempdir = spec["temporary"]

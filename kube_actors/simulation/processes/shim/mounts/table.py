@@ -65,8 +65,6 @@ class Table:
     def __init__(self) -> None:
         self.mounts: dict[str, Mount] = {}
         self.entered = False
-        self.exposes_machine = False
-        """True in a container without a mount namespace: its subprocesses would be unconfined."""
         self.libraries: tuple[str, ...] = ()
         """Directories without mounts, which need no lookup."""
 
