@@ -5,11 +5,13 @@ import json
 import pytest
 from click.testing import CliRunner
 
-from kube_actors import Cluster, FaultRule, InvalidConfig, StatusError
+from kube_actors import Cluster, FaultRule, InvalidConfig, NodeSpec, StatusError
 from kube_actors.api import BUILTIN
 from kube_actors.api.validation.script_annotations import script_annotations
+from kube_actors.chaos import read_client
 from kube_actors.cli import main
 from kube_actors.lab import Experiment, LabError, Node, load_protocol
+from kube_actors.node import Script
 
 SIMULATE = "simulate.kube-actors.dev/"
 
@@ -87,6 +89,7 @@ def test_a_protocol_that_cannot_restart_gets_no_data_directory(tmp_path):
         ("--images other.json", {}, "do not use the image 'shpo', only shop"),
         ("--images shop.json", {f"{SIMULATE}ready-s": "5"}, "ready-s has no effect"),
         ("", {f"{SIMULATE}redy-s": "5"}, "did you mean 'ready-s'"),
+        ("--rate 0.5 --max-outage 5s", {}, "could miss an outage"),
         ("--jobs 300", {}, "--jobs takes at most 256"),
     ],
 )
@@ -118,6 +121,31 @@ def test_an_experiment_with_an_unknown_region_is_refused(text, error, tmp_path):
     (tmp_path / "e.yaml").write_text(f"seeds: 0\n{text}\n")
     with pytest.raises(ValueError, match=error):
         Experiment.read(tmp_path / "e.yaml")
+
+
+@pytest.mark.parametrize(
+    ("line", "meant"),
+    [
+        ("def read_members(address): ...", "read_member"),
+        ("def set_up(): ...", "setup"),
+        ("SETTLE_S = 5", "SETTLE"),
+        ("watch = 5", "WATCH"),
+    ],
+)
+def test_a_client_file_with_a_misspelt_optional_name_is_refused(line, meant, tmp_path):
+    path = tmp_path / "client.py"
+    path.write_text(f"def write(value): ...\ndef read(): ...\n{line}\n")
+    with pytest.raises(ValueError, match=f"did you mean {meant}"):
+        read_client(path)
+    name = line.removeprefix("def ").partition("(")[0].split()[0]
+    path.write_text(f"{path.read_text()}print({name})\n")
+    assert name in read_client(path).functions
+
+
+@pytest.mark.linux("real pods")
+def test_a_script_for_a_node_that_runs_programs_is_refused():
+    with pytest.raises(InvalidConfig, match="script and image_scripts need"):
+        NodeSpec("process", script=Script()).check_machine()
 
 
 def test_a_protocol_with_a_function_that_no_client_would_send_is_refused():

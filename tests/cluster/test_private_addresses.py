@@ -8,7 +8,7 @@ from ipaddress import IPv4Network
 
 import pytest
 
-from kube_actors import NodeSpec
+from kube_actors import InvalidConfig, NodeSpec
 from kube_actors.apiserver.bootstrap.former_addresses import Move
 from kube_actors.cluster import ClusterConfig, NoFreeBlock, PreferPrivate
 from kube_actors.cluster.addresses import private
@@ -70,20 +70,14 @@ def test_naming_the_reserved_block_overrides_only_the_default(network, mention, 
 
 
 @needs_loopback
-@pytest.mark.parametrize(
-    ("made", "reopened", "warning"),
-    [
-        ("namespaces", "private", "keeps its reserved addresses"),
-        ("private", "reserved", "keeps its private addresses"),
-        ("private", "namespaces", "now overlap a network of this machine"),
-    ],
-)
-def test_a_stored_cluster_keeps_its_kind_of_addresses(tmp_path, caplog, made, reopened, warning):
+@pytest.mark.parametrize(("made", "other"), [("namespaces", "private"), ("private", "reserved")])
+def test_a_stored_cluster_keeps_its_kind_of_addresses(tmp_path, caplog, made, other):
     block = block_of(made, data_dir=tmp_path)
     assert is_private(block) == (made == "private")
-    again = block_of(reopened, data_dir=tmp_path, used=[block])
-    assert again == block
-    assert warning in caplog.text
+    with pytest.raises(InvalidConfig, match=f"empty data directory to get {other} ones"):
+        block_of(other, data_dir=tmp_path)
+    assert block_of("namespaces", data_dir=tmp_path, used=[block]) == block
+    assert ("now overlap a network of this machine" in caplog.text) == (made == "private")
 
 
 @pytest.mark.parametrize(

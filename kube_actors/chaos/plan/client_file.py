@@ -4,8 +4,9 @@ import ast
 import os
 import sys
 import traceback
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
+from difflib import get_close_matches
 from pathlib import Path
 from typing import Any, Final
 
@@ -21,6 +22,7 @@ from kube_actors.checkers.linearizability import MODELS
 from kube_actors.serialization import Malformed, in_unit
 
 _WAITS: Final = {"SETTLE": "settle_s", "WATCH": "watch_s"}
+_OPTIONAL_FUNCTIONS: Final = ("connect", "setup", "read_member")
 _WAIT_S_MAX: Final = 86_400
 _FROM_LIBRARIES: Final[Functions] = {"write": ("value",), "read": (), "cas": ("key", "old", "new")}
 """The client functions that may be imported from a library.
@@ -49,8 +51,25 @@ def read_client(path: Path) -> ClientFile:
                     waits[_WAITS[name]] = _wait_s(value, f"{path}:{node.lineno}: {name}")
                     settings[name] = getattr(value, "value", None)
     functions = _functions(module, (path.absolute(),))
+    _check_spelling(module, functions, path)
     interpreter = _interpreter(source, path)
     return ClientFile(path.absolute(), interpreter, settings=settings, functions=functions, **waits)
+
+
+def _check_spelling(module: ast.Module, defined: Collection[str], path: Path) -> None:
+    """Raise ValueError for a name that nothing uses, and that resembles an absent optional name."""
+    names = [node for node in ast.walk(module) if isinstance(node, ast.Name)]
+    used = {node.id for node in names if isinstance(node.ctx, ast.Load)}
+    variables = {node.id for node in names} - used
+    for name in defined:
+        optional = _WAITS if name in variables else _OPTIONAL_FUNCTIONS
+        absent = {each.lower(): each for each in optional if each not in defined}
+        is_unused = name not in used and not name.startswith("_")
+        if is_unused and (meant := get_close_matches(name.lower(), absent, 1, 0.85)):
+            raise ValueError(
+                f"--client: {path}: nothing uses {name}; did you mean {absent[meant[0]]}? "
+                f"If not, rename it, as to _{name}"
+            )
 
 
 def check_model(model: str, client: ClientFile | None) -> None:

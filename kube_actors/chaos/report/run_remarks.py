@@ -117,8 +117,6 @@ def _on_the_machine(record: Record, verdict: RunVerdict) -> Iterator[str]:
 
 
 def _on_the_plan(plan: Plan, record: Record) -> Iterator[str]:
-    if plan.rate and plan.rate != plan.load_rate:
-        yield f"--rate {plan.rate:g} could miss an outage, so --max-outage sends 1 request a second"
     is_one_read = record.writes and not any(read.replica for read in record.writes.before)
     if plan.client and record.groups and is_one_read:
         yield "read() may reach only one member: add read_member(address) to check each member"

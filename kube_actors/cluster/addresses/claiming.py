@@ -84,11 +84,9 @@ def address_kind(config: ClusterConfig) -> str:
     is_explicit = config.pod_network in ("private", "reserved")
     if stored in ("private", "reserved"):
         if is_explicit and stored != config.pod_network:
-            logger.warning(
-                "%s keeps its %s addresses: start with an empty data directory to get %s ones",
-                config.data_dir,
-                stored,
-                config.pod_network,
+            raise InvalidConfig(
+                f"{config.data_dir} has {stored} addresses: use the pod network namespaces, or "
+                f"start with an empty data directory to get {config.pod_network} ones"
             )
         return stored
     if is_explicit:

@@ -163,6 +163,10 @@ class NodeSpec:
                 "eviction thresholds need a real runtime: a simulated node has no disk and no "
                 "processes"
             )
+        if (self.script or self.image_scripts) and self.runtime != "simulated":
+            raise InvalidConfig(
+                f'script and image_scripts need runtime="simulated": {self.runtime} runs programs'
+            )
         has_images = self.runtime in IMAGE_RUNTIMES
         if has_images and self.isolation == "none":
             raise InvalidConfig(
