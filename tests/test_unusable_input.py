@@ -1,6 +1,9 @@
 """Input that would have no effect, or that looks misspelt, is refused before anything runs."""
 
 import json
+import re
+import shlex
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
@@ -106,6 +109,35 @@ def test_chaos_run_exits_with_2_in_place_of_a_weaker_test(
     result = CliRunner().invoke(main, command.split())
     assert result.exit_code == 2, result.output
     assert error in result.output
+
+
+@pytest.mark.parametrize(
+    ("command", "error"),
+    [
+        ("up --data-dir ''", "the path is empty"),
+        ("chaos run -f . --report ''", "the path is empty"),
+        ("up --runtime simulated --store-user bob", "--store-user has no effect without --store"),
+        ("up --runtime simulated --audit-log-maxsize 3", "without --audit-policy-file"),
+        ("up --runtime simulated --cri-socket a.sock", "without --runtime cri"),
+        ("up --runtime simulated --etcd-allow-subject a", "without --etcd-listen"),
+        ("store snapshot save f --data-dir . --context a", "omit --kubeconfig and --context"),
+    ],
+)
+def test_an_option_without_effect_is_a_usage_error(command, error, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    result = CliRunner().invoke(main, shlex.split(command))
+    assert (result.exit_code, error in result.output) == (2, True), result.output
+    assert not list(tmp_path.iterdir())
+
+
+def test_chaos_run_names_the_subdirectories_that_it_leaves_out(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("deploy/app.json", "deploy/database/app.json", "deploy/given/app.json"):
+        Path(name).parent.mkdir(exist_ok=True)
+        Path(name).write_text(json.dumps(deployment({f"{SIMULATE}redy-s": "5"})))
+    command = "chaos run -f deploy -f deploy/given --masters 1 --jobs 1"
+    output = CliRunner().invoke(main, command.split()).output
+    assert re.findall(r"deploy.(\w+) is not tested", output) == ["database"]
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ import click
 from attrs import evolve
 
 from kube_actors.api import Object
+from kube_actors.api.manifest import MANIFEST_SUFFIXES
 from kube_actors.campaign.charts import (
     chart_field,
     find_chart,
@@ -30,6 +31,7 @@ from kube_actors.chaos.plan import (
 from kube_actors.cli.output import echo
 from kube_actors.client import objects_of, read_manifest
 from kube_actors.faults import WORKLOAD_KINDS
+from kube_actors.serialization import has_suffix
 
 
 def read_versions(options: dict[str, Any]) -> tuple[Version, Version | None]:
@@ -40,6 +42,7 @@ def read_versions(options: dict[str, Any]) -> tuple[Version, Version | None]:
     paths, old_paths = options["filename"], options["upgrade_from"]
     if (options["values"] or options["set"]) and not any(map(find_chart, paths)):
         raise ValueError("--values and --set configure a Helm chart, but no -f argument is a chart")
+    _name_skipped_directories(paths)
     complete: dict[Path, Path] = {}
     new = _read_version(paths, options, complete)
     if not old_paths:
@@ -47,6 +50,18 @@ def read_versions(options: dict[str, Any]) -> tuple[Version, Version | None]:
     if all(map(find_chart, old_paths)):
         old_paths = _with_old_charts(paths, old_paths)
     return new, _read_version(old_paths, options, complete)
+
+
+def _name_skipped_directories(paths: Sequence[Path]) -> None:
+    """Say which subdirectories have manifests that ``-f`` leaves out, as kubectl does."""
+    given = {path.resolve() for path in paths}
+    for path in paths:
+        if not path.is_dir() or is_rendered(path):
+            continue
+        for inner in sorted(path.glob("[!.]*/")):
+            files = (file for file in inner.glob("*") if has_suffix(file, MANIFEST_SUFFIXES))
+            if inner.resolve() not in given and any(file.resolve() not in given for file in files):
+                echo(f"note: {inner} is not tested; to test it, add -f {inner}", err=True)
 
 
 def _with_old_charts(paths: Sequence[Path], old_charts: Sequence[Path]) -> list[Path]:

@@ -19,7 +19,7 @@ from kube_actors.cli.image_notices import reporting_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of, scheduler_of
 from kube_actors.cli.output import echo
-from kube_actors.cli.parameters import is_given, parse_assignments
+from kube_actors.cli.parameters import is_given, parse_assignments, reject_given
 from kube_actors.cli.protocol import protocol_of
 from kube_actors.cli.user_ids import map_user_ids
 from kube_actors.client import read_manifest
@@ -57,8 +57,15 @@ class ClusterOptions:
         self._values: dict[str, Any] = flags | {"runtime": machine_runtime()} | self._given
         self._manifests: list[list[Any]] = []
         groups = self._values.get("node_groups") or ()
+        runtimes = [self["runtime"], *(group.runtime for group in groups)]
+        if "cri" not in runtimes:
+            reject_given("--runtime cri", "--cri-socket")
+        if not self["store"]:
+            reject_given(
+                "--store", "--store-c*", "--store-key", "--store-user", "--store-password-*"
+            )
         data_dir = self["data_dir"] and expand_home(self["data_dir"]).absolute()
-        map_user_ids([self["runtime"], *(group.runtime for group in groups)], data_dir)
+        map_user_ids(runtimes, data_dir)
 
     def __getitem__(self, name: str) -> Any:
         return self._values[name]

@@ -49,7 +49,7 @@ def server_errors(*kinds: type[Exception], hint: str) -> Iterator[None]:
         group = ExceptionGroup("", [error])
         if group.split(expected)[1]:
             raise
-        if refused := group.subgroup(InvalidConfig):
+        if refused := group.subgroup((InvalidConfig, click.UsageError)):
             raise click.UsageError(first_error(refused)) from None
         if failed := group.subgroup(plain):
             raise click.ClickException(first_error(failed)) from None

@@ -12,6 +12,7 @@ from kube_actors.api.schedules import duration_s
 from kube_actors.apiserver.audit import AuditConfig, AuditFlags
 from kube_actors.apiserver.oidc import TokenIssuer, load_issuers
 from kube_actors.cli.errors import as_usage_error
+from kube_actors.cli.parameters import reject_given
 from kube_actors.scheduler import SchedulerConfiguration, load_scheduler
 
 LEAST_BYTES = 1 << 20
@@ -61,6 +62,7 @@ def audit_of(options: Mapping[str, Any]) -> AuditConfig | None:
     """
     policy, log = options["audit_policy_file"], options["audit_log_path"]
     if policy is None and log is None:
+        reject_given("--audit-policy-file and --audit-log-path", "--audit-log-m*")
         return None
     if policy is None or log is None:
         # Either alone would audit nothing, and nobody would notice.

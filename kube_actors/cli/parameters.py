@@ -3,6 +3,7 @@
 import json
 import math
 from collections.abc import Iterable
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
@@ -43,6 +44,8 @@ class UserPath(click.Path):
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         """Expand the path before it is checked."""
+        if value == "" and self.type is Path:  # It would become the working directory.
+            self.fail("the path is empty; is a variable not set?", param, ctx)
         if str(value).startswith("~"):
             from kube_actors.serialization import expand_home
 
@@ -125,6 +128,17 @@ class Number(click.types.FloatParamType):
 def is_given(name: str) -> bool:
     """Check whether an option of the current command is on the command line."""
     return click.get_current_context().get_parameter_source(name) is ParameterSource.COMMANDLINE
+
+
+def reject_given(needs: str, *patterns: str) -> None:
+    """Raise UsageError if the command line has a flag that matches a pattern, as ``--audit-*``.
+
+    The caller has found that the option ``needs`` is absent, without which they have no effect.
+    """
+    for parameter in click.get_current_context().command.params:
+        flag = parameter.opts[0]
+        if is_given(parameter.name or "") and any(fnmatchcase(flag, each) for each in patterns):
+            raise click.UsageError(f"{flag} has no effect without {needs}")
 
 
 def parse_assignments(flag: str, texts: Iterable[str]) -> dict[str, Any]:

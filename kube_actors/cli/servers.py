@@ -8,7 +8,7 @@ import click
 
 from kube_actors._base.lazy import import_uncollected
 from kube_actors.cli import flags
-from kube_actors.cli.parameters import InputPath
+from kube_actors.cli.parameters import InputPath, reject_given
 from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP
 from kube_actors.cli.sections import SectionedCommand
 
@@ -263,6 +263,8 @@ def node(**options: Any) -> None:
     """Run one node in this process, joined to the masters of `kube-actors master`."""
     from kube_actors.cli.node import run_node_process
 
+    if options["runtime"] != "cri":
+        reject_given("--runtime cri", "--cri-socket")
     run_node_process(**options)
 
 

@@ -1,6 +1,5 @@
 """``kube-actors store snapshot``: save, inspect and restore backups of the store."""
 
-import hashlib
 from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
@@ -8,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.backups import keep_copy
 from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 from kube_actors.cli.errors import as_failure
 from kube_actors.cli.flags import DIRECTORY, FILE
@@ -43,6 +43,10 @@ def save(kubeconfig: Kubeconfig, target: str, data_dir: Path | None) -> None:
     from kube_actors.store import DiskError, decode_saved
     from kube_actors.store.backup import SAVED_PATTERN
 
+    if data_dir and (kubeconfig.path or kubeconfig.context):
+        raise click.UsageError(
+            "--data-dir reads no running cluster: omit --kubeconfig and --context"
+        )
     file = Path("/dev/stdout" if target == "-" else target)
     kind = FileKind("a saved snapshot", SAVED_PATTERN)
     with as_failure(DiskError, OSError), open_output(file, kind, private=True) as out:
@@ -75,7 +79,7 @@ def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
         raise
     except CorruptLog:  # Nearly all of its data may still be there.
         if data.strip():
-            _keep_copy(file, data, hashlib.sha256(data).hexdigest(), "is damaged")
+            keep_copy(file, data, "is damaged")
         return
     if new.includes(old):
         return
@@ -85,15 +89,7 @@ def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
             f"({_position(new)}) may not contain its data, and {_BEHIND}; "
             "save it under another name"
         )
-    _keep_copy(file, data, old.sha256, "may have data that the new snapshot lacks")
-
-
-def _keep_copy(file: Path, data: bytes, digest: str, why: str) -> None:
-    from kube_actors.serialization import ANY_FILE, write_output
-
-    copy = file.with_name(f"{file.name}.{digest[:12]}")
-    write_output(copy, data, ANY_FILE, private=True)
-    echo(f"warning: the old {file} {why}, and is kept as {copy}", err=True)
+    keep_copy(file, data, "may have data that the new snapshot lacks", old.sha256)
 
 
 def _position(saved: "SavedSnapshot") -> str:
@@ -170,7 +166,7 @@ def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
 
     from kube_actors.actor import Clock
     from kube_actors.api import RESTORE_STEP
-    from kube_actors.cluster import restoring_store
+    from kube_actors.cluster import record_nodes, restoring_store
     from kube_actors.store import DiskError, bump_to_clock, restore_directories
 
     saved = _read(file)
@@ -188,9 +184,21 @@ def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
             raise click.ClickException(
                 f"cannot write {data_dir}: {cause}; nothing was restored"
             ) from None
+    if not options["alone"]:
+        record_nodes(data_dir, _node_names(saved))
     revision = saved.revision + options["bump_revision"]
     whose = f"one of {masters} masters" if options["alone"] else f"{masters} masters"
     echo(f"{data_dir}: {saved.keys} keys at revision {revision} for {whose}")
+
+
+def _node_names(saved: "SavedSnapshot") -> list[str]:
+    """Return the nodes that ran in the saved cluster, without those that KWOK or a user made."""
+    from kube_actors.apiserver.objects import decode_value, prefix_end, resource_prefix
+    from kube_actors.node import has_own_kubelet
+
+    prefix = resource_prefix("", "nodes")
+    nodes = (decode_value(value, 0) for value in saved.values(prefix, prefix_end(prefix)))
+    return [node["metadata"]["name"] for node in nodes if has_own_kubelet(node)]
 
 
 def _read(file: Path) -> "SavedSnapshot":

@@ -30,7 +30,7 @@ from kube_actors.cluster.config_file import (
     expand_groups,
     read_cluster_file,
 )
-from kube_actors.cluster.data_layout import stored_node_count
+from kube_actors.cluster.data_layout import record_nodes, stored_node_count
 from kube_actors.cluster.directory import (
     DataDirectoryError,
     DataDirectoryInUse,
@@ -107,6 +107,7 @@ __all__ = [
     "simulating",
     "check_not_in_rebuild",
     "stored_master_count",
+    "record_nodes",
     "stored_node_count",
     "cluster_directory",
     "sweep_scratch",

@@ -56,6 +56,7 @@ if TYPE_CHECKING:
         ACCOUNT_DIRECTORY,
         SUBSTITUTE_PREFIX,
         kube_directories,
+        kubeconfig_variables,
         names_cluster,
         user_kubeconfigs,
     )
@@ -112,6 +113,7 @@ else:
                 "ACCOUNT_DIRECTORY",
                 "SUBSTITUTE_PREFIX",
                 "kube_directories",
+                "kubeconfig_variables",
                 "names_cluster",
                 "user_kubeconfigs",
             ],
@@ -160,6 +162,7 @@ __all__ = [
     "ACCOUNT_DIRECTORY",
     "SUBSTITUTE_PREFIX",
     "kube_directories",
+    "kubeconfig_variables",
     "names_cluster",
     "user_kubeconfigs",
     "FORWARDED",

@@ -2,6 +2,7 @@
 
 import os
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -9,8 +10,8 @@ from typing import Final
 ACCOUNT_DIRECTORY: Final = "/var/run/secrets/kubernetes.io/serviceaccount"
 SUBSTITUTE_PREFIX: Final = "kube-actors-command-"
 """The prefix of the directories in ``~/.kube`` that running commands see in its place."""
-_VARIABLE: Final = re.compile(r".*KUBE_?CONFIG(_?(PATHS?|FILE))?")
-"""The variables that name kubeconfigs, such as Terraform's ``KUBE_CONFIG_PATH``."""
+_VARIABLE: Final = re.compile(r"KUBE_?CONFIG", re.IGNORECASE)
+"""A part of the variables that name kubeconfigs, such as Terraform's ``KUBE_CONFIG_PATH``."""
 _OF_DISTRIBUTIONS: Final = (
     "/etc/kubernetes/admin.conf",
     "/etc/rancher/k3s/k3s.yaml",
@@ -32,11 +33,21 @@ def kube_directories() -> list[str]:
     return sorted(filter(os.path.isdir, {os.path.realpath(f"{home}/.kube") for home in homes}))
 
 
-def user_kubeconfigs() -> list[str]:
+def kubeconfig_variables(environment: Mapping[str, str] = os.environ) -> dict[str, list[str]]:
+    """Return the variables that name kubeconfigs, each with the paths of those files."""
+    found = {}
+    for name in filter(_VARIABLE.search, environment):
+        paths = map(os.path.expanduser, environment[name].split(os.pathsep))
+        if files := [path for path in paths if name == "KUBECONFIG" or _has_key(path, b"clusters")]:
+            found[name] = files
+    return found
+
+
+def user_kubeconfigs(environment: Mapping[str, str] = os.environ) -> list[str]:
     """Return the real paths of the kubeconfigs that a client may find unasked."""
     paths = list(_OF_DISTRIBUTIONS)
-    for name in filter(_VARIABLE.fullmatch, os.environ):
-        paths += map(os.path.expanduser, os.environ[name].split(os.pathsep))
+    for files in kubeconfig_variables(environment).values():
+        paths += files
     seen = set[str]()
     for directory in kube_directories():
         paths.append(f"{directory}/config")

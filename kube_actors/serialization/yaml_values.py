@@ -233,7 +233,8 @@ class _Builder:
 
     def alias(self, event: "yaml.AliasEvent") -> None:
         if event.anchor not in self._anchors:
-            raise _error_at(event, f"unknown anchor '{event.anchor}' referenced")
+            # The name is left out, because it is often a password that begins with `*`.
+            raise _error_at(event, "unknown anchor referenced; quote a value that begins with *")
         if (value := self._anchors[event.anchor]) is _UNFINISHED:
             raise _error_at(event, f"anchor '{event.anchor}' value contains itself")
         before = self._alias_values

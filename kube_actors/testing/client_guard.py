@@ -19,13 +19,13 @@ from urllib.parse import urlsplit
 import pytest
 
 from kube_actors.cluster.kind_replacement import OWN_KUBECONFIG, client_environment
-from kube_actors.host import kube_directories, names_cluster
+from kube_actors.host import names_cluster, user_kubeconfigs
 from kube_actors.kubeconfig import BadKubeconfig, merge_files
 
 Server = tuple[str, int]
 
 _EVENTS = frozenset(
-    ("socket.connect", "socket.getaddrinfo", "http.client.send", "subprocess.Popen")
+    ("socket.connect", "socket.getaddrinfo", "http.client.send", "subprocess.Popen", "os.system")
 )
 _SELECTING = ("KUBECONFIG", "KUBERNETES_SERVICE_HOST")
 _SEPARATORS = re.compile(r"""[\s"'=:;&|<>()]+""")
@@ -53,8 +53,8 @@ def _real_path(path: str) -> str:
 
 def _other_kubeconfigs(environment: Mapping[str, str]) -> dict[str, str]:
     """Return the kubeconfigs with clusters that clients find, each by its real path."""
-    paths = [f"{directory}/config" for directory in kube_directories()]
-    paths += ["~/.kube/config", *filter(None, environment.get("KUBECONFIG", "").split(os.pathsep))]
+    paths = [*user_kubeconfigs(environment), "~/.kube/config"]
+    paths += filter(None, environment.get("KUBECONFIG", "").split(os.pathsep))
     found = {_real_path(path): path for path in paths if names_cluster(_real_path(path))}
     found.pop(_real_path(environment.get(OWN_KUBECONFIG, "")), None)
     return found
@@ -103,6 +103,8 @@ class ClientGuard:
         if event == "subprocess.Popen":
             self._update_copy(arguments[3])
             self._check_command(*arguments[1:4])
+        elif event == "os.system":
+            self._check_command(arguments[0], None, None)
         elif event == "socket.getaddrinfo":
             self._check(arguments)
         elif event == "socket.connect":
@@ -151,7 +153,7 @@ class ClientGuard:
             isinstance(environment, dict)
             and environment.get("HOME") == self._environment.get("HOME")
             and all(
-                environment.get(key) in (None, self._environment.get(key)) for key in _SELECTING
+                environment.get(key) in (None, "", self._environment.get(key)) for key in _SELECTING
             )
         ):
             _, kubeconfig, patches = self._active[-1]

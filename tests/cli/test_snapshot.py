@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 import kube_actors
 from kube_actors.cli.command import main
-from kube_actors.cluster.data_layout import check_store_layout
+from kube_actors.cluster.data_layout import check_store_layout, stored_node_count
 from kube_actors.cluster.directory import cluster_directory
 from kube_actors.store import DeleteRange, FileDisk, Range, Txn, decode_saved
 from tests.cluster.test_store_safety import at, bare
@@ -158,6 +158,17 @@ def test_masters_that_are_restored_one_by_one_begin_at_the_same_higher_revision(
     Path("f").write_bytes(stopped.early)
     first, second = restored_state("first", "--one"), restored_state("second", "--one")
     assert decode_saved(stopped.late).revision < first.revision == second.revision
+
+
+def test_a_restored_directory_remembers_the_nodes_that_ran():
+    async def save():
+        async with kube_actors.Cluster(1, 4, listen=None) as cluster:
+            await cluster.client.apply("{apiVersion: v1, kind: Node, metadata: {name: node-5}}")
+            return await cluster.snapshot()
+
+    Path("f").write_bytes(kube_actors.run(save, virtual_time=True))
+    assert snapshot("restore", "f", "--data-dir", "new").exit_code == 0
+    assert stored_node_count(Path("new")) == 4
 
 
 def test_a_restore_refuses_a_members_directory_and_a_revision_that_would_overflow(stopped):

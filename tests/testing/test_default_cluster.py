@@ -110,17 +110,23 @@ def test_every_configured_server_is_protected(
         ('true --kubeconfig="$HOME/.kube/config"', {}),
         ("KUBECONFIG=other:.kube/config true", {}),
         ("true", {"KUBECONFIG": ".kube/config"}),
+        ("true --kubeconfig ~/.kube/staging", {}),
     ],
 )
 def test_a_subprocess_that_is_given_the_users_kubeconfig_is_refused(
     own_clusters, command, variables
 ):
     (own_clusters / ".kube").mkdir()
-    (own_clusters / ".kube/config").write_text(
-        "clusters: [{name: a, cluster: {server: 'https://a.example'}}]"
-    )
+    for name in ("config", "staging"):
+        (own_clusters / ".kube" / name).write_text(
+            "clusters: [{name: a, cluster: {server: 'https://a.example'}}]"
+        )
     options = {"shell": True, "cwd": own_clusters}
     with ClientGuard(dict(os.environ)).allowing_only("https://127.0.0.1:1", own_clusters / "test"):
         subprocess.check_call("true ~/.kube/cache", **options)
         with pytest.raises(WrongCluster, match="your own kubeconfig"):
             subprocess.check_call(command, env=os.environ | variables, **options)
+        with pytest.raises(WrongCluster, match="your own kubeconfig"):
+            os.system("true ~/.kube/config")
+        subprocess.check_call("true", env=(empty := os.environ | {"KUBECONFIG": ""}), **options)
+        assert empty["KUBECONFIG"] == str(own_clusters / "test")

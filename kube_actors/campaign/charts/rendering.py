@@ -115,6 +115,7 @@ def render_each(
             arguments = ["template", release, str(complete.absolute()), "--include-crds", *options]
             template = _Template(chart, arguments, namespace or "default", installed)
             objects = template.render(_chart_crds(chart, complete))
+        current_redactor().update(Redactor.of(objects, installed, settings))
         hooks = [obj for obj in objects if is_install_hook(obj) and not is_installed(obj)]
         kept = in_install_order(list(filter(is_installed, objects)))
         yield Rendered(kept, chart, release, options, hooks)

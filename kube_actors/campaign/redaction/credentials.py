@@ -23,21 +23,32 @@ _LOCATION: Final = re.compile(r"(localhost|\d+(\.\d+){3})(:\d+)?|(/[a-z_.-]+)+/?
 _USER_INFO: Final = re.compile(r"(?:^|://)[\w.%+-]*:(?!//)([^\s@]+)@")
 """The password of a URL, or of a Go driver's ``user:password@tcp(host)``."""
 _SETTING: Final = re.compile(
-    r"""(?:(?P<password>pass(?:word|wd)?|pwd)|secret|token|auth|key)["']?[ \t]*[:=][ \t]*"""
-    r"""(?:(?P<json>"(?:[^"\\\n]|\\.)*")|'(?P<quoted>[^'\n]*)'|(?P<bare>[^\s;&,]+))""",
+    r"""(?:(?P<password>pass(?:word|wd)?|pwd|bearer)(?:["']?[ \t]*[:=>]|[ \t])"""
+    r"""|(?:secret|token|auth|key)["']?[ \t]*[:=])[ \t]*"""
+    r"""(?:(?P<json>"(?:[^"\\\n]|\\.)*")|'(?P<quoted>[^'\n]*)'|(?P<bare>(?:(?!</)[^\s;&,])+))""",
     re.IGNORECASE,
 )
-"""A credential in JSON, YAML, an INI file, a connection string or a query."""
+"""A credential in JSON, YAML, XML, a configuration file, a header or a connection string."""
+_TOKEN: Final = re.compile(r"[A-Za-z0-9][\w!#$%*+./?^~-]{7,}", re.ASCII)
+"""What lies between the separators of any format."""
+_ORDINARY: Final = re.compile(r"([A-Z]?[a-z]*\d{0,2}(?:[_./-]|$))+|\D+|[\d.TZ/+-]+[A-Za-z]{0,2}")
+"""A token that does not look random: words, a host, a path, a number or a date."""
+_CREDENTIAL_OPTION: Final = re.compile(r"[^=]*(pass|pwd|secret|token|key|cred)[^=.]*=(.+)", re.I)
 
 
-def credentials(objects: Sequence[Object], others: Sequence[Object]) -> dict[str, str]:
+def credentials(
+    objects: Sequence[Object], others: Sequence[Object], settings: Sequence[str] = ()
+) -> dict[str, str]:
     """Return the values of the Secrets among ``objects``, each with the place where it is stored.
 
-    A value also contributes its lines and the passwords in it. A string is left out if it is
-    public, or if it is a part of a name, kind, label or field name in ``objects`` or ``others``.
+    A value also contributes its lines, the passwords in it, and the credentials among Helm's
+    ``settings`` that it contains. A string is left out if it is public,
+    or if it is a part of a name, kind, label or field name in ``objects`` or ``others``.
     """
     found: dict[str, str] = {}
     keys: set[str] = set()
+    options = (option for setting in settings for option in setting.split(","))
+    given = [match[2] for option in options if (match := _CREDENTIAL_OPTION.fullmatch(option))]
     for secret in objects:
         if secret.get("kind") != "Secret":
             continue
@@ -46,7 +57,8 @@ def credentials(objects: Sequence[Object], others: Sequence[Object]) -> dict[str
         keys |= data.keys()
         for key, value in data.items():
             if not (is_plain_name(key, value.strip(), data) or public_values([value], ())):
-                for part in filter(lambda part: len(part) >= _LENGTH_MIN, _parts(value)):
+                parts = (*_parts(value), *(each for each in given if each in value))
+                for part in filter(lambda part: len(part) >= _LENGTH_MIN, parts):
                     found.setdefault(part, f"{key} of secrets {name}")
     if not found:
         return found
@@ -67,7 +79,8 @@ def _vocabulary(objects: Sequence[Object]) -> set[str]:
     while pending:
         if isinstance(value := pending.pop(), dict):
             words.update(map(str, (*value, *_mapping(value, "labels").values())))
-            pending += value.values()
+            is_secret = value.get("kind") == "Secret"  # By mistake, a value may be a field name.
+            pending += [value.get("metadata")] if is_secret else value.values()
         elif isinstance(value, list):
             pending += value
     return words
@@ -81,9 +94,20 @@ def _mapping(obj: Object, field: str) -> Mapping[str, Any]:
 
 def _values(secret: Object) -> Iterator[tuple[str, str]]:
     for field, decode in (("data", _decoded), ("stringData", str)):
+        if isinstance(mistyped := secret.get(field), str | list):
+            yield from ((field, text) for text in _strings(mistyped))
         for key, value in _mapping(secret, field).items():
-            if value is not None:
-                yield str(key), decode(str(value))
+            yield from ((str(key), decode(text)) for text in _strings(value))
+
+
+def _strings(value: object) -> Iterator[str]:
+    """Yield a value, or the parts of one that YAML has read as a mapping or a list by mistake."""
+    if isinstance(value, Mapping):
+        value = [*value.keys(), *value.values()]
+    if isinstance(value, list):
+        yield from (text for item in value for text in _strings(item))
+    elif value is not None:
+        yield str(value)
 
 
 def _decoded(text: str) -> str:
@@ -100,6 +124,8 @@ def _parts(value: str) -> Iterator[str]:
     for line in map(str.strip, value.splitlines()):
         if len(line) >= _LINE_MIN and not line.startswith("-----"):
             yield line
+    if "-----BEGIN" not in value:  # The lines of a key are enough.
+        yield from (token for token in _TOKEN.findall(value) if not _ORDINARY.fullmatch(token))
     for password in _USER_INFO.findall(value):
         yield from (password, unquote(password))
     for setting in _SETTING.finditer(value):

@@ -41,12 +41,15 @@ class Redactor:
         self._variables: dict[str, str] = {}
 
     @classmethod
-    def of(cls, objects: Iterable[Object], others: Iterable[Object] = ()) -> Self:
+    def of(
+        cls, objects: Iterable[Object], others: Iterable[Object] = (), settings: Sequence[str] = ()
+    ) -> Self:
         """Return the redactor of the Secrets among ``objects``, which may be in several versions.
 
-        A value that names something in ``objects`` or in ``others`` is not redacted.
+        A value that names something in ``objects`` or in ``others`` is not redacted. ``settings``
+        are the ``--set`` options from which the objects were rendered.
         """
-        return cls(credentials(list(objects), list(others)))
+        return cls(credentials(list(objects), list(others), settings))
 
     def update(self, other: "Redactor") -> None:
         """Redact the values of ``other`` too."""

@@ -12,6 +12,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors.cli.errors import as_failure, as_usage_error
 from kube_actors.cli.etcd.extra import load_etcd
+from kube_actors.cli.parameters import reject_given
 from kube_actors.cluster import Cluster, InvalidConfig, cluster_number
 from kube_actors.cluster.etcd import (
     CannotListen,
@@ -35,6 +36,7 @@ def listen_of(options: Mapping[str, Any]) -> EtcdListen | None:
     Returns None if ``--etcd-listen`` is not given. Raises ClickException.
     """
     if not options["etcd_listen"]:
+        reject_given("--etcd-listen", "--etcd-allow-subject", "--etcd-insecure-*")
         return None
     with as_usage_error(InvalidConfig):
         listen = EtcdListen.parse(

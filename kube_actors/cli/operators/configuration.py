@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 from click.core import ParameterSource
 
+from kube_actors.cli.backups import keep_comments
 from kube_actors.cli.flags import together
 from kube_actors.cli.operators.deployment import make_deployment
 from kube_actors.cli.operators.error_report import OUTDATED_REPORT, reporting_errors
@@ -25,6 +26,7 @@ from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.sections import SectionedCommand
 
 if TYPE_CHECKING:
+    from kube_actors.campaign.redaction import Redactor
     from kube_actors.operators import OperatorTest
     from kube_actors.operators.discovery import Choice
 
@@ -179,7 +181,7 @@ class ConfiguredCommand(SectionedCommand):
             _save(ctx, _file_text(ctx))
         if "dry-run" in given:
             action = [f"--record={given['record']}"] if "record" in given else []
-            echo(shlex.join(["kube-actors", "test", *_words(ctx, settings, action)]))
+            echo(_redactor(ctx).command(["kube-actors", "test", *_words(ctx, settings, action)]))
             return None
         return self._run(ctx)
 
@@ -432,11 +434,28 @@ def _file_text(ctx: click.Context) -> str:
     return heading + dump_yaml(options)
 
 
+def _redactor(ctx: click.Context) -> "Redactor":
+    """Return the command's redactor, which knows the Secrets of the options' manifests."""
+    from kube_actors.api import StatusError
+    from kube_actors.campaign.charts import render
+    from kube_actors.campaign.redaction import current_redactor
+
+    given = _given(ctx)
+    for name in ("from", *_MANIFESTS):
+        sources = given.get(name, ())
+        for source in sources if isinstance(sources, tuple) else [sources]:
+            with suppress(ValueError, OSError, StatusError):  # A run reports what is wrong.
+                render(source, values=given.get("values", ()), settings=given.get("set", ()))
+    return current_redactor()
+
+
 def _save(ctx: click.Context, text: str) -> None:
     from kube_actors.serialization import FileKind, write_output
 
+    old, has_secret = ctx.meta.get(_SAVED, b""), _redactor(ctx).text(text) != text
     try:
-        write_output(DEFAULT_FILE, text, FileKind.unchanged(ctx.meta.get(_SAVED, b"")))
+        keep_comments(DEFAULT_FILE, old, text)
+        write_output(DEFAULT_FILE, text, FileKind.unchanged(old), private=has_secret)
         ctx.meta[_SAVED] = text.encode()
     except FileExistsError:
         ctx.fail(

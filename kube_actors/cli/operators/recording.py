@@ -87,7 +87,8 @@ def _record(line: str, options: dict[str, Any]) -> Path:
     def started(kubeconfig: Path) -> None:
         advice = "; use kubectl, and then `exit`" if is_shell else ""
         echo(f"the operator runs in the namespace {test.namespace}", err=True)
-        echo(f"recording {line}, with KUBECONFIG={kubeconfig}{advice}", err=True)
+        program = line.partition(" ")[0]  # Its arguments may hold a password.
+        echo(f"recording {program}, with KUBECONFIG={kubeconfig}{advice}", err=True)
 
     try:
         require_hiding()

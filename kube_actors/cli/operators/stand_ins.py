@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from kube_actors.cli.backups import keep_comments
 from kube_actors.cli.flags import FILE, together
 from kube_actors.cli.output import echo, show_progress
 from kube_actors.cli.parameters import InputPath
@@ -91,7 +92,8 @@ def save_stand_ins(test: "OperatorTest", path: Path) -> None:
 
     given = test.arguments.get("stand_ins")
     is_extended = given and path.exists() and path.samefile(given)
-    replaces = FileKind.unchanged(path.read_bytes()) if is_extended else EMPTY_FILE
+    old = path.read_bytes() if is_extended else b""
+    replaces = FileKind.unchanged(old) if is_extended else EMPTY_FILE
     try:
         check_output(path, replaces)
     except FileExistsError:
@@ -103,5 +105,6 @@ def save_stand_ins(test: "OperatorTest", path: Path) -> None:
     if not added:
         echo("the operator made no HTTP or exec call that lacks a response: nothing was written")
         return
+    keep_comments(path, old, text)
     write_output(path, text, replaces)
     echo(f"new rules in {path}: {added}. Fill in their responses, and run with --stand-ins {path}")

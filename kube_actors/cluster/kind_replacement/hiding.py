@@ -15,7 +15,7 @@ import attrs
 from kube_actors._base.frozen import frozen
 from kube_actors.cluster.config import InvalidConfig
 from kube_actors.cluster.directory import cluster_directory
-from kube_actors.cluster.kind_replacement.environment import OWN_KUBECONFIG
+from kube_actors.cluster.kind_replacement.environment import OWN_KUBECONFIG, client_environment
 from kube_actors.cluster.kind_replacement.kube_directory import (
     lasting_substitute,
     throwaway_substitute,
@@ -24,6 +24,7 @@ from kube_actors.host import (
     ACCOUNT_DIRECTORY,
     has_subordinate_ids,
     kube_directories,
+    kubeconfig_variables,
     names_cluster,
     user_kubeconfigs,
 )
@@ -38,9 +39,12 @@ class Hiding:
 
     Attributes:
         covers: For each hidden file or directory, what the command finds in its place.
+        variables: New values for the user's variables that name hidden files. Unlike a file's
+            cover, these last if another program replaces the file.
     """
 
     covers: Mapping[str, str] = attrs.field(factory=dict)
+    variables: Mapping[str, str] = attrs.field(factory=dict)
 
     @property
     def prefix(self) -> Sequence[str]:
@@ -49,7 +53,8 @@ class Hiding:
             return ()
         from kube_actors.node.runtimes.process import covering_prefix
 
-        return covering_prefix(self.covers)
+        assignments = [f"{name}={value}" for name, value in self.variables.items()]
+        return [*(["env", *assignments] if assignments else []), *covering_prefix(self.covers)]
 
     def hides(self, path: Path) -> bool:
         """Check whether the command finds another file at ``path`` than we do."""
@@ -137,4 +142,5 @@ def hide_credentials(
                 if keeps_files
                 else throwaway_substitute(directory, files, kubeconfig, scratch)
             )
-    return Hiding(covers)
+    own = kubeconfig_variables().keys() - client_environment(kubeconfig).keys()
+    return Hiding(covers, dict.fromkeys(sorted(own), str(kubeconfig)))

@@ -83,6 +83,11 @@ class SavedSnapshot:
         """The number of keys in the saved snapshot. It is recomputed on every access."""
         return Keyspace.restore(self.state.keyspace).count(b"\0", b"\0")
 
+    def values(self, key: bytes, range_end: bytes) -> Iterator[bytes]:
+        """Yield the newest value of each key in a range."""
+        for chunk in Keyspace.restore(self.state.keyspace).read_chunks(key, range_end):
+            yield from (bytes(kv.value) for kv in chunk)
+
     def includes(self, other: "SavedSnapshot") -> bool:
         """Check that this snapshot continues the history in ``other``; False if that is unknown.
 

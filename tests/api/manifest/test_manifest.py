@@ -93,7 +93,7 @@ def test_merge_keys_fill_in_what_is_not_said() -> None:
         ("? [a]\n: b", "unsupported map key"),
         ("a: &a [*a]", "anchor 'a' value contains itself"),
         ("a: &a\n  <<: *a", "anchor 'a' value contains itself"),
-        ("a: *nowhere", "unknown anchor 'nowhere'"),
+        ("a: *nowhere", "unknown anchor referenced"),
         ("<<: 1", "map merge requires map"),
     ],
 )

@@ -90,6 +90,13 @@ DOCKER = {"auths": {"r.example": {"auth": base64(f"me:{VALUE}")}}}
         (f"Server=db;Password={VALUE};Pooling=true", VALUE),
         (f"[client]\npassword = {VALUE}\n", VALUE),
         (b"\xff\x00\xfe binary key", "/wD+IGJpbmFyeSBrZXk="),
+        ("port 6379\nrequirepass correcthorse\n", "correcthorse"),
+        ("machine x login me password correcthorse", "correcthorse"),
+        ("<server><password>correcthorse</password></server>", "correcthorse"),
+        ("Bearer correcthorse", "correcthorse"),
+        ("db:5432:app:app:Zr2pgpass881", "Zr2pgpass881"),
+        ("https://4be9f07a1c@o1.ingest.example/1", "4be9f07a1c"),
+        ("user default on >x7Kq29_ab ~* +@all", "x7Kq29_ab"),
         ("hunter2", "hunter2"),
         ("s3cr", "czNjcg=="),
     ],
@@ -115,10 +122,27 @@ def test_a_trivial_value_or_a_name_is_not_redacted(key, value):
 
 
 @pytest.mark.parametrize(
-    "fields", [{"stringData": {"key": VALUE}}, {"data": {"key": f"{VALUE}!"}, "stringData": 7}]
+    "fields",
+    [
+        {"stringData": {"key": VALUE}},
+        {"data": {"key": f"{VALUE}!"}, "stringData": 7},
+        {"stringData": f"key:{VALUE}"},
+        {"stringData": {"key": {VALUE: None}}},
+    ],
 )
 def test_a_secret_that_the_api_has_not_validated_is_redacted(fields):
     assert VALUE not in Redactor.of([{"kind": "Secret", **fields}]).text(f"{VALUE}!")
+
+
+def test_the_ordinary_words_of_a_configuration_in_a_secret_stay() -> None:
+    words = "db-0.shop.svc max_connections 2026-01-01T00 http2-enabled /var/lib/data1 1073741824"
+    assert Redactor.of([secret(words.replace(" ", ";"))]).text(words) == words
+
+
+def test_a_credential_that_a_setting_has_put_into_a_value_is_removed() -> None:
+    settings = ["db.name=inventory,db.password=correcthorse"]
+    redactor = Redactor.of([secret("inventory|correcthorse")], settings=settings)
+    assert redactor.text(settings[0]) == f"db.name=inventory,db.password={MARK}"
 
 
 def test_overlapping_values_are_both_removed() -> None:

@@ -321,3 +321,17 @@ def test_a_real_pod_finds_the_users_kubeconfigs_empty(kube):
         cluster.apply(POD.replace("image: a}]", "image: peek}], restartPolicy: Never"))
         cluster.wait_for("pod/a", "jsonpath={.status.phase}=Succeeded")
         assert cluster.logs("default", "a").strip() == "kept"
+
+
+@pytest.mark.system("unshare")
+@pytest.mark.parametrize("name", ["STAGING_KUBECONFIG", "KUBECONFIG_PROD", "TF_VAR_kubeconfig"])
+def test_a_variable_leads_to_the_test_cluster_even_if_its_file_is_replaced(
+    name, stack, monkeypatch
+):
+    mine = write_output(Path.cwd() / "mine", MINE, ANY_FILE)
+    monkeypatch.setenv(name, str(mine))
+    command = hidden(f'cat mine; echo; read _; cat "${name}"', stack)
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        assert process.stdout.readline() == b"test \n"
+        write_output(mine, MINE, ANY_FILE)
+        assert process.communicate(b"\n")[0] == b"test "

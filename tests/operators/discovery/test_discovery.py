@@ -13,6 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 from kube_actors.campaign.charts import render
+from kube_actors.cli import main
 from kube_actors.cli import operators as commands
 from kube_actors.faults import Traced
 from kube_actors.operators import Record
@@ -202,6 +203,24 @@ def test_saved_config_replaces_discovery_and_flags_override_it() -> None:
     assert ({"A=1", "B=2", "deploy"} - set(words), words.count("--from")) == (set(), 1)
     assert run("--dry-run", "--python", "h.py") == (0, "kube-actors test --python h.py\n")
     assert "would replace" in run("--save-config", "--python", "h.py")[1]
+
+
+@pytest.mark.linux("the mode of a file")
+def test_a_secret_among_the_options_is_not_printed_and_is_saved_for_the_owner_alone() -> None:
+    secret = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {t: Zq1xv93kdPw}}"
+    Path("secret.yaml").write_text(secret)
+    options = ("--python", "h.py", "--setup", "secret.yaml", "--env", "T=Zq1xv93kdPw")
+    _, output = run(*options, "--dry-run", "--save-config")
+    assert ("Zq1xv93kdPw" in output, "${SECRET_S_T" in output) == (False, True)
+    assert Path("kube-actors-test.yaml").stat().st_mode & 0o777 == 0o600
+
+
+def test_saving_the_options_keeps_a_file_with_comments_under_a_second_name() -> None:
+    Path("kube-actors-test.yaml").write_text(mine := "python: h.py  # until the migration\n")
+    for _ in range(2):
+        result = CliRunner().invoke(main, ["test", "--nodes", "2", "--save-config", "--dry-run"])
+        assert result.exit_code == 0, result.output
+    assert [path.read_text() for path in Path().glob("kube-actors-test.yaml.*")] == [mine]
 
 
 @pytest.mark.parametrize("option", ["--step", "--setup", "--expect", "--always", "--from"])
