@@ -31,7 +31,7 @@ async def test_a_node_serves_and_fails_over_to_a_master_that_is_added(tmp_path: 
         tmp_path / "pki", block=claim.block, now_s=time.time(), entropy=os.urandom
     )
     for name in ("m1", "m2", "n1", "n2"):
-        pki.issue(name, now_s=time.time(), entropy=os.urandom)
+        pki.issue(name, now_s=time.time(), entropy=os.urandom, node=name.startswith("n"))
     founder, added = f"m1=127.0.0.1:{ports[0]}", f"m2@2=127.0.0.1:{ports[1]}"
 
     def master(name: str, *join: str) -> MasterProcess:
