@@ -7,6 +7,7 @@ transactions, so that no controller recreates an object.
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 import anyio
@@ -14,9 +15,11 @@ import orjson
 from attrs import define
 
 from kube_actors.actor import Child
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import BUILTIN
 from kube_actors.cluster import Cluster
 from kube_actors.cluster.kind_replacement import wait_for_defaults
+from kube_actors.serialization import remove_tree
 from kube_actors.store import Store
 from kube_actors.store.messages import DeleteRange, KeyValue, Put, Range, Txn
 
@@ -46,6 +49,7 @@ class Baseline:
 
     ``revisions`` has the revision at which each key was last saved or restored, to detect changes.
     ``snapshot`` has the same objects for a new cluster; it is None with an external store.
+    ``node_files`` has the nodes' directories of host paths that were in use already.
     """
 
     values: Mapping[bytes, KeyValue]
@@ -54,6 +58,7 @@ class Baseline:
     namespace: str
     runs_dns: bool
     snapshot: bytes | None
+    node_files: frozenset[Path]
 
     @classmethod
     async def take(cls, cluster: Cluster) -> "Baseline":
@@ -69,7 +74,7 @@ class Baseline:
         snapshot = await cluster.snapshot() if cluster._plan.engine is None else None
         actors = cluster._current_run("reset").spawned.running()
         namespace, runs_dns = cluster.client.namespace, cluster.wiring.runs_dns
-        return cls(values, revisions, actors, namespace, runs_dns, snapshot)
+        return cls(values, revisions, actors, namespace, runs_dns, snapshot, _node_files(cluster))
 
     async def respawn(self, cluster: Cluster) -> None:
         """Start the kept actors that are not running."""
@@ -87,6 +92,10 @@ class Baseline:
             await self._restore_objects(cluster)
         if deadline.cancelled_caught:
             raise NotRestored(f"the cluster was not reset within {TIMEOUT_S:g} s")
+        new_files = _node_files(cluster) - self.node_files
+        if new_files and not any(map(_has_host_path, self.values.values())):
+            for directory in new_files:
+                await run_in_thread(remove_tree, directory)
         cluster.client.namespace = self.namespace
         if cluster.client.kinds is not BUILTIN:
             await cluster.client.discover()
@@ -145,6 +154,18 @@ class Baseline:
             for each in some:
                 if isinstance(each, Put):
                     self.revisions[each.key] = done.revision
+
+
+def _node_files(cluster: Cluster) -> frozenset[Path]:
+    """Return the directories of the nodes' host paths. A node makes its own at the first use."""
+    if all(node.runtime == "simulated" for node in cluster.config.nodes):
+        return frozenset()
+    return frozenset(cluster._current_run("reset").resources.files.glob("nodes/*/host"))
+
+
+def _has_host_path(kv: KeyValue) -> bool:
+    is_volume = kv.key.startswith(b"/registry/core/persistentvolumes/")
+    return is_volume or (kv.key.startswith(_PODS) and b'"hostPath"' in bytes(kv.value))
 
 
 async def _settle() -> None:

@@ -9,7 +9,7 @@ import os
 import re
 import socket
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
@@ -24,9 +24,10 @@ from kube_actors.kubeconfig import BadKubeconfig, merge_files
 
 Server = tuple[str, int]
 
-_EVENTS = frozenset(
-    ("socket.connect", "socket.getaddrinfo", "http.client.send", "subprocess.Popen", "os.system")
-)
+_STARTS = ("subprocess.Popen", "os.system", "os.posix_spawn")
+_EVENTS = frozenset(("socket.connect", "socket.getaddrinfo", "http.client.send", *_STARTS))
+_CLIENTS = frozenset(("kubectl", "helm", "oc", "helmfile", "flux", "kapp", "skaffold"))
+"""Programs that surely read the default kubeconfig."""
 _SELECTING = ("KUBECONFIG", "KUBERNETES_SERVICE_HOST")
 _SEPARATORS = re.compile(r"""[\s"'=:;&|<>()]+""")
 """What ends a path in a shell's command line, in a flag, or in a list of paths."""
@@ -45,6 +46,11 @@ def server_of(url: str) -> Server:
     """Return the host and port of a kubeconfig's ``server``. Raises ValueError."""
     parts = urlsplit(url if "//" in url else f"https://{url}")
     return parts.hostname or "", parts.port or (80 if parts.scheme == "http" else 443)
+
+
+def _names_in(texts: Iterable[str]) -> set[str]:
+    """Return the texts, and their words that may be paths."""
+    return {name for text in texts for name in (text, *_SEPARATORS.split(text)) if name}
 
 
 def _real_path(path: str) -> str:
@@ -82,7 +88,19 @@ class ClientGuard:
         self._servers = other_servers(environment)
         self._kubeconfigs = _other_kubeconfigs(environment)
         self._active: list[tuple[Server, Path, pytest.MonkeyPatch]] = []
+        self._is_watching = False
         self._install = cache(lambda: sys.addaudithook(self._audit))
+
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Refuse the other clusters during the block, also while the test's has not started."""
+        if self._servers:
+            self._install()
+        self._is_watching = True
+        try:
+            yield
+        finally:
+            self._is_watching = False
 
     @contextmanager
     def allowing_only(self, url: str, kubeconfig: Path) -> Iterator[None]:
@@ -98,13 +116,15 @@ class ClientGuard:
                 self._active.remove(entry)
 
     def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event not in _EVENTS or not self._active:
+        if event not in _EVENTS or not (self._active or self._is_watching):
             return
         if event == "subprocess.Popen":
             self._update_copy(arguments[3])
             self._check_command(*arguments[1:4])
         elif event == "os.system":
             self._check_command(arguments[0], None, None)
+        elif event == "os.posix_spawn":
+            self._check_command(arguments[1], None, arguments[2])
         elif event == "socket.getaddrinfo":
             self._check(arguments)
         elif event == "socket.connect":
@@ -131,17 +151,23 @@ class ClientGuard:
         """Refuse a subprocess whose arguments or ``$KUBECONFIG`` name a protected kubeconfig."""
         variables = os.environ if environment is None else environment
         words = [words] if isinstance(words, str | bytes) else words
-        texts = [*map(os.fsdecode, words), os.fsdecode(variables.get("KUBECONFIG", ""))]
+        names = _names_in(map(os.fsdecode, words))
+        default = os.fsdecode(variables.get("KUBECONFIG", ""))
+        is_client = any(os.path.basename(name) in _CLIENTS for name in names)
+        if is_client and names.isdisjoint(("--kubeconfig", "KUBECONFIG")):
+            names |= _names_in([default or "~/.kube/config"])
+        elif self._active:  # Before that, every subprocess inherits the user's variable.
+            names |= _names_in([default])
         home = os.fsdecode(variables.get("HOME") or os.path.expanduser("~"))
-        names = {name for text in texts for name in (text, *_SEPARATORS.split(text)) if name}
         for name in names:
             path = os.path.join(os.fsdecode(directory or ""), _HOME.sub(lambda _: home, name))
             is_file = os.path.isfile(path)  # False for a text that cannot be a path.
             if is_file and (found := self._kubeconfigs.get(os.path.realpath(path))):
                 raise WrongCluster(
                     f"this test has a kube_actors cluster, but a subprocess was given {found}, "
-                    "your own kubeconfig. Let it use $KUBECONFIG, or run `kube-actors run -- "
-                    f"pytest`, which puts a test cluster into that file. {_TO_ALLOW}"
+                    "your own kubeconfig. Let it use the $KUBECONFIG that the cluster's fixture "
+                    "sets, and let a fixture that starts it request that fixture. Or run "
+                    f"`kube-actors run -- pytest`, which hides your file. {_TO_ALLOW}"
                 )
 
     def _update_copy(self, environment: object) -> None:
@@ -150,7 +176,8 @@ class ClientGuard:
         The environment may have been copied too early, or be made without ``$KUBECONFIG``.
         """
         if (
-            isinstance(environment, dict)
+            self._active
+            and isinstance(environment, dict)
             and environment.get("HOME") == self._environment.get("HOME")
             and all(
                 environment.get(key) in (None, "", self._environment.get(key)) for key in _SELECTING

@@ -8,7 +8,7 @@ import inspect
 import os
 import sys
 from collections.abc import AsyncIterator, Generator, Iterator
-from contextlib import ExitStack, asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -259,6 +259,16 @@ def _kube_actors_session(pytestconfig: pytest.Config) -> "BlockingCluster":
 def session_cluster(_kube_actors_session: "BlockingCluster") -> "BlockingCluster":
     """One cluster with real pods for the whole session, in $KUBECONFIG. It is never reset."""
     return _kube_actors_session
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, Any]:
+    """Guard the user's clusters from all fixtures of a test that has a cluster, in any order."""
+    ours = {"_kube_actors_clusters", "_kube_actors_session", "async_cluster"}
+    has_cluster = not ours.isdisjoint(getattr(item, "fixturenames", ()))
+    guard = PluginState.of(item.config).guard if has_cluster else None
+    with guard.watching() if guard else nullcontext():
+        yield
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

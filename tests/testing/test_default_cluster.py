@@ -5,8 +5,9 @@ import subprocess
 
 import pytest
 
+from kube_actors.host import user_kubeconfigs
 from kube_actors.testing import BlockingCluster
-from kube_actors.testing.client_guard import ClientGuard, WrongCluster, other_servers
+from kube_actors.testing.client_guard import ClientGuard, WrongCluster, other_servers, set_variables
 from tests.testing.suites import outcome, run_suite
 
 SUITE = """
@@ -130,3 +131,26 @@ def test_a_subprocess_that_is_given_the_users_kubeconfig_is_refused(
             os.system("true ~/.kube/config")
         subprocess.check_call("true", env=(empty := os.environ | {"KUBECONFIG": ""}), **options)
         assert empty["KUBECONFIG"] == str(own_clusters / "test")
+
+
+@pytest.mark.parametrize("has_variable", [False, True])
+def test_kubectl_is_refused_before_the_clusters_fixture_has_begun(
+    own_clusters, monkeypatch, has_variable
+):
+    mine = own_clusters / ("mine" if has_variable else ".kube/config")
+    mine.parent.mkdir(exist_ok=True)
+    mine.write_text("clusters: [{name: a, cluster: {server: 'https://a.example'}}]")
+    monkeypatch.setenv("KUBECONFIG", str(mine) * has_variable)
+    with ClientGuard(dict(os.environ)).watching():
+        subprocess.check_call("true git", shell=True)
+        with pytest.raises(WrongCluster, match="request that fixture"):
+            subprocess.check_call("true kubectl", shell=True)
+
+
+def test_a_kubeconfig_stays_known_after_its_variable_is_redirected(own_clusters, monkeypatch):
+    (mine := own_clusters / "mine").write_text("clusters: []")
+    monkeypatch.setenv("KUBECONFIG", str(mine))
+    for name in ("first", "second"):
+        (own_clusters / name).write_text("clusters: []")
+        set_variables(monkeypatch, os.environ, own_clusters / name)
+    assert user_kubeconfigs() == [str(mine.resolve()), str((own_clusters / "second").resolve())]

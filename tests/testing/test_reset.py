@@ -10,6 +10,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.api import StatusError, UnknownKind
+from kube_actors.testing import BlockingCluster
 from kube_actors.testing.baseline import Baseline
 from kube_actors.testing.clusters import Clusters
 
@@ -178,3 +179,23 @@ def test_kept_objects_and_actors_survive_every_fault(tmp_path, durable):
                 cluster.delete("toys", "toy")
                 cluster.apply(manifest("v1", "Secret", "litter"))
                 cluster.faults.kill("scheduler/1")
+
+
+@pytest.mark.system
+@pytest.mark.linux("real pods")
+def test_a_reset_empties_the_host_paths_that_a_test_has_used():
+    main = {"name": "c", "image": "busybox", "command": ["sh", "-c", "ls /h; touch /h/left"]}
+    main["volumeMounts"] = [{"name": "h", "mountPath": "/h"}]
+    volumes = [{"name": "h", "hostPath": {"path": "/mnt/data"}}]
+    spec = {
+        "template": {"spec": {"restartPolicy": "Never", "containers": [main], "volumes": volumes}}
+    }
+    with BlockingCluster(masters=1, nodes=1) as cluster:
+        cluster.keep()
+        for _ in range(2):
+            cluster.apply(
+                {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "j"}, "spec": spec}
+            )
+            result = cluster.wait_for_job("j", timeout_s=120)
+            assert (result.succeeded, result.log) == (True, "")
+            cluster.reset()

@@ -18,6 +18,7 @@ from kube_actors.campaign.redaction.public_values import (
 _LENGTH_MIN: Final = 4
 """Even the base64 of a shorter value may occur by chance."""
 _LINE_MIN: Final = 12
+_WORD_MAX: Final = 10
 _LOCATION: Final = re.compile(r"(localhost|\d+(\.\d+){3})(:\d+)?|(/[a-z_.-]+)+/?")
 """An address or a directory, by which a search may have to find a pod or a file."""
 _USER_INFO: Final = re.compile(r"(?:^|://)[\w.%+-]*:(?!//)([^\s@]+)@")
@@ -132,7 +133,8 @@ def _parts(value: str) -> Iterator[str]:
         text = setting["bare"] or setting["quoted"] or ""
         with suppress(ValueError):
             text = text or json.loads(setting["json"] or '""')
-        if setting["password"] or not text.isalpha():  # Not so in `auth: required`.
+        is_word = text.isalpha() and len(text) <= _WORD_MAX  # As in `auth: required`.
+        if setting["password"] or not is_word:
             yield text
             # A .dockerconfigjson has `user:password` in base64.
             if (login := _decoded(text)) != text and login.isprintable():

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from kube_actors.cluster.directory import cluster_directory
+from kube_actors.host import kubeconfig_variables
 from kube_actors.serialization import write_private
 
 OWN_KUBECONFIG: Final = "KUBE_ACTORS_KUBECONFIG"
@@ -19,6 +20,8 @@ _OVERRIDES: Final = (
     *("K8S_AUTH_KUBECONFIG", "K8S_AUTH_HOST", "K8S_AUTH_CONTEXT"),
 )
 """Variables with which Helm and other clients choose a cluster in spite of ``$KUBECONFIG``."""
+_FORMER: Final = "KUBE_ACTORS_FORMER_KUBECONFIG"
+"""The user's files that the redirected variables named, so that they stay hidden from pods."""
 _OF_TOOLS: Final = (
     *("KUBE_CONFIG_PATH", "KUBE_CONFIG_PATHS"),
     *("KAPP_KUBECONFIG", "SKAFFOLD_KUBECONFIG", "WERF_KUBECONFIG", "WERF_KUBE_CONFIG"),
@@ -31,6 +34,10 @@ def client_environment(kubeconfig: Path) -> dict[str, str | None]:
     path = str(kubeconfig.absolute())
     redirected = [name for name in _OF_TOOLS if os.environ.get(name)]
     ours = dict.fromkeys(("KUBECONFIG", OWN_KUBECONFIG, *redirected), path)
+    named = kubeconfig_variables()
+    former = {file for name in (*ours, _FORMER) for file in named.get(name, ())}
+    if former := former - {path, os.environ.get(OWN_KUBECONFIG)}:
+        ours[_FORMER] = os.pathsep.join(sorted(map(os.path.abspath, former)))
     return {**dict.fromkeys(_OVERRIDES), **ours}
 
 

@@ -108,7 +108,7 @@ class NodeFileSystem:
 
     def _open(self) -> None:
         with self._opening:
-            if self._is_open:
+            if self._is_open and self._directory.exists():  # A reset between tests removes it.
                 return
             self._fill()
             self._mounted = {_ROOT: ExtraMount(self._directory, _ROOT)}
@@ -129,8 +129,8 @@ class NodeFileSystem:
 
     def _fill(self) -> None:
         """Create the files of a new node, and keep those that it already has."""
-        is_upgraded = self._directory.exists()
-        if (mark := self._directory.with_suffix(".filled")).exists():
+        has_existed = self._directory.exists()
+        if (mark := self._directory.with_suffix(".filled")).exists() and has_existed:
             return
         self._directory.mkdir(parents=True, exist_ok=True)
         self._directory.chmod(0o755)
@@ -147,7 +147,7 @@ class NodeFileSystem:
                 write_new(self._directory, ("etc", name), content, 0o644)
         with suppress(Escapes):
             place_link(self._directory, ("var", "run"), Path("../run"))
-        if is_upgraded:  # The host paths that earlier versions stored have this prefix.
+        if has_existed:  # The host paths that earlier versions stored have this prefix.
             place_link(self._directory, (".kube-actors", "node"), Path("/"))
         mark.touch()
 

@@ -93,6 +93,7 @@ DOCKER = {"auths": {"r.example": {"auth": base64(f"me:{VALUE}")}}}
         ("port 6379\nrequirepass correcthorse\n", "correcthorse"),
         ("machine x login me password correcthorse", "correcthorse"),
         ("<server><password>correcthorse</password></server>", "correcthorse"),
+        ('{"apiKey": "correcthorse"}', "correcthorse"),
         ("Bearer correcthorse", "correcthorse"),
         ("db:5432:app:app:Zr2pgpass881", "Zr2pgpass881"),
         ("https://4be9f07a1c@o1.ingest.example/1", "4be9f07a1c"),

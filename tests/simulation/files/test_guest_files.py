@@ -67,12 +67,37 @@ async def test_file_functions_see_volumes_without_a_mount_namespace(tmp_path):
     assert "table" not in os.listdir("/etc")
 
 
-async def test_without_a_mount_namespace_a_container_starts_no_subprocess(tmp_path):
+@pytest.mark.parametrize(
+    "call", ["system('/bin/rm %s')", "posix_spawn('/bin/rm', ['rm', '%s'], {})"]
+)
+async def test_without_a_mount_namespace_a_container_starts_no_subprocess(call, tmp_path):
     (precious := tmp_path / "precious").touch()
     files = WithoutNamespace(Volume(tmp_path / "scratch"), [], "node")
     with pytest.raises(Unsupported, match="runs rm, which could change the machine's files"):
-        await run(f"import os; os.system('/bin/rm {precious}')", files, tmp_path)
+        await run(f"import os; os.{call % precious}", files, tmp_path)
     assert precious.exists()
+
+
+async def test_without_a_mount_namespace_sqlite_changes_no_read_only_file(tmp_path):
+    config = Volume(tmp_path / "config")
+    config.project({"a.db": (b"", 0o644)}, 0)
+    mounts = [Mount("/config", config, read_only=True)]
+    files = WithoutNamespace(Volume(tmp_path / "scratch"), mounts, "node")
+    code = f"""
+import sqlite3
+for name, statement in (
+    ("/config/a.db", "create table t(x)"),
+    ("file:/config/a.db?mode=rwc", "create table t(x)"),
+    (":memory:", "attach '{tmp_path}/new.db' as new"),
+    ("/tmp/own.db", "create table t(x); vacuum"),
+):
+    try:
+        sqlite3.connect(name, uri=True).executescript(statement)
+        print("done")
+    except sqlite3.Error:
+        print("refused")
+"""
+    assert (await run(code, files, tmp_path))[0] == ["refused"] * 3 + ["done"]
 
 
 @pytest.mark.parametrize("for_c_code", [False, pytest.param(True, marks=pytest.mark.system)])

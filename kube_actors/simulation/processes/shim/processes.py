@@ -37,6 +37,8 @@ def install() -> None:
         system=Builtin(_system, "system"),
         waitpid=Builtin(_waitpid, "waitpid"),
     )
+    for name in vars(os).keys() & {"posix_spawn", "posix_spawnp"}:
+        vars(os)[name] = Builtin(partial(_spawn, getattr(os, name)), name)
     if hasattr(os, "waitid"):
         vars(os).update(waitid=Builtin(partial(_waitid, os.waitid), "waitid"))
     BaseProcess.start = _reject_fork  # type: ignore[method-assign]
@@ -50,6 +52,19 @@ def _reject_fork(*_: Any, **__: Any) -> None:
     caller = sys._getframe(1).f_globals.get("__name__", "")
     advice = (text for prefix, text in _WITHOUT_FORK.items() if caller.startswith(prefix))
     kernel.reject("it forks a process", next(advice, ""))
+
+
+def _require_confinement(program: str) -> None:
+    if kernel.exposes_machine and not importing_library():
+        kernel.reject(
+            f"it runs {program}, which could change the machine's files,",
+            "allow mount namespaces, as `kube-actors doctor` describes",
+        )
+
+
+def _spawn(real: Any, path: Any, *more: Any, **options: Any) -> Any:
+    _require_confinement(os.path.basename(os.fsdecode(path)))
+    return real(path, *more, **options)
 
 
 def _system(command: str) -> int:
@@ -96,11 +111,7 @@ def _watch_subprocesses(popen: Any) -> None:
         name = os.path.basename(str(words[0] if isinstance(words, (list, tuple)) else words))
         if name in _API_CLIENTS:
             kernel.reject(f"it runs {name}, which cannot reach the simulated API server,")
-        if kernel.exposes_machine and not importing_library():
-            kernel.reject(
-                f"it runs {name}, which could change the machine's files,",
-                "allow mount namespaces, as `kube-actors doctor` describes",
-            )
+        _require_confinement(name)
         process._guest_origin = name + location(or_library=True)
         # Popen reads a pipe until the exec, and the kernel wakes only for children that it knows.
         scheduled_read, os.read = os.read, posix.read

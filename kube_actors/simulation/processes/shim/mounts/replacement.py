@@ -14,6 +14,7 @@ import types
 from contextlib import suppress
 from functools import partial
 from typing import Any
+from urllib.parse import quote
 
 from ..builtin_types import Builtin
 from ..isolation import skip_syncs
@@ -130,7 +131,20 @@ def _translate_sqlite() -> None:
             if name.startswith("file:"):
                 scheme, (name, mark, query) = "file:", name[len("file:") :].partition("?")
             if name != ":memory:" and "mode=memory" not in query:
-                name = _translated(name)
-            return real(scheme + name + mark + query, *more, **options)
+                place = table.find(name)
+                name = paths.target(name, place)
+                if place and place.mount.read_only:
+                    path = name if scheme else quote(name)
+                    scheme, name, mark, query = "file:", path, "?", "mode=ro"
+                    options["uri"] = True
+            connection = real(scheme + name + mark + query, *more, **options)
+            if kernel.exposes_machine:
+                connection.set_authorizer(authorize)
+            return connection
+
+        def authorize(action: int, name: str | None, *_: object) -> int:
+            # SQLite would look for an attached file, or that of VACUUM INTO, on the machine.
+            is_file = action == sqlite3.SQLITE_ATTACH and name not in ("", ":memory:")
+            return sqlite3.SQLITE_DENY if is_file else sqlite3.SQLITE_OK
 
         vars(sqlite3)["connect"] = vars(sqlite3.dbapi2)["connect"] = connect
