@@ -46,8 +46,8 @@ def kubeconfig_variables(environment: Mapping[str, str] = os.environ) -> dict[st
 def user_kubeconfigs(environment: Mapping[str, str] = os.environ) -> list[str]:
     """Return the real paths of the kubeconfigs that a client may find unasked."""
     paths = list(_OF_DISTRIBUTIONS)
-    for files in kubeconfig_variables(environment).values():
-        paths += files
+    for named in kubeconfig_variables(environment).values():
+        paths += named
     seen = set[str]()
     for directory in kube_directories():
         paths.append(f"{directory}/config")
