@@ -128,7 +128,7 @@ def test_real_pods_are_not_replaced_by_simulated_ones_if_an_image_is_missing() -
 
 def test_a_charts_sample_resource_is_tested_even_if_a_sidecars_image_is_missing() -> None:
     options = ("--scenario=steps", "--runs=0", "--set=sidecar=none:1", "--json")
-    code, output = search("--operator-image", *options)
+    code, output = search("--operator-image", "--discover", *options)
     assert code == 0, output
     assert "apply widget/offered" in output
     assert "the sidecar proxy is not run, as the image none:1 could not be fetched" in output

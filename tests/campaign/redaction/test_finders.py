@@ -21,6 +21,7 @@ from kube_actors.testing.operator_search import OperatorSearch
 from tests.operators.corpus import FOLDER, SETUP
 from tests.support.leaks import leaks
 from tests.support.namespaces import offline
+from tests.support.programs import HELM, KUBECTL
 
 VALUE, EARLIER = "Zq7xWv93Kp2mJh58Rt", "Bn4cLs61Yd0fGe27Ua"
 
@@ -97,7 +98,8 @@ def test_secrets_that_are_ordinary_words_do_not_change_the_verdict_of_a_chaos_ru
 
 @pytest.mark.system("helm")
 @pytest.mark.timeout(300)
-def test_chaos_run_redacts_set_options_and_the_logged_secrets_that_helm_generates() -> None:
+def test_chaos_run_redacts_set_options_and_the_logged_secrets_that_helm_generates(monkeypatch):
+    monkeypatch.setenv("PATH", str(Path(HELM).parent), prepend=os.pathsep)
     Path("chart/templates").mkdir(parents=True)
     Path("chart/Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0}")
     script = 'echo "with $TOKEN"; printf "%09990d%s\\n" 0 "$COPY"; sleep 100000'
@@ -150,7 +152,8 @@ def test_an_operator_test_redacts_its_env_option_and_copies_and_keeps_the_findin
 
 
 @pytest.mark.system("kubectl")
-def test_a_suite_test_redacts_secrets_that_were_changed_and_deleted() -> None:
+def test_a_suite_test_redacts_secrets_that_were_changed_and_deleted(monkeypatch):
+    monkeypatch.setenv("PATH", str(Path(KUBECTL).parent), prepend=os.pathsep)
     Path("e2e.sh").write_text(f"""
         kubectl create secret generic web --from-literal TOKEN={EARLIER}
         kubectl patch secret web --type json -p "[{{'op': 'replace', 'path': '/data/TOKEN',
