@@ -222,6 +222,7 @@ RAW_WRITERS = {
     "campaign/charts/values_files.py": {"remove_tree", "write_private"},
     "operators/run/operator_run.py": {"rmtree"},
     "operators/run_cache/entries.py": {"remove_tree", "write_private"},
+    "testing/baseline.py": {"remove_tree"},
     "testing/default_cluster.py": {"write_bytes"},
     # Our state in a data directory.
     "cluster/addresses/claiming.py": {"unlink"},
