@@ -19,6 +19,7 @@ _LENGTH_MIN: Final = 4
 """Even the base64 of a shorter value may occur by chance."""
 _LINE_MIN: Final = 12
 _WORD_MAX: Final = 10
+"""Beyond this length, a key or a token of letters alone is taken for a credential."""
 _LOCATION: Final = re.compile(r"(localhost|\d+(\.\d+){3})(:\d+)?|(/[a-z_.-]+)+/?")
 """An address or a directory, by which a search may have to find a pod or a file."""
 _USER_INFO: Final = re.compile(r"(?:^|://)[\w.%+-]*:(?!//)([^\s@]+)@")
@@ -43,8 +44,8 @@ def credentials(
     """Return the values of the Secrets among ``objects``, each with the place where it is stored.
 
     A value also contributes its lines, the passwords in it, and the credentials among Helm's
-    ``settings`` that it contains. A string is left out if it is public,
-    or if it is a part of a name, kind, label or field name in ``objects`` or ``others``.
+    ``settings`` that it contains. A string is left out if it is public, or if it is a part of a
+    name, kind, label or field name in ``objects`` or ``others``.
     """
     found: dict[str, str] = {}
     keys: set[str] = set()
@@ -53,11 +54,12 @@ def credentials(
     for secret in objects:
         if secret.get("kind") != "Secret":
             continue
-        data, metadata = dict(_values(secret)), _mapping(secret, "metadata")
+        values, metadata = list(_values(secret)), _mapping(secret, "metadata")
         name = "/".join(str(metadata[each]) for each in ("namespace", "name") if metadata.get(each))
-        keys |= data.keys()
-        for key, value in data.items():
-            if not (is_plain_name(key, value.strip(), data) or public_values([value], ())):
+        own_keys = {key for key, _ in values}
+        keys |= own_keys
+        for key, value in values:
+            if not (is_plain_name(key, value.strip(), own_keys) or public_values([value], ())):
                 parts = (*_parts(value), *(each for each in given if each in value))
                 for part in filter(lambda part: len(part) >= _LENGTH_MIN, parts):
                     found.setdefault(part, f"{key} of secrets {name}")

@@ -128,6 +128,8 @@ def test_a_trivial_value_or_a_name_is_not_redacted(key, value):
         {"stringData": {"key": VALUE}},
         {"data": {"key": f"{VALUE}!"}, "stringData": 7},
         {"stringData": f"key:{VALUE}"},
+        {"stringData": [VALUE, "other"]},
+        {"data": {"key": base64(VALUE)}, "stringData": {"key": "other"}},
         {"stringData": {"key": {VALUE: None}}},
     ],
 )
