@@ -29,7 +29,8 @@ def search(directory: Path, *options: str, as_user: bool, more: str = "") -> tup
     done = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
     output = done.stdout + done.stderr
     assert "Traceback" not in output
-    assert "(to fix it: " in output
+    # Outside the sandbox, a Python operator needs nothing that this machine lacks.
+    assert ("(to fix it: " in output) == ("--sandbox" in options or "--python" not in options)
     return done.returncode, output
 
 
@@ -39,10 +40,11 @@ def search(directory: Path, *options: str, as_user: bool, more: str = "") -> tup
 def test_without_linux_namespaces_the_operator_still_reaches_the_api_and_mock_servers(
     tmp_path: Path, operator: tuple[str, str], as_user: bool
 ) -> None:
-    options = (*operator, "--sandbox", "--stand-ins", "stand-ins.yaml")
+    options = (*operator, "--stand-ins", "stand-ins.yaml")
+    code, output = search(tmp_path, *options, "--sandbox", as_user=as_user)
+    assert (code, "there is no sandbox here" in output) == (2, True), output
     code, output = search(tmp_path, *options, as_user=as_user)
     assert code == 0, output
-    assert "there is no sandbox here" in output
     assert ("it shares this machine's network" in output) == (operator == COMMAND)
 
 
