@@ -60,10 +60,10 @@ def test_label_of_world(world):
 
 
 @pytest.mark.system
-def test_a_label_in_a_marker_is_ignored_with_a_warning(tmp_path):
+def test_a_label_in_a_marker_is_an_error(tmp_path):
     output = run_suite(tmp_path, {"test_it.py": LABELLED}, command=preloaded_pytest())
-    assert "2 passed" in outcome(output), output
-    assert "the marker cluster ignores 'smoke'" in output
+    assert outcome(output) == "2 errors", output
+    assert "@pytest.mark.cluster: it takes no label such as 'smoke'" in output
 
 
 def test_options_can_be_read_under_their_world_names(tmp_path):
