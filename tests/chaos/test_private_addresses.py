@@ -81,7 +81,7 @@ spec:
     args: [sleep, "9999"]
     readinessProbe: {exec: {command: [busybox, nc, web, "80", -e, "true"]}}
 """
-IMAGES = "{alertmanager: [prometheus-alertmanager], tools: [busybox]}"
+IMAGES = {"alertmanager": "prometheus-alertmanager", "tools": "busybox"}
 CHAOS = "chaos run -f app.yaml --images images.yaml --masters 1 --recover 90s --schedule none.json"
 SCHEDULE = '{"format": 1, "faults": []}'
 
@@ -90,7 +90,8 @@ def chaos_run(manifests, *, is_root=True):
     with tempfile.TemporaryDirectory() as directory:
         home = Path(directory)
         (home / "app.yaml").write_text(manifests)
-        (home / "images.yaml").write_text(IMAGES)
+        used = (name for name in IMAGES if f"image: {name}" in manifests)
+        (home / "images.yaml").write_text("".join(f"{name}: [{IMAGES[name]}]\n" for name in used))
         (home / "none.json").write_text(SCHEDULE)
         if is_root:
             command = [*offline_module("kube_actors"), *CHAOS.split()]
