@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from kube_actors._base.lazy import lazy_exports
 
 if TYPE_CHECKING:
+    from kube_actors.campaign.acceptance import append_accepted, finding_id, read_accepted
     from kube_actors.campaign.addresses import prefer_private
     from kube_actors.campaign.checks import Check, check_failure, find_unknown_name, read_checks
     from kube_actors.campaign.corpus import Corpus, State
@@ -41,6 +42,7 @@ else:
     __getattr__, __dir__ = lazy_exports(
         __name__,
         {
+            "kube_actors.campaign.acceptance": ["append_accepted", "finding_id", "read_accepted"],
             "kube_actors.campaign.addresses": ["prefer_private"],
             "kube_actors.campaign.checks": [
                 "Check",
@@ -106,17 +108,20 @@ __all__ = [
     "Round",
     "State",
     "WorkerPool",
+    "append_accepted",
     "captured_logs",
     "check_failure",
     "describe_exception",
     "describe_exemptions",
     "exemptions_to_data",
     "find_unknown_name",
+    "finding_id",
     "helm_environment",
     "keep_result",
     "minimize",
     "parse_seeds",
     "prefer_private",
+    "read_accepted",
     "read_checks",
     "repeat",
     "resource_problem",

@@ -13,7 +13,8 @@ class Finding:
     """A violated invariant, with what is needed to reproduce the run that violated it.
 
     ``property`` is the name of the invariant, ``replay`` the command that repeats the run, and
-    ``details`` further lines, such as the shrunk schedule. The other fields are those of a
+    ``details`` further lines, such as the shrunk schedule. A user accepts the finding by listing
+    all its ``ids``; without any, it cannot be accepted. The other fields are those of a
     ``Violation``.
     """
 
@@ -28,6 +29,7 @@ class Finding:
     faults: tuple[str, ...] = field(default=(), repr=False)
     replay: str = field(default="", repr=False)
     details: tuple[str, ...] = field(default=(), repr=False)
+    ids: tuple[str, ...] = field(default=(), repr=False)
 
     @classmethod
     def of(
@@ -37,6 +39,7 @@ class Finding:
         found: Violation,
         replay: str = "",
         details: Iterable[str] = (),
+        ids: Iterable[str] = (),
     ) -> "Finding":
         """Create a finding from a violation and the run in which it occurred."""
         return cls(
@@ -50,6 +53,7 @@ class Finding:
             found.faults,
             replay,
             tuple(details),
+            tuple(ids),
         )
 
     def lines(self) -> list[str]:
@@ -60,12 +64,14 @@ class Finding:
             f"active faults: {'; '.join(self.faults)}" if self.faults else "",
             *self.details,
             f"replay: {self.replay}" if self.replay else "",
+            f"id: {', '.join(self.ids)}" if self.ids else "",
         ]
         return list(filter(None, lines))
 
     def to_data(self) -> dict[str, Any]:
         """Return the finding as JSON data."""
-        return asdict(self) | {"faults": list(self.faults), "details": list(self.details)}
+        lists = {name: list(getattr(self, name)) for name in ("faults", "details", "ids")}
+        return asdict(self) | lists
 
 
 def describe_exception(error: BaseException) -> str:

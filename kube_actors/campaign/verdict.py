@@ -1,7 +1,8 @@
 """``CampaignVerdict``: the result of a whole fault search, in the form that all bug finders share.
 
 The exit code and the next command are decided here. The terminal, the page, JUnit and JSON only
-show a verdict, so they cannot disagree with each other.
+show a verdict, so they cannot disagree with each other. The exit code is 1 if a run showed
+something that the user should fix, 2 if what the user asked for was not tested, and 0 otherwise.
 """
 
 from collections.abc import Sequence
@@ -70,14 +71,14 @@ class CampaignVerdict:
         headline: The result in one line, in the bug finder's own words.
         runs: Every run, whether it passed or failed.
         findings: The bugs, the most serious first.
+        accepted: The bugs whose ids the user has accepted.
+        untested: A line for each thing that the user asked for, and that was not tested.
         exemptions: The observed failures that do not count as bugs.
-        not_measured: A line for each check that could not be made.
+        not_measured: A line for each further check that could not be made.
         searched: The share of the search that was done.
         evidence: The faults that were injected and the checks that were made, if known.
         notes: Remarks on the runs and the machine, which only the page and JSON show.
         error: The error that ended the search, if any.
-        is_inconclusive: True if the search tested too little to have found a bug.
-        has_weaknesses: True if there is something to fix, although no check may have failed.
         suggestion: The bug finder's own proposal for ``next_command``.
     """
 
@@ -91,8 +92,8 @@ class CampaignVerdict:
     notes: Sequence[str] = ()
     ending: Ending = Ending.COMPLETE
     error: str = ""
-    is_inconclusive: bool = False
-    has_weaknesses: bool = False
+    accepted: Sequence[Finding] = ()
+    untested: Sequence[str] = ()
     suggestion: NextCommand | None = None
 
     @property
@@ -109,17 +110,12 @@ class CampaignVerdict:
             return EXIT_NO_RESULT
         if self.has_failure:
             return EXIT_FAILED
-        return EXIT_NO_RESULT if self.is_inconclusive else EXIT_PASSED
+        return EXIT_NO_RESULT if self.untested else EXIT_PASSED
 
     @property
     def passed(self) -> bool:
         """True if the exit code is 0."""
         return self.exit_code == EXIT_PASSED
-
-    @property
-    def is_clean(self) -> bool:
-        """True if the search passed, ran to its end, and left nothing to fix."""
-        return self.passed and self.ending is Ending.COMPLETE and not self.has_weaknesses
 
     @property
     def next_command(self) -> NextCommand | None:

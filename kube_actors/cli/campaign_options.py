@@ -42,6 +42,11 @@ _OPTIONS: Final[dict[str, tuple[str, dict[str, Any]]]] = {
         "Deliberately inject this known bug (a mutant) into the code under test.",
         {"metavar": "NAME"},
     ),
+    "accepted": (
+        "A file with the ids of known findings, which do not fail the test.",
+        {"type": click.Path(dir_okay=False)},
+    ),
+    "update_accepted": ("Add the ids of new findings to the --accepted file.", {"is_flag": True}),
     "report": (
         "Write report.html and junit.xml to this directory.",
         {"type": DIRECTORY},
@@ -57,6 +62,7 @@ class CampaignOptions:
         seeds: The seeds to run. With ``--time`` alone they go on for as long as it allows.
         seeds_given: Whether ``--seed``, ``--runs`` or ``--seeds`` was given.
         jobs: None if the command's default applies.
+        accepted: The ids in the file ``accepted_path``.
         result: With ``--json``, what ``finish`` left to be printed when the command ends.
         interrupted: True after Ctrl-C or SIGTERM. The command then ends with the code 130.
     """
@@ -70,6 +76,9 @@ class CampaignOptions:
         self.mutant: str | None = given.get("mutant")
         self.report: Path | None = given.get("report")
         self.json: bool = given.get("json", False)
+        self.accepted_path: str | None = given.get("accepted")
+        self._updates_accepted: bool = given.get("update_accepted", False)
+        self.accepted = _read_accepted(self.accepted_path, creates=self._updates_accepted)
         chosen = _choose_seeds(given["seed"], given["runs"], given["seeds"], bare_is_count)
         self.seeds_given = chosen is not None
         self.seeds = range(RUNS_MAX if self.time_s else runs) if chosen is None else chosen
@@ -123,10 +132,19 @@ class CampaignOptions:
         raise click.Abort
 
     def finish(self, verdict: "CampaignVerdict", /, *, runs: int, **more: Any) -> None:
-        """Keep the verdict for ``--json``; ``more`` adds or replaces fields of that output."""
+        """Keep the verdict for ``--json``, and update the file of accepted findings.
+
+        ``more`` adds or replaces fields of the JSON.
+        """
+        from kube_actors.campaign import append_accepted
         from kube_actors.campaign.report import closing
 
         self._is_finished = True
+        if self.accepted_path and self._updates_accepted and not self.interrupted:
+            comments = {id: finding.text for finding in verdict.findings for id in finding.ids}
+            with as_usage_error(ValueError, OSError, prefix="--accepted: "):
+                added = append_accepted(self.accepted_path, comments)
+            echo(f"finding ids added to {self.accepted_path}: {added}")
         if self.json:
             self.result = closing.to_data(verdict) | {"runs": runs} | more
 
@@ -138,10 +156,12 @@ def campaign_options(
 
     Args:
         runs: The default number of seeds; 0 if the command chooses its own runs.
-        bare_is_count: ``--seeds 20`` means twenty runs, not seed 20, and there may be no runs.
+        bare_is_count: ``--seeds 20`` means twenty runs, and there may be no runs.
         without: The options that the command does not have.
         **helps: Replaces the help text of the option with this name.
     """
+    if "accepted" in without:
+        without = (*without, "update_accepted")
     names = [name for name in _OPTIONS if name not in without]
     if runs:
         helps["runs"] = f"The number of runs, each with its own random seed [default: {runs}]."
@@ -171,7 +191,9 @@ def campaign_options(
 
         for name in reversed(names):
             text, settings = _OPTIONS[name]
-            click.option(f"--{name}", help=helps.get(name, text), **settings)(invoke)
+            click.option(f"--{name.replace('_', '-')}", help=helps.get(name, text), **settings)(
+                invoke
+            )
         return invoke
 
     return decorate
@@ -208,6 +230,19 @@ def write_error_report(directory: Path, title: str, error: str) -> Path | None:
     return None
 
 
+def _read_accepted(path: str | None, *, creates: bool) -> frozenset[str]:
+    if path is None:
+        if creates:
+            raise click.UsageError("--update-accepted needs --accepted FILE")
+        return frozenset()
+    from kube_actors.campaign import append_accepted, read_accepted
+
+    with as_usage_error(ValueError, OSError, prefix="--accepted: "):
+        if creates:
+            append_accepted(path, {})
+        return read_accepted(path)
+
+
 def _choose_seeds(
     seed: tuple[int, ...], runs: int | None, seeds: str | None, bare_is_count: bool
 ) -> Sequence[int] | None:
@@ -238,12 +273,11 @@ def _parse_range(text: str, bare_is_count: bool) -> range:
     if ".." in text:
         return seeds
     number = seeds[0]
-    if bare_is_count and number > RUNS_MAX:
+    if not bare_is_count:
+        raise click.UsageError(
+            f"--seeds takes a range, such as 0..19: write --runs {number} for that many seeds, "
+            f"or --seed {number} for that seed alone"
+        )
+    if number > RUNS_MAX:
         raise click.UsageError(f"--seeds: {number:,} runs are too many, at most {RUNS_MAX:,}")
-    if number > 1:
-        span = f"0..{number - 1}"
-        meaning = f"only seed {number}; for {number} seeds, write --runs {number} or --seeds {span}"
-        if bare_is_count:
-            meaning = f"the {number} seeds {span}; for seed {number} alone, write --seed {number}"
-        echo(f"note: --seeds {number} runs {meaning}", err=True)
-    return range(number) if bare_is_count else seeds
+    return range(number)

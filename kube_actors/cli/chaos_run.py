@@ -48,7 +48,8 @@ class SetUpError(click.ClickException):
         "Usual options": "--filename --upgrade-from --runtime --suite --max-outage --client "
         "--fault --report",
         "The application": "--namespace --values --set --images",
-        "Load and limits": "--requests --probe --exclude --rate --max-* --always --expect --model",
+        "Load and limits": "--requests --probe --exclude --rate --max-* --always --expect --model "
+        "--accepted --update-accepted",
         "The search": "--sweep* --seed --runs --seeds --time --jobs --schedule --duration "
         "--recover --remedies --shrink --repeats",
         "The cluster and its clock": "--config --masters --nodes --protocol* --pod-network "

@@ -26,11 +26,11 @@ PASSED, FAILED = RunSummary("seed 0"), RunSummary("seed 1", "it stayed down")
     [
         ({}, 0),
         ({"ending": Ending.OUT_OF_TIME}, 0),
-        ({"has_weaknesses": True}, 0),
+        ({"accepted": [FINDING]}, 0),
         ({"findings": [FINDING]}, 1),
         ({"runs": [PASSED, FAILED]}, 1),
-        ({"findings": [FINDING], "is_inconclusive": True}, 1),
-        ({"is_inconclusive": True}, 2),
+        ({"findings": [FINDING], "untested": ["--fault drain"]}, 1),
+        ({"untested": ["--fault drain"]}, 2),
         ({"findings": [FINDING], "error": "the tracer died"}, 2),
         ({"findings": [FINDING], "ending": Ending.INTERRUPTED}, 130),
     ],
@@ -45,7 +45,7 @@ def test_no_output_shows_a_pass_unless_the_exit_code_is_0():
         "findings": ([], [FINDING]),
         "ending": Ending,
         "error": ("", "the tracer died"),
-        "is_inconclusive": (False, True),
+        "untested": ([], ["--fault drain"]),
     }
     for values in product(*choices.values()):
         verdict = CampaignVerdict("headline", **dict(zip(choices, values, strict=True)))
@@ -53,8 +53,9 @@ def test_no_output_shows_a_pass_unless_the_exit_code_is_0():
         is_passed = verdict.exit_code == 0
         assert (suite.get("failures") == suite.get("errors") == "0") == is_passed, verdict
         assert closing.to_data(verdict)["passed"] == is_passed, verdict
-        is_green = 'class="pill good"' in Report("title", verdict).render()
-        assert is_green == (is_passed and verdict.ending is Ending.COMPLETE), verdict
+        page = Report("title", verdict).render()
+        assert ('class="pill good"' in page) == is_passed, verdict
+        assert ('class="pill bad"' in page) == (verdict.exit_code == 1), verdict
 
 
 def test_the_line_of_a_pass_gives_the_share_of_the_search_that_was_done():

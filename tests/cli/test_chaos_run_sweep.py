@@ -14,11 +14,11 @@ from tests.chaos.test_verdict import app, chaos_run
     ("flags", "first", "has_note"),
     [
         ("--seeds 0..1 --duration 20", "seeds", True),
-        ("--seeds 0 --duration 20 --fault kill", "seeds", True),
+        ("--seeds 0..0 --duration 20 --fault kill", "seeds", True),
         ("--seeds 0..1 --duration 20 --no-sweep", "seeds", False),
         ("--seeds 0..1 --duration 20 --real-time", "seeds", False),
         ("--seeds 0..1 --duration 20 --sweep", "sweep", False),
-        ("--seeds 0 --duration 20 --sweep-only", "sweep", False),
+        ("--seeds 0..0 --duration 20 --sweep-only", "sweep", False),
         ("--seeds 0..1 --duration 20 --max-outage 0", "sweep", False),
         ("--seeds 0..1 --duration 20 --max-drain 1m", "sweep", False),
         ("--runs 2 --duration 20", "sweep", False),

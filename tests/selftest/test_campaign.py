@@ -171,7 +171,7 @@ def test_replay_prints_the_faults_that_the_budget_skipped(tmp_path: Path) -> Non
         (["replay", "1", "--schedule=IMPOSSIBLE"], "IMPOSSIBLE, line 3: crash: there is no '77'"),
         (["replay", "1", "--report=SCHEDULE/x.html"], "SCHEDULE/x.html cannot be written: "),
         (["replay", "1", "--trace=SCHEDULE/x.json"], "SCHEDULE/x.json cannot be written: "),
-        (["run", "--seeds=0", "--report=SCHEDULE/x"], "SCHEDULE/x cannot be written"),
+        (["run", "--seed=0", "--report=SCHEDULE/x"], "SCHEDULE/x cannot be written"),
         (["shrink", "5", "--out=SCHEDULE/x"], "SCHEDULE/x cannot be written"),
         (["list", "--import=tests.no_such_module"], "No module named 'tests.no_such_module'"),
         (["list", "--import=tests.selftest.unimportable"], "unimportable.py, line 3)"),
@@ -202,5 +202,5 @@ def test_replay_and_shrink_report_an_exception_as_a_crash_finding(verb: str) -> 
 
 @pytest.mark.real_time
 def test_a_scenario_named_twice_is_run_once() -> None:
-    result = command("run", "--seeds=0", "--scenario=raft-3", "--scenario=raft-3")
+    result = command("run", "--seed=0", "--scenario=raft-3", "--scenario=raft-3")
     assert "1 of 1 seeds" in result.stdout

@@ -19,6 +19,9 @@ def summary(verdict: CampaignVerdict) -> str:
         parts.append("ended by an error")
     elif verdict.ending is not Ending.COMPLETE:
         parts.append("stopped early")
+    if verdict.untested and not verdict.has_failure:
+        more = len(verdict.untested) - 1
+        parts.append(f"not tested: {verdict.untested[0]}" + (f" (and {more} more)" if more else ""))
     parts.append(verdict.headline)
     shares = [f"{done:,} of {total:,} {unit}" for done, total, unit in verdict.searched if total]
     if shares and not verdict.has_failure:
@@ -36,10 +39,21 @@ def last_lines(verdict: CampaignVerdict, files: Iterable[str] = ()) -> list[str]
 
     ``files`` has a line for each file that the command wrote, such as its report.
     """
-    lines = [*verdict.not_measured, _count_exemptions(verdict.exemptions), *files]
+    is_in_summary = len(verdict.untested) == 1 and not verdict.has_failure
+    lines = [] if is_in_summary else [f"not tested: {text}" for text in verdict.untested]
+    lines += accepted_lines(verdict)
+    lines += [*verdict.not_measured, _count_exemptions(verdict.exemptions), *files]
     if next_command := verdict.next_command:
         lines += [f"next, {next_command.purpose}:", f"  {next_command.command}"]
     return list(filter(None, lines))
+
+
+def accepted_lines(verdict: CampaignVerdict) -> list[str]:
+    """Return a line for each accepted finding."""
+    return [
+        f"accepted: {each.property}: {each.text.partition('\n')[0]} ({', '.join(each.ids)})"
+        for each in verdict.accepted
+    ]
 
 
 def to_data(verdict: CampaignVerdict) -> dict[str, Any]:
@@ -48,6 +62,8 @@ def to_data(verdict: CampaignVerdict) -> dict[str, Any]:
         "passed": verdict.passed,
         "headline": summary(verdict),
         "findings": [finding.to_data() for finding in verdict.findings],
+        "accepted": [finding.to_data() for finding in verdict.accepted],
+        "untested": list(verdict.untested),
         **(verdict.evidence or Evidence()).to_data(),
         "interrupted": verdict.ending is Ending.INTERRUPTED,
         "exemptions": exemptions_to_data(verdict.exemptions),

@@ -60,8 +60,8 @@ def _cases(verdict: CampaignVerdict) -> Iterator[_Case]:
         yield _Case(_REMAINING, "error", verdict.error)
     elif verdict.ending is Ending.INTERRUPTED:
         yield _Case(_REMAINING, "error", "the search was stopped early")
-    elif verdict.is_inconclusive and not verdict.has_failure:
-        yield _Case("the whole search", "error", verdict.headline)
+    elif verdict.untested:
+        yield _Case("what was not tested", "error", verdict.untested[0], verdict.untested)
     elif verdict.ending is Ending.OUT_OF_TIME:
         yield _Case(_REMAINING, "skipped", "--time ended the search")
 

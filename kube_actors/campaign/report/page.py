@@ -15,9 +15,9 @@ from kube_actors.campaign.exemptions import exemptions_to_data
 from kube_actors.campaign.finding import Finding
 from kube_actors.campaign.redaction import current_redactor
 from kube_actors.campaign.report import junit
-from kube_actors.campaign.report.closing import summary
+from kube_actors.campaign.report.closing import accepted_lines, summary
 from kube_actors.campaign.report.templates import render_template
-from kube_actors.campaign.verdict import CampaignVerdict
+from kube_actors.campaign.verdict import EXIT_FAILED, EXIT_PASSED, CampaignVerdict
 from kube_actors.serialization import (
     check_output,
     output_kinds,
@@ -237,28 +237,31 @@ def _has_log(blocks: Sequence[Block]) -> bool:
 
 @frozen
 class Report:
-    """An HTML report: the ``verdict``, then ``blocks``, then what was excused and covered.
-
-    With ``is_mild``, a verdict that is not clean is amber instead of red.
-    """
+    """An HTML report: the ``verdict``, then ``blocks``, then what was excused and covered."""
 
     title: str
     verdict: CampaignVerdict
     blocks: Sequence[Block] = ()
     command: str = ""
     facts: Mapping[str, str] = Factory(dict)
-    is_mild: bool = False
 
     def render(self) -> str:
         """Return the page as HTML."""
         verdict = self.verdict
         error = Code(verdict.error, "The error") if verdict.error else ""
-        blocks = [error, *self.blocks, *_closing_sections(verdict)]
+        untested = Section("Not tested", verdict.untested, tone="warning")
+        blocks = [
+            error,
+            untested if verdict.untested else "",
+            *self.blocks,
+            *_closing_sections(verdict),
+        ]
         return render_template(
             "report.html",
             title=self.title,
             report=self,
             summary=summary(verdict),
+            tone={EXIT_PASSED: "good", EXIT_FAILED: "bad"}.get(verdict.exit_code, "mild"),
             blocks=blocks,
             has_log=_has_log(blocks),
         )
@@ -273,6 +276,8 @@ class Report:
 
 
 def _closing_sections(verdict: CampaignVerdict) -> Iterator[Section]:
+    if verdict.accepted:
+        yield Section("Accepted findings", accepted_lines(verdict), folded=True)
     if verdict.not_measured:
         yield Section("Not measured", verdict.not_measured, tone="warning")
     if verdict.notes:

@@ -130,8 +130,7 @@ def write_page(
     passed = sum(result.violation is None for result in results)
     facts = {"runs that passed their checks": f"{passed} of {len(results)}"}
     title = f"Chaos run of {name}" if name else "Chaos run"
-    is_mild = verdict.passed and not any(row.weakness.needs_action for row in rows)
-    report = Report(title, verdict, blocks, facts=facts, is_mild=is_mild)
+    report = Report(title, verdict, blocks, facts=facts)
     page = report.write(directory, "chaos run")
     if patches:
         write_remedies(directory / "remedies.yaml", patches)

@@ -34,7 +34,7 @@ def verdict_of(
 ) -> CampaignVerdict:
     """Return the verdict on a chaos test. ``replays`` has each failed run's command, by name."""
     results, rows = outcome.results, outcome.table()
-    text, is_green = headline(results, rows)
+    text, _ = headline(results, rows)
     ranked = ranked_runs(results, rows)
     return CampaignVerdict(
         text,
@@ -47,7 +47,6 @@ def verdict_of(
         notes=notes(results, rows, outcome.warnings),
         ending=outcome.ending,
         error=outcome.error,
-        has_weaknesses=not is_green,
         suggestion=suggestion,
     )
 

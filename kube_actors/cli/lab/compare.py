@@ -23,7 +23,7 @@ _SHARE_GAP_MIN: Final = 0.1
 
 @click.command()
 @click.argument("experiment")
-@campaign_options(runs=0, without=("time", "fault", "mutant", "report", "json"))
+@campaign_options(runs=0, without=("time", "fault", "mutant", "accepted", "report", "json"))
 @click.option(
     "--protocol",
     "protocols",

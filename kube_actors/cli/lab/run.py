@@ -37,7 +37,7 @@ _CLOCK_ADVICE = {
 @click.argument("protocol")
 @campaign_options(
     runs=1000,
-    without=(),
+    without=("accepted",),
     fault="Inject only these faults or groups of faults; `none` injects no faults.",
     mutant="Inject this built-in bug into the protocol, or into Raft's rules (see `sim mutants`).",
 )

@@ -170,6 +170,7 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
 @campaign_options(
     runs=_SEEDS,
     bare_is_count=True,
+    without=("mutant", "accepted"),
     seeds="Run this range of seeds, both ends included; a bare number is a count.",
     time="Start no further run after this long [default with --suite or --example: 5m].",
     jobs="The number of parallel runs [default: one per core; with --operator, up to four per "

@@ -24,7 +24,7 @@ from kube_actors.cli.sim.reports import verdict_of, write_pages
 @click.command()
 @campaign_options(
     runs=100,
-    without=(),
+    without=("accepted",),
     fault="Inject only these faults or groups of faults; see `chaos list`.",
     mutant=(
         "Inject this known bug (see `sim mutants`); "

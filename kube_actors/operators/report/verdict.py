@@ -69,7 +69,7 @@ class Verdict(Tally[WordedFailure]):
             self.evidence if self.test else None,
             notes=list(map(str, self._notes)),
             ending=ending,
-            is_inconclusive=self.gap is not None,
+            untested=[_GAPS[self.gap]] if self.gap else [],
         )
         return self.redactor.data(verdict)
 

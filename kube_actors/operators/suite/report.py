@@ -219,8 +219,7 @@ def verdict_of(tally: Tally, commands: Commands, error: str = "") -> CampaignVer
         notes=[*_earlier(tally), *sorted(tally.notes)],
         ending=tally.ending,
         error=error,
-        is_inconclusive=tally.is_inconclusive,
-        has_weaknesses=bool(tally.warnings),
+        untested=["the operator under faults"] if tally.is_inconclusive else [],
         suggestion=_next_command(tally, commands),
     )
 

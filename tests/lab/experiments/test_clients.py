@@ -119,7 +119,7 @@ def test_failure_note_counts_the_runs_in_which_a_client_was_not_served() -> None
 def test_command_prints_the_counts_of_failing_clients(tmp_path: Path) -> None:
     data = {**BASE, "protocol": f"{__file__}:Silent", "check": False, "timeout_ms": 400}
     (tmp_path / "e.json").write_text(json.dumps(data))
-    result = CliRunner().invoke(main, ["lab", "compare", f"{tmp_path}/e.json", "--seeds=0"])
+    result = CliRunner().invoke(main, ["lab", "compare", f"{tmp_path}/e.json", "--seed=0"])
     assert "client 1 has 0 answered, 0 rejected, 4 unanswered" in result.output
 
 

@@ -267,7 +267,7 @@ def test_lab_run_exits_with_code_2_on_a_bad_argument(arguments: str, message: st
 
 def test_a_protocol_that_never_replies_to_clients_does_not_pass(tmp_path: Path) -> None:
     (tmp_path / "mute.py").write_text("from kube_actors.lab import Node\nclass Mute(Node): pass\n")
-    result = CliRunner().invoke(main, ["lab", "run", f"{tmp_path}/mute.py:Mute", "--seeds=0"])
+    result = CliRunner().invoke(main, ["lab", "run", f"{tmp_path}/mute.py:Mute", "--seed=0"])
     assert (result.exit_code, "no request completed" in result.output) == (1, True)
 
 
