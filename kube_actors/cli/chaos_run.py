@@ -97,7 +97,7 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
       kube-actors chaos run -f chart/ --upgrade-from old-chart/ --runtime oci --suite pytest
       kube-actors chaos run -f redis.yaml --runtime oci --client client.py
 
-    Exit codes: 0 passed, 1 failed, 2 invalid input or set-up error, 130 interrupted.
+    Exit codes: 0 passed, 1 something needs a fix, 2 not tested or invalid input, 130 interrupted.
     """
     from attrs import evolve
 
@@ -111,7 +111,8 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     test = _Test(campaign, options, commands)
     try:
         commands.copy_piped_input()
-        plan = evolve(read_plan(options, campaign.faults), repeats=options["repeats"])
+        plan = read_plan(options, campaign.faults)
+        plan = evolve(plan, repeats=options["repeats"], accepted=campaign.accepted)
         current_redactor().update(Redactor.of(input_objects(plan)))
         if campaign.report and plan.real_time:
             copies = TemporaryDirectory(prefix="kube-actors-volumes-", ignore_cleanup_errors=True)
@@ -252,6 +253,10 @@ class _Test:
             number = next(index for index, each in enumerate(results) if each is result)
             replay = self._commands.replay(result, number, result.series)
             echo(f"replay together with the earlier faults: {replay}")
+
+    def failed_later(self, result: "Result") -> None:
+        number = next(index for index, each in enumerate(self.outcome.results) if each is result)
+        echo(*self.log.lines(result, self._commands.replay(result, number, result.schedule)))
 
     def trying_remedies(self, count: int) -> None:
         self._bar.clear()

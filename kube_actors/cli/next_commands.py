@@ -97,6 +97,8 @@ class Commands:
         is_of_limit = result.violation is None or result.violation.invariant.startswith("max-")
         unused = _LIMIT_FLAGS if result.is_preparation or (is_series and not is_of_limit) else ()
         words = [*plan_words(self._options, unused), "--seed", str(result.seed)]
+        if path_of_ids := self._campaign.accepted_path:
+            words += ["--accepted", path_of_ids]
         words += ["--no-shrink", "--no-remedies", "--schedule"]
         text, report = schedule.to_text(), self._campaign.report
         line = text.replace("\n", "")
@@ -136,6 +138,8 @@ class Commands:
         results, rows = outcome.results, outcome.table()
         if self._campaign.interrupted or not results or any(run.violation for run in results):
             return None
+        if outcome.untested or any(run.verdict.untested for run in results):
+            return None  # The verdict says what to change.
         ranked = sorted(rows, key=lambda row: row.weakness.is_single_replica)
         values: list[str] = []
         for row in ranked:
@@ -200,7 +204,7 @@ class Commands:
         values = context.params | self._options
         for parameter in context.command.params:
             name = str(parameter.name)
-            if name in without or not is_given(name):
+            if name in (*without, "update_accepted") or not is_given(name):
                 continue
             flag, given = parameter.opts[0], values[name]
             if isinstance(given, bool):

@@ -1,8 +1,8 @@
 """Decides whether a run passed: pure functions from a plan and a record to typed findings.
 
 The plan configures the test, and the record holds what one run observed. Each failure in a record
-becomes a finding, one of ``EXEMPTIONS``, or a problem of the host machine, such as overload. An
-exemption is a reason why an observed failure does not fail the run.
+becomes a finding, one of ``EXEMPTIONS``, something ``Untested``, or a problem of the host machine,
+such as overload. An exemption is a reason why an observed failure is correct behaviour.
 """
 
 from kube_actors.chaos.judge.dependencies import (
@@ -11,25 +11,22 @@ from kube_actors.chaos.judge.dependencies import (
     twins,
     untested_stores,
 )
-from kube_actors.chaos.judge.exemptions import (
-    FAILED_JOB,
-    FULL_VOLUME,
-    LEFT_OUT,
-    LIMITED_READ,
-    NO_START_ON_FUSE,
-    RESTART,
-    SMALL_CLUSTER,
-)
+from kube_actors.chaos.judge.exemptions import LEFT_OUT, NO_SPARE, REFUSED_UPGRADE
 from kube_actors.chaos.judge.findings import (
     BrokenOldPods,
     CutShort,
+    DeadEnd,
     FailedJob,
     FewRequests,
     HistoryAudit,
+    InRollback,
     InventedValues,
+    Lack,
     Limited,
     LongOutage,
+    LostClaim,
     ManyErrors,
+    RepeatedValues,
     RunFinding,
     RunVerdict,
     StaleReads,
@@ -39,11 +36,12 @@ from kube_actors.chaos.judge.findings import (
     Trouble,
     UnfinishedReads,
     Unstartable,
+    Untested,
     UnusableClient,
     WrongHistory,
     WrongWrites,
 )
-from kube_actors.chaos.judge.gaps import Gap, unchecked_limit
+from kube_actors.chaos.judge.gaps import Gap, has_measured, unchecked_limit
 from kube_actors.chaos.judge.histories import INVALID_HISTORY, calls_of
 from kube_actors.chaos.judge.identity import (
     DATA_CHECKS,
@@ -52,19 +50,15 @@ from kube_actors.chaos.judge.identity import (
     crashes_behind,
     crashes_of_unready_pods,
     identity_of,
+    reported_ids,
     workloads_of,
 )
 from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES
 from kube_actors.chaos.judge.reachability import find_dead_ends, unmeasured_services
-from kube_actors.chaos.judge.upgrades import is_upgrade_untested
-from kube_actors.chaos.judge.verdict import is_damaged, judge_run
+from kube_actors.chaos.judge.verdict import crash_finding, is_accepted, is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
 __all__ = [
-    "NO_START_ON_FUSE",
-    "FULL_VOLUME",
-    "LIMITED_READ",
-    "is_upgrade_untested",
     "BrokenOldPods",
     "Dependency",
     "find_dependencies",
@@ -81,9 +75,7 @@ __all__ = [
     "workloads_of",
     "INVALID_HISTORY",
     "calls_of",
-    "FAILED_JOB",
     "LEFT_OUT",
-    "RESTART",
     "is_damaged",
     "StaleReads",
     "UnusableClient",
@@ -102,7 +94,6 @@ __all__ = [
     "Starvation",
     "CLUSTER_NOTICES",
     "StuckRollout",
-    "SMALL_CLUSTER",
     "Trouble",
     "UnfinishedReads",
     "Unstartable",
@@ -111,4 +102,16 @@ __all__ = [
     "InventedValues",
     "judge_run",
     "reads_left_s",
+    "NO_SPARE",
+    "REFUSED_UPGRADE",
+    "DeadEnd",
+    "InRollback",
+    "Lack",
+    "LostClaim",
+    "RepeatedValues",
+    "Untested",
+    "has_measured",
+    "reported_ids",
+    "crash_finding",
+    "is_accepted",
 ]

@@ -6,9 +6,14 @@ from typing import Final
 CHECKS: Final[Mapping[str, str]] = {
     "start": (
         "Within `--recover`, all workloads other than Jobs are ready, the API accepts writes, and "
-        "requests succeed. All this must hold for 10 s. With `--max-outage` or `--max-errors`, no "
-        "Job has failed for good."
+        "requests succeed. All this must hold for 10 s. No Job fails for good without a fault."
     ),
+    "reachable": (
+        "Before any fault, each Service answers at every endpoint and serves some page, each "
+        "Ingress leads to a port of a Service, and the NetworkPolicies admit some client."
+    ),
+    "suite": "Each test of `--suite` passes before the faults.",
+    "crash": "No server exits without a fault, once the application has started.",
     "recovery": (
         "The same as for `start` holds after the faults, and so do your `--expect` checks. "
         "Rollouts finish; they get more time while they make progress. A restarted program stays "
@@ -19,8 +24,13 @@ CHECKS: Final[Mapping[str, str]] = {
         "Helm or `apply` succeeds. With `--upgrade-from`, no new Job fails for good and, unless "
         "you set a limit on requests, no Service goes down before its pods are replaced."
     ),
+    "rollback": "The rollback after `--upgrade-from` passes the same checks as the upgrade.",
+    "lost-claim": (
+        "No upgrade or rollback deletes a PersistentVolumeClaim that a pod could write to, or "
+        "leaves it without a pod. A StatefulSet may lose replicas."
+    ),
     "lost-writes": "With `--client` or `--requests`, every pod has every acknowledged write.",
-    "duplicate-writes": "No pod has an acknowledged write more than once.",
+    "duplicate-writes": "No read has a written value more than once.",
     "invented-values": "No read returns a test value that was never written.",
     "unchecked-writes": (
         "Some write is acknowledged, the final reads succeed, and their results stop changing."
@@ -32,11 +42,14 @@ CHECKS: Final[Mapping[str, str]] = {
     ),
     "unchecked-history": "The checker decides that history, and the history proves something.",
     "linearizability": "The history that the pods log is linearizable.",
+    "outage": (
+        "Without a limit on requests, no Service has an outage of over a second that its replicas "
+        "could have avoided."
+    ),
+    "blocked-drain": "Without `--max-drain`, no PodDisruptionBudget refuses every eviction.",
     "max-outage": "No outage is longer than `--max-outage`.",
     "max-errors": "No Service has more failed requests in one run than `--max-errors` allows.",
     "max-drain": "No pod blocks a drain for longer than `--max-drain`.",
     "always": "Your `--always` checks hold after every change.",
-    "property": (
-        "No `always` that a pod asserts is false. A `sometimes` that never held is a warning."
-    ),
+    "property": "No `always` that a pod asserts is false.",
 }

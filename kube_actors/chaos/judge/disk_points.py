@@ -1,7 +1,7 @@
-"""Exemptions for runs at crash points.
+"""The failures at crash points that are no findings.
 
 The test itself can cause a failure there: the writes may exceed a volume or what the client can
-read, and a power cut in the first start may interrupt a set-up that nothing repeats.
+read, and a power cut in the first start may interrupt a member's set-up that nothing repeats.
 """
 
 import re
@@ -9,57 +9,45 @@ from typing import Final
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.disks import are_errors
-from kube_actors.chaos.judge.exemptions import (
-    FULL_VOLUME,
-    LIMITED_READ,
-    NO_START_ON_FUSE,
-    UNFINISHED_SET_UP,
+from kube_actors.chaos.judge.exemptions import DAMAGED_MEMBER
+from kube_actors.chaos.judge.findings import (
+    Lack,
+    Observation,
+    RunFinding,
+    UnfinishedReads,
+    Untested,
+    WrongWrites,
 )
-from kube_actors.chaos.judge.findings import RunFinding, UnfinishedReads, WrongWrites
-from kube_actors.chaos.record import NoFirstResponse, NotReady, Record, Stop
+from kube_actors.chaos.record import NotReady, Record, Stop
 
 _TOO_LARGE: Final = re.compile(
     r"too (large|big|long|many)|larger than|exceed|exhausted|timed? ?out|status 413", re.IGNORECASE
 )
 
 
-def excuse_at_points(record: Record, seen: RunFinding | Exempted) -> RunFinding | Exempted:
-    """Return an exemption if the test itself caused the finding ``seen``; else return ``seen``."""
-    if record.disk_activity is None or isinstance(seen, Exempted):
+def excuse_at_points(record: Record, seen: Observation) -> Observation:
+    """Return what the finding ``seen`` amounts to if the test itself caused it; else ``seen``."""
+    if record.disk_activity is None or not isinstance(seen, RunFinding):
         return seen
-    if record.has_cut_first_start and _has_lost_only_set_up(seen.detail):
-        return Exempted(UNFINISHED_SET_UP, seen.object)
+    if record.has_cut_first_start and _has_lost_only_minority(seen.detail):
+        return Exempted(DAMAGED_MEMBER, seen.object)
     has_failed_to_start = isinstance(seen.detail, Stop) and seen.detail.phase == "start"
     if has_failed_to_start and record.group and not record.has_cut_first_start:
-        return Exempted(NO_START_ON_FUSE, seen.object)
+        return Untested(Lack.START_ON_FUSE, seen.object)
     is_down = isinstance(seen.detail, Stop) and isinstance(seen.detail.problem, NotReady)
     if record.disk_activity.was_full and (is_down or are_errors(seen.detail)):
-        return Exempted(FULL_VOLUME, seen.object)
+        return Untested(Lack.SPACE, seen.object)
     is_unchecked = _was_read_limited(record, seen.detail) or _has_backlog(record, seen.detail)
-    is_unchecked = is_unchecked or _is_full_page(seen.detail)
     if record.disk_activity.writes and is_unchecked:
-        return Exempted(LIMITED_READ, seen.object)
+        return Untested(Lack.WHOLE_READ, seen.object)
     return seen
 
 
-def _has_lost_only_set_up(detail: object) -> bool:
-    """Check whether only a minority of members failed to start, or the client's set-up failed."""
+def _has_lost_only_minority(detail: object) -> bool:
     match detail:
         case Stop(problem=NotReady(ready, desired), phase="start"):
             return 2 * ready > desired
-        case Stop(problem=NoFirstResponse("set-up"), phase="start"):
-            return True
     return False
-
-
-def _is_full_page(detail: object) -> bool:
-    """Check whether the final reads were cut off at a typical limit, such as 5,000 or 4,096.
-
-    A store that had lost data would also have the writes after its recovery, and so no round
-    number of only the oldest or newest values.
-    """
-    size = detail.page_size if isinstance(detail, WrongWrites) else 0
-    return size >= 100 and (size % 100 == 0 or size.bit_count() == 1)
 
 
 def _was_read_limited(record: Record, detail: object) -> bool:

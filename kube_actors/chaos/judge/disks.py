@@ -5,14 +5,24 @@ could not lose any data.
 """
 
 from collections.abc import Iterator
+from typing import Final
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.causes import victims
-from kube_actors.chaos.judge.exemptions import CORRUPT_ONLY_COPY, DAMAGED_MEMBER
-from kube_actors.chaos.judge.findings import HistoryAudit, RunFinding, UnfinishedReads
+from kube_actors.chaos.judge.exemptions import DAMAGED_MEMBER
+from kube_actors.chaos.judge.findings import (
+    HistoryAudit,
+    Lack,
+    Observation,
+    RunFinding,
+    UnfinishedReads,
+    Untested,
+)
 from kube_actors.chaos.plan import CORRUPTION, DAMAGING, Plan
 from kube_actors.chaos.record import NotReady, Record, RequestsFail, SparedVolume, Stop
 from kube_actors.faults import DiskCorrupt
+
+_CORRUPTING: Final = (CORRUPTION, "io-mistake")
 
 
 def damaged_pods(record: Record) -> set[str]:
@@ -40,14 +50,11 @@ def absent_file(record: Record) -> str:
 def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:
     """Judge each pod that failed to start again after disk faults.
 
-    If a fault damaged the pod's disk, the failure is excused, and an ``Exempted`` is yielded.
-    Otherwise a finding says that the application did not recover. A finding also results if the
-    store has lost its majority to a full disk, or to a failed sync at a crash point. Neither fault
-    changes any synced data.
+    The failure is excused if a fault has damaged the pod's disk. But the store must keep its
+    majority, unless the fault has corrupted its files: no other fault changes synced data.
     """
-    harmless = {"disk-full", "io-error"} if record.disk_activity else {"disk-full"}
-    damages = {hit.fault.name for hit in record.hits} & DAMAGING
-    is_store_lost = record.lacks_majority and damages <= harmless
+    is_corrupt = any(hit.fault.name in _CORRUPTING for hit in record.hits)
+    is_store_lost = record.lacks_majority and not is_corrupt
     for member in record.refused_starts:
         if member.damaged_pod in damaged_pods(record) and not is_store_lost:
             yield Exempted(DAMAGED_MEMBER, member.pod)
@@ -56,7 +63,7 @@ def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:
             yield RunFinding("recovery", member.pod, record.end_s, stop)
 
 
-def excuse_corrupt_only_copy(record: Record, seen: RunFinding | Exempted) -> RunFinding | Exempted:
+def excuse_corrupt_only_copy(record: Record, seen: Observation) -> Observation:
     """Return an exemption in place of failed requests, if the only copy of the data is corrupt.
 
     An error is then the right answer. Wrong or missing data remains a finding.
@@ -64,9 +71,9 @@ def excuse_corrupt_only_copy(record: Record, seen: RunFinding | Exempted) -> Run
     replicated = {pod for group in record.groups for pod in group.members}
     corruptions = (each for each in record.injections if each.hit.fault.name == CORRUPTION)
     pods = {pod for each in corruptions if each.losses for pod in each.hit.targets} - replicated
-    if not pods or isinstance(seen, Exempted):
+    if not pods or not isinstance(seen, RunFinding):
         return seen
-    return Exempted(CORRUPT_ONLY_COPY, min(pods)) if are_errors(seen.detail) else seen
+    return Exempted(DAMAGED_MEMBER, min(pods)) if are_errors(seen.detail) else seen
 
 
 def are_errors(detail: object) -> bool:
@@ -81,7 +88,7 @@ def are_errors(detail: object) -> bool:
     return False
 
 
-def spared_by_power_cuts(plan: Plan, record: Record) -> list[SparedVolume]:
+def spared_by_power_cuts(plan: Plan, record: Record) -> list[Untested]:
     """Return the volumes on which a run's power cuts could not discard unsynced writes.
 
     For these volumes, a power cut was no more than a restart. If the application has a disk volume
@@ -95,7 +102,7 @@ def spared_by_power_cuts(plan: Plan, record: Record) -> list[SparedVolume]:
         return []
     spared = (note for note in record.notes if isinstance(note, SparedVolume))
     return [
-        note
+        Untested(Lack.DISK, f"the volume {note.volume} of {note.workload}")
         for note in spared
         if note.workload in hit and (note.cause != "no claim" or not app.on_disks)
     ]

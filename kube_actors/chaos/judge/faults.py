@@ -4,7 +4,8 @@ from typing import Any, Final
 
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.chaos.judge.disks import absent_file
-from kube_actors.chaos.judge.exemptions import ABSENT_FILE, MISSED_FAULT
+from kube_actors.chaos.judge.exemptions import MISSED_FAULT
+from kube_actors.chaos.judge.findings import Lack, Observations, Untested
 from kube_actors.chaos.judge.own_events import is_probe_under_fault, pod_of
 from kube_actors.chaos.plan import CORRUPTION, Plan
 from kube_actors.chaos.record import Exit, Hit, Record, Withheld
@@ -26,7 +27,7 @@ _NOTICE_S: Final = 10.0
 """How long a restarted node may take, after the fault, to notice that its containers have ended."""
 
 
-def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[list[Exempted], str]:
+def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[Observations, str]:
     """Decide whether the faults that could not be injected are excusable, or an error in the test.
 
     Returns the exemptions, and an error message for the first fault that has no excuse, or
@@ -35,11 +36,16 @@ def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[list[Ex
     """
     refused = [each for each in record.injections if each.refusal]
     has_injected = len(refused) < len(record.injections)
-    exempted = [Exempted(MISSED_FAULT, each.hit.fault.name) for each in refused]
+    exempted: Observations = [
+        Exempted(MISSED_FAULT, each.hit.fault.name)
+        if may_miss or record.group
+        else Untested(Lack.FAULT, f"{each.hit.fault}: {each.refusal}")
+        for each in refused
+    ]
     if refused and not (has_injected or may_miss or record.group):
         return [], f"{refused[0].hit.fault}: {refused[0].refusal}"
     if absent := absent_file(record):
-        exempted.append(Exempted(ABSENT_FILE, absent))
+        exempted.append(Exempted(MISSED_FAULT, absent))
     for withheld in record.withheld:
         if absent and withheld.entry.fault.name == CORRUPTION:
             continue

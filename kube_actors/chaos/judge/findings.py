@@ -1,13 +1,14 @@
 """The typed results of judging a run: findings, problems of the host machine, and the verdict."""
 
-from typing import Literal
+from enum import Enum, auto
+from typing import Literal, NamedTuple
 
 from attrs import frozen
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.causes import Diagnosis
 from kube_actors.chaos.plan import PodState
-from kube_actors.chaos.record import Exit, Holdup, Read, Silence, SparedVolume, Stop
+from kube_actors.chaos.record import Exit, FailingTest, Holdup, Read, Silence, Stop
 from kube_actors.checkers import ReadAudit, WriteAudit
 from kube_actors.checkers.consistency import Anomaly
 from kube_actors.checkers.linearizability import Judgement, Model
@@ -16,10 +17,13 @@ from kube_actors.node.runtimes import Property
 
 @frozen
 class LongOutage:
-    """The longest outage of a Service or workload exceeded ``--max-outage``."""
+    """The longest outage of a Service or workload exceeded ``--max-outage``.
+
+    Without that limit, ``limit_s`` is None, and the application could have avoided the outage.
+    """
 
     outage_s: float
-    limit_s: float
+    limit_s: float | None
 
 
 @frozen
@@ -59,6 +63,28 @@ class BrokenOldPods:
 
 
 @frozen
+class LostClaim:
+    """An upgrade or a rollback has deleted a claim with data, or left it without a pod."""
+
+    is_deleted: bool
+
+
+@frozen
+class DeadEnd:
+    """A route on which no request reaches a pod. ``reason`` completes the sentence "requests …".
+
+    ``is_total`` is True if the Service ``subject`` certainly has no other route, and
+    ``is_certain`` if the manifests need a fix.
+    """
+
+    subject: str
+    reason: str
+    remedy: str
+    is_total: bool = False
+    is_certain: bool = True
+
+
+@frozen
 class FailedJob:
     """A Job failed at the start or in an upgrade. ``crash`` is its pods' last exit, if known."""
 
@@ -72,8 +98,7 @@ class WrongWrites:
 
     Attributes:
         were_read: How many of the lost values had been read during the faults.
-        page_size: The number of values that were read, if pagination seems to have cut the read
-            off.
+        page_size: The number of values at which the reads stayed while the writes went on, if any.
     """
 
     audit: WriteAudit
@@ -81,6 +106,16 @@ class WrongWrites:
     right: tuple[str, ...]
     were_read: int = 0
     page_size: int = 0
+
+
+@frozen
+class RepeatedValues:
+    """Reads had ``values`` more than once, although the final reads have no acknowledged one twice.
+
+    These writes were not acknowledged, or only an earlier read repeated them.
+    """
+
+    values: tuple[str, ...]
 
 
 @frozen
@@ -136,13 +171,17 @@ class HistoryAudit:
 
 @frozen
 class WrongHistory:
-    """The operations that the pods logged are not linearizable, or could not be checked.
-
-    In the second case, ``judgement`` is None.
-    """
+    """The operations that the pods logged are not linearizable."""
 
     model: Model
-    judgement: Judgement | None
+    judgement: Judgement
+
+
+@frozen
+class InRollback:
+    """A ``finding`` of the rollback that followed the run's upgrade."""
+
+    finding: "RunFinding"
 
 
 Detail = (
@@ -163,8 +202,14 @@ Detail = (
     | StuckRollout
     | BrokenOldPods
     | FailedJob
+    | LostClaim
+    | DeadEnd
+    | RepeatedValues
+    | Exit
+    | FailingTest
+    | InRollback
 )
-"""The evidence of a finding. A ``Silence`` stands for a Service that was not measured."""
+"""The evidence of a finding. A ``Silence`` stands for a Service that does not answer."""
 
 
 @frozen
@@ -178,6 +223,42 @@ class RunFinding:
     object: str
     time_s: float
     detail: Detail
+
+
+class Lack(Enum):
+    """What a run lacked to test something that the user asked for."""
+
+    ROOM = auto()
+    """A rollout's new pod fits on no node."""
+    PAGE = auto()
+    """A Service gave only status 400 or 404."""
+    PROGRAM = auto()
+    """A Job or a hook failed, perhaps only because some image did not run."""
+    PROBED_PROGRAM = auto()
+    """The pods of a ``--probe`` are scripted."""
+    REPEATABLE_TEST = auto()
+    """A test of ``--suite`` failed at its second run without faults."""
+    FAULT = auto()
+    """The API refused a fault of the user's schedule."""
+    ROLLBACK = auto()
+    """Trouble with the machine spoilt the rollback."""
+    DECISION = auto()
+    """The history that the pods logged could not be judged."""
+    DISK = auto()
+    """A power cut hit no volume that can lose data."""
+    SPACE = auto()
+    """The writes for the crash points filled a volume."""
+    WHOLE_READ = auto()
+    """The reads did not keep up with the writes for the crash points."""
+    START_ON_FUSE = auto()
+    """The application did not start on FUSE volumes."""
+
+
+class Untested(NamedTuple):
+    """Something that a run was to test, and did not. It is neither a finding nor a pass."""
+
+    lack: Lack
+    subject: str
 
 
 @frozen
@@ -235,20 +316,18 @@ class RunVerdict:
         findings: What ended the run comes first, then wrong data, then exceeded limits.
         trouble: A problem of the host machine that may have hidden a finding, or caused all
             findings.
+        accepted: The findings whose ids the user has accepted.
+        untested: What the run was to test, and did not.
         exempted: The observed failures that an exemption covers.
         checked: The names of the checks that applied to this run.
         crashes: The containers that ended although no fault and no deletion ended them.
         writes: Which writes were kept, lost or duplicated, if known.
         starved: The outages that were prolonged because pods waited for a CPU.
-        is_history_undecided: True if the pods logged a history that could not be judged.
         reads: What the reads during the faults showed, if any read succeeded.
         diagnoses: The harms that the run did, whether or not they are findings, and their causes.
         history: The checker's result for the operations of the client file's workload.
-        spared: The volumes that kept their unsynced writes, so that power cuts were only restarts.
-        is_unread: True if the data could not be checked, because a damaged member stayed down.
         absent_file: The name pattern of the file that the run did not find to corrupt.
-        outdated_images: Each image of which Docker or Podman may have a newer build, and why.
-        rollback: The verdict on the rollback after the run's upgrade, which cannot fail the run.
+        rollback: The verdict on the rollback after the run's upgrade; ``findings`` has its own.
     """
 
     findings: tuple[RunFinding, ...] = ()
@@ -258,15 +337,13 @@ class RunVerdict:
     crashes: tuple[Exit, ...] = ()
     writes: WriteAudit | None = None
     starved: tuple[Starvation, ...] = ()
-    is_history_undecided: bool = False
     reads: ReadAudit | None = None
     diagnoses: tuple[Diagnosis, ...] = ()
     history: HistoryAudit | None = None
-    spared: tuple[SparedVolume, ...] = ()
-    is_unread: bool = False
-    outdated_images: tuple[tuple[str, str], ...] = ()
     rollback: "RunVerdict | None" = None
     absent_file: str = ""
+    accepted: tuple[RunFinding, ...] = ()
+    untested: tuple[Untested, ...] = ()
 
     @property
     def passed(self) -> bool:
@@ -279,5 +356,6 @@ class RunVerdict:
         return self.findings[0].invariant if self.findings and not self.trouble else ""
 
 
-Observations = list[RunFinding | Exempted]
-"""The result of a check: a finding or an exemption for each failure that it saw."""
+Observation = RunFinding | Exempted | Untested
+Observations = list[Observation]
+"""The result of a check: what each failure that it saw amounts to."""

@@ -5,7 +5,7 @@ from enum import Enum, auto
 
 from kube_actors.chaos.judge.exemptions import LEFT_OUT
 from kube_actors.chaos.judge.findings import RunVerdict
-from kube_actors.chaos.plan import Limits
+from kube_actors.chaos.plan import Limits, Plan
 from kube_actors.chaos.record import Record
 
 
@@ -13,6 +13,7 @@ class Gap(Enum):
     """Why a chaos test proves nothing, although none of its runs failed."""
 
     NO_FAULT = auto()
+    NO_SUBJECT = auto()
     NO_POINT = auto()
     MISSED_POINT = auto()
     NO_DRAIN = auto()
@@ -21,6 +22,14 @@ class Gap(Enum):
     ALL_PODS_LEFT_OUT = auto()
     NO_SERVICE = auto()
     ALL_SERVICES_LEFT_OUT = auto()
+
+
+def has_measured(plan: Plan, records: Sequence[Record]) -> bool:
+    """Check whether the runs had any Service, pod or check of the user's that a fault can hurt."""
+    return bool(plan.always or plan.expect) or any(
+        each.traffic or each.properties or each.history or each.has_tests or each.has_monitor
+        for each in records
+    )
 
 
 def unchecked_limit(limits: Limits, runs: Sequence[tuple[Record, RunVerdict]]) -> Gap | None:

@@ -9,15 +9,13 @@ from typing import Any, Final
 from attrs import evolve
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge.exemptions import (
-    DUPLICATE_DELIVERY,
-    UNANSWERED_DEQUEUE,
-    UNDECIDED_HISTORY,
-)
+from kube_actors.chaos.judge.exemptions import DUPLICATE_DELIVERY, UNKNOWN_OUTCOME
 from kube_actors.chaos.judge.findings import (
     HistoryAudit,
+    Lack,
     Observations,
     RunFinding,
+    Untested,
     WrongHistory,
 )
 from kube_actors.chaos.plan import Plan, checker_class, is_class
@@ -151,7 +149,7 @@ def judge_operations(record: Record) -> tuple[HistoryAudit | None, Observations]
         if len(queue.excused) > (_EXCUSED_MAX if record.injections else 0):
             doubt = doubt or _describe_excused(history, len(queue.excused))
         elif queue.excused:
-            found.append(Exempted(UNANSWERED_DEQUEUE, history.subject))
+            found.append(Exempted(UNKNOWN_OUTCOME, history.subject))
         if not queue.is_drained:
             doubt = doubt or _NOT_DRAINED
     counts = outcomes["ok"], outcomes["fail"], outcomes["info"], overlapping
@@ -249,12 +247,12 @@ def judge_pods_history(plan: Plan, record: Record) -> tuple[str, Observations]:
     reads = {event.type for event in events if model.is_read(event.function)}
     if reads and "ok" not in reads and judgement.verdict is not Verdict.NOT:
         is_judged = False  # Writes alone are linearizable in any system.
-    if not (is_judged or name):
-        return "", [Exempted(UNDECIDED_HISTORY, model.name)]
-    check = f"linearizability ({model.name})" if is_judged else ""
-    if is_judged and judgement.verdict is Verdict.LINEARIZABLE:
+    if not is_judged:
+        return "", [Untested(Lack.DECISION, model.name)]
+    check = f"linearizability ({model.name})"
+    if judgement.verdict is Verdict.LINEARIZABLE:
         return check, []
-    detail = WrongHistory(model, judgement if is_judged else None)
+    detail = WrongHistory(model, judgement)
     return check, [RunFinding("linearizability", model.name, record.end_s, detail)]
 
 

@@ -1,10 +1,19 @@
 """Decides which findings of different runs show the same failure, and which crashes explain one."""
 
+import re
 from collections.abc import Hashable
 from typing import Final
 
+from kube_actors.campaign import finding_id
 from kube_actors.chaos.judge.causes import final_obstacles
-from kube_actors.chaos.judge.findings import FailedJob, RunFinding, RunVerdict, StuckRollout
+from kube_actors.chaos.judge.findings import (
+    DeadEnd,
+    FailedJob,
+    InRollback,
+    RunFinding,
+    RunVerdict,
+    StuckRollout,
+)
 from kube_actors.chaos.judge.histories import INVALID_HISTORY
 from kube_actors.chaos.plan import READY, state_of
 from kube_actors.chaos.record import (
@@ -23,6 +32,7 @@ from kube_actors.node.runtimes import Property
 
 DATA_CHECKS: Final = (
     "lost-writes",
+    "lost-claim",
     "duplicate-writes",
     "invented-values",
     "vanished-reads",
@@ -31,7 +41,8 @@ DATA_CHECKS: Final = (
 )
 """The checks of the application's data, the most serious first."""
 READINESS_CHECKS: Final = ("start", "recovery")
-LIMIT_CHECKS: Final = ("max-outage", "max-errors", "max-drain")
+LIMIT_CHECKS: Final = ("max-outage", "max-errors", "max-drain", "outage", "blocked-drain")
+"""The checks of availability. The last two apply where the user has set no limit."""
 
 
 def identity_of(finding: RunFinding, record: Record, verdict: RunVerdict) -> Hashable:
@@ -48,6 +59,45 @@ def identity_of(finding: RunFinding, record: Record, verdict: RunVerdict) -> Has
         for crash in crashes_behind(finding, record, verdict)
     )
     return check, _kind_of(finding, record), crashes
+
+
+def ids_of(finding: RunFinding, record: Record) -> tuple[str, ...]:
+    """Return a finding's ids: one for each kind of fault that preceded it, and one for none.
+
+    The first id is that for no fault. Any of them accepts the finding, since a run with further
+    faults may show the same bug. A failed start has no id, because nothing was tested then.
+    """
+    detail = finding.detail
+    if isinstance(detail, InRollback) and record.rollback:
+        return ids_of(detail.finding, record.rollback)[1:]
+    if isinstance(detail, Stop) and detail.phase == "start" and not record.has_cut_first_start:
+        return ()
+    problem = detail.problem if isinstance(detail, Stop) else detail
+    parts = [_lasting_name(finding.object, record)]
+    match problem:
+        case CheckFails(text) | Violation(text=text) | DeadEnd(reason=text):
+            parts += _without_numbers(text)
+        case Property(message=message):
+            parts.append(message)
+        case Exit(container=container, code=code):
+            parts += [container, str(code)]
+    earlier = (hit for hit in record.hits if hit.begin_s <= finding.time_s)
+    faults = () if isinstance(problem, Exit) else sorted({hit.fault.name for hit in earlier})
+    return tuple(finding_id(finding.invariant, *parts, fault) for fault in ("", *faults))
+
+
+def reported_ids(finding: RunFinding, record: Record) -> tuple[str, ...]:
+    """Return the ids that accept a finding under the run's faults, and under no others."""
+    ids = ids_of(finding, record)
+    return ids if isinstance(finding.detail, InRollback) else ids[1:] or ids
+
+
+def _lasting_name(name: str, record: Record) -> str:
+    """Replace a generated name by that of its workload, or remove its generated part."""
+    for workload, timeline in record.pods.items():
+        if any(pod.name == name for _, pods in timeline for pod in pods):
+            return workload
+    return re.sub(r"-\d+$", "", name) if name.startswith("job/") else name
 
 
 def _kind_of(finding: RunFinding, record: Record) -> Hashable:
@@ -100,7 +150,7 @@ def crashes_behind(finding: RunFinding, record: Record, verdict: RunVerdict) -> 
     match detail:
         case Stop(HookFails(pods=[*_, last_pod])):
             pods = {state_of(last_pod).name}
-        case FailedJob(crash=Exit(pod=pod)):
+        case FailedJob(crash=Exit(pod=pod)) | Exit(pod=pod):
             pods = {pod}
         case StuckRollout() | Stop(waited_s=float() | int()):
             pods = {crash.pod for crash in crashes_of_unready_pods(record, verdict)}

@@ -16,7 +16,9 @@ from kube_actors.chaos.judge.findings import (
     InventedValues,
     Limited,
     LongOutage,
+    LostClaim,
     ManyErrors,
+    RepeatedValues,
     RunFinding,
     StaleReads,
     Stall,
@@ -51,6 +53,16 @@ _BAD_IMAGE: Final = re.compile(
     re.IGNORECASE,
 )
 """How runc, crun and our runtime say that an image lacks what its container needs to start."""
+_OF_DATA: Final = (
+    Property,
+    HistoryAudit,
+    WrongHistory,
+    WrongWrites,
+    RepeatedValues,
+    InventedValues,
+    StaleReads,
+    LostClaim,
+)
 _BLIND_S: Final = 5.0
 """A stall of the load generator must last this long to invalidate a passing run."""
 _STARVED_S_MIN: Final = 1.0
@@ -73,8 +85,7 @@ def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> 
         blind_s = max(_BLIND_S, limits.outage_s or 0)
         stalls = record.stalls if limits.on_requests and not record.is_preparation else ()
         return next((Stall(*stall) for stall in stalls if stall[1] - stall[0] > blind_s), None)
-    of_data = (Property, HistoryAudit, WrongHistory, WrongWrites, InventedValues, StaleReads)
-    if any(isinstance(found.detail, of_data) for found in findings):
+    if any(isinstance(found.detail, _OF_DATA) for found in findings):
         return None
     if record.stop and findings[0].invariant in ("start", "recovery", UPGRADE):
         return unstartable(record) or _starved_until(record.stop, record) or _lacking(record)
@@ -86,6 +97,13 @@ def find_starvation(record: Record) -> list[Starvation]:
     """Return the outages during which pods spent a significant time waiting for a CPU."""
     found = (_starvation(name, *traffic.worst, record) for name, traffic in record.traffic.items())
     return [each for each in found if _is_starved(each)]
+
+
+def machine_delay_s(begin_s: float, end_s: float, record: Record) -> float:
+    """Return for how much of a period the machine kept the pods or the load from running."""
+    overlaps = (min(end_s, end) - max(begin_s, begin) for begin, end in record.stalls)
+    stalled_s = sum(overlap_s + REQUEST_S for overlap_s in overlaps if overlap_s >= 0)
+    return stalled_s + _starvation("", begin_s, end_s, record).waited_s
 
 
 def _starvation(subject: str, begin_s: float, end_s: float, record: Record) -> Starvation:
@@ -102,7 +120,7 @@ def _is_starved(found: Starvation) -> bool:
 
 def _starved_past(finding: RunFinding, record: Record) -> Starvation | None:
     """Return the pods' wait for a CPU, if the outage would have met its limit without that wait."""
-    if not isinstance(outage := finding.detail, LongOutage):
+    if not isinstance(outage := finding.detail, LongOutage) or outage.limit_s is None:
         return None
     found = _starvation(finding.object, *record.traffic[finding.object].worst, record)
     is_cause = _is_starved(found) and outage.outage_s - found.waited_s <= outage.limit_s

@@ -5,36 +5,63 @@ are judged by their manifests.
 """
 
 from collections.abc import Iterator
-from typing import Final, NamedTuple
+from typing import Final
 
 from kube_actors.api import Object
-from kube_actors.chaos.plan import ingress_routes, is_for_metrics, main_port
+from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge.exemptions import STANDBY
+from kube_actors.chaos.judge.findings import DeadEnd, Lack, Observations, RunFinding, Untested
+from kube_actors.chaos.plan import Visit, ingress_routes, is_for_metrics, main_port
 from kube_actors.chaos.record import Record, Silence
 from kube_actors.proxy.policies import Policies, peer_of
 
+REACHABLE: Final = "reachable"
 _NETWORKING: Final = "networking.k8s.io/v1"
+_NO_PAGE: Final = {400, 404}
 
 
-class DeadEnd(NamedTuple):
-    """A route on which no request reaches a pod. ``reason`` completes the sentence "requests …".
+def judge_reachability(record: Record) -> Observations:
+    """Return a finding for each Service or route that fails its clients without any fault."""
+    unserved = unmeasured_services(record)
+    found: Observations = [RunFinding(REACHABLE, name, 0, each) for name, each in unserved.items()]
+    for name, silence in record.silences.items():
+        if name in unserved:
+            continue
+        # The clients of a headless Service choose their pod.
+        if record.application.spec_of(name).get("clusterIP") == "None":
+            found.append(Exempted(STANDBY, name))
+        else:
+            found.append(RunFinding(REACHABLE, name, 0, silence))
+    for end in find_dead_ends(record):
+        if end.is_certain and end.subject not in unserved:
+            found.append(RunFinding(REACHABLE, end.subject, 0, end))
+    routed = {route.service for route in ingress_routes(record.objects)}
+    for name, visit in _unproven_visits(record).items():
+        # Visitors do not come for the path of a probe.
+        pages = [p for p in visit.pages if p.path == "/" or not (p.is_probe and name in routed)]
+        statuses = {status for page in pages for status in page.usual_statuses}
+        if statuses and statuses <= _NO_PAGE and name not in unserved:
+            found.append(Untested(Lack.PAGE, name))
+    return found
 
-    ``is_total`` is True if the Service ``subject`` certainly has no other route.
-    """
 
-    subject: str
-    reason: str
-    remedy: str
-    is_total: bool = False
+def _unproven_visits(record: Record) -> dict[str, Visit]:
+    """Return the visits of the Services whose pods no probe and no writes have shown to serve."""
+    # A key with a colon names a probe or the writes.
+    proven = {name for key, each in record.traffic.items() if ":" in key for name in each.workloads}
+    services = record.application.services
+    return {
+        name: visit
+        for name, visit in record.visits.items()
+        if proven.isdisjoint(services.get(name, ()))
+    }
 
 
 def unmeasured_services(record: Record) -> dict[str, Silence]:
     """Return the Services that served nothing before any fault, which no fault can then hurt."""
     reasons = {each.subject: each.reason for each in find_dead_ends(record) if each.is_total}
-    # A key with a colon names a probe or the writes, which show that those workloads do serve.
-    proven = {name for key, each in record.traffic.items() if ":" in key for name in each.workloads}
-    for name, visit in record.visits.items():
-        if visit.failure and proven.isdisjoint(record.application.services.get(name, ())):
-            reasons[name] = visit.failure
+    visits = _unproven_visits(record)
+    reasons |= {name: visit.failure for name, visit in visits.items() if visit.failure}
     silent = {name: silence for name, silence in record.silences.items() if not silence.answering}
     return {name: Silence(reason, 0, 0, False) for name, reason in reasons.items()} | silent
 
@@ -88,9 +115,8 @@ def _of_policies(record: Record) -> Iterator[DeadEnd]:
         reason = (
             f"to port {port['port']} are denied: the NetworkPolicies of its pods admit no client"
         )
-        yield DeadEnd(
-            name, reason, "add an ingress rule for that port to a NetworkPolicy", is_total
-        )
+        remedy = "add an ingress rule for that port to a NetworkPolicy"
+        yield DeadEnd(name, reason, remedy, is_total, is_certain=is_total)
 
 
 def _is_open(port: Object, pods: list[Object], policies: list[Object]) -> bool:

@@ -3,9 +3,7 @@
 import re
 from typing import Final
 
-from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge.exemptions import SMALL_CLUSTER
-from kube_actors.chaos.judge.findings import Observations, RunFinding, StuckRollout
+from kube_actors.chaos.judge.findings import Lack, Observations, RunFinding, StuckRollout, Untested
 from kube_actors.chaos.plan import HOSTNAME, READY, UNSCHEDULABLE, PodState
 from kube_actors.chaos.record import Record
 
@@ -20,7 +18,7 @@ _TIED_TO_NODE: Final = re.compile(r"[Vv]olume|match pod affinity")
 def judge_rollouts(record: Record) -> Observations:
     """Return a finding for each rollout that was stuck at the end of the run.
 
-    A rollout is excused instead if it would finish in a cluster with more nodes.
+    A rollout is untested instead if it would finish in a cluster with more nodes.
     """
     found: Observations = []
     for name in record.unfinished:
@@ -31,7 +29,7 @@ def judge_rollouts(record: Record) -> Observations:
         can_move = not (name.startswith("daemonset/") or _names_its_node(name, record))
         others = [pod for pod in waiting if not _lacks_only_room(pod, can_move=can_move)]
         if waiting and not others:
-            found.append(Exempted(SMALL_CLUSTER, name))
+            found.append(Untested(Lack.ROOM, name))
         else:
             detail = StuckRollout(others[0] if others else None)
             found.append(RunFinding("recovery", name, record.end_s, detail))

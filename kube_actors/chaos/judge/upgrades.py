@@ -1,14 +1,26 @@
-"""Finds outages of the old version in an upgrade, and failed upgrades that prove no bug. Pure."""
+"""Judges upgrades and rollbacks: outages of the old version, and failures of Helm. Pure."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Final
 
+from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.causes import pods_at
-from kube_actors.chaos.judge.findings import BrokenOldPods, Observations, RunFinding
+from kube_actors.chaos.judge.exemptions import REFUSED_UPGRADE
+from kube_actors.chaos.judge.findings import (
+    BrokenOldPods,
+    InRollback,
+    Lack,
+    Observations,
+    RunFinding,
+    RunVerdict,
+    Untested,
+)
+from kube_actors.chaos.judge.identity import DATA_CHECKS
 from kube_actors.chaos.judge.machine_trouble import unstartable
 from kube_actors.chaos.plan import (
     READY,
     REQUEST_S,
+    ROLLBACK,
     TERMINATING,
     UPGRADE,
     Plan,
@@ -18,26 +30,42 @@ from kube_actors.chaos.plan import (
 from kube_actors.chaos.record import TIMED_OUT, WAITED, HookFails, Record
 
 _SERVER_ERROR: Final = "got status 5"
-_LAG_S: Final = 0.2
-"""A pod's status may show a change this long after a request has met the change."""
+_ROUNDING_S: Final = 1e-6
 _BLIP_S: Final = 2.0
 """A shorter outage may come from a lost connection, or from a change of the Service itself."""
 _REFUSAL: Final = "execution error at"
 """How Helm reports that a template has called ``fail`` or ``required``."""
 
 
-def is_upgrade_untested(plan: Plan, record: Record) -> bool:
-    """Check whether an upgrade that the user did not ask for has failed for a harmless reason.
+def excuse_upgrade(plan: Plan, record: Record) -> Exempted | Untested | None:
+    """Return why the failure of an upgrade that the user did not ask for proves no bug, if so.
 
-    The chart may refuse an upgrade without certain values, the machine may not run a hook, or a
-    hook may need a pod that is only scripted.
+    The chart may refuse an upgrade without certain values, or a hook may need a scripted pod.
     """
     stop = record.stop
-    if not (stop and isinstance(stop.problem, HookFails)) or stop.phase == "start":
-        return False
-    is_harmless = _REFUSAL in stop.problem.message or unstartable(record) is not None
-    is_harmless |= bool(stop.problem.pods) and plan.scripts_real_pods
-    return is_harmless and not asks_for_upgrade(plan)
+    if not stop or stop.phase == "start" or asks_for_upgrade(plan):
+        return None
+    match stop.problem:
+        case HookFails(message) if _REFUSAL in message:
+            return Exempted(REFUSED_UPGRADE, stop.object)
+        case HookFails(pods=pods) if (pods and plan.scripts_real_pods) or unstartable(record):
+            return Untested(Lack.PROGRAM, stop.object)
+    return None
+
+
+def findings_of_rollback(upgrade: Sequence[RunFinding], rollback: RunVerdict) -> list[RunFinding]:
+    """Return the findings of a rollback, except for the outages that its upgrade had too."""
+    known = {(each.invariant, each.object) for each in upgrade if each.invariant not in DATA_CHECKS}
+    return [
+        RunFinding(
+            each.invariant if each.invariant in DATA_CHECKS else ROLLBACK.group,
+            each.object,
+            each.time_s,
+            InRollback(each),
+        )
+        for each in rollback.findings
+        if (each.invariant, each.object) not in known
+    ]
 
 
 def judge_old_pods(plan: Plan, record: Record) -> Observations:
@@ -55,22 +83,31 @@ def judge_old_pods(plan: Plan, record: Record) -> Observations:
         reasons = [each for each in traffic.outage_reasons if each not in (TIMED_OUT, WAITED)]
         errors = [each for each in reasons if each.startswith(_SERVER_ERROR)]
         begin_s, end_s = traffic.worst
+        # A change that has caused a failure may be seen after that failure, but not after this.
+        seen_s, seen_end_s = begin_s + traffic.lag_s, end_s + traffic.lag_s
         # In a fast rollout, even broken pods fail only briefly, until they are replaced.
-        lasts_to_rollout = errors and not _was_intact(record, traffic.workloads, begin_s, end_s)
-        if not (lasts_to_rollout or (reasons and traffic.outage_s > _BLIP_S)):
+        is_replaced = not _was_intact(record, traffic.workloads, begin_s, end_s, seen_end_s)
+        if not ((errors and is_replaced) or (reasons and traffic.outage_s > _BLIP_S)):
             continue
         is_of_upgrade = upgrade.begin_s <= begin_s and all(begin_s < h.begin_s for h in others)
-        if is_of_upgrade and _was_intact(record, traffic.workloads, upgrade.begin_s, begin_s):
+        was_intact = _was_intact(record, traffic.workloads, upgrade.begin_s, begin_s, seen_s)
+        if is_of_upgrade and was_intact:
             reason = max(errors or reasons, key=traffic.outage_reasons.__getitem__)
             detail = BrokenOldPods(reason, traffic.outage_reasons[reason])
             found.append(RunFinding(UPGRADE, name, begin_s, detail))
     return found
 
 
-def _was_intact(record: Record, own: Collection[str], since_s: float, time_s: float) -> bool:
-    """Check that no pod of the ``own`` workloads had been replaced, and no other was missing."""
+def _was_intact(
+    record: Record, own: Collection[str], since_s: float, time_s: float, seen_s: float
+) -> bool:
+    """Check that no pod of the ``own`` workloads had been replaced, and no other was missing.
+
+    The record has every change up to ``time_s`` by ``seen_s``.
+    """
+    seen_s += _ROUNDING_S
     old = {pod.name for pod in pods_at(record.pods, own, since_s) if pod.state == READY}
-    pods = pods_at(record.pods, own, time_s + _LAG_S)
+    pods = pods_at(record.pods, own, seen_s)
     kept = {pod.name for pod in pods if pod.state != TERMINATING}
     if not old or not old <= kept or any(p.state == READY and p.name not in old for p in pods):
         return False
@@ -78,5 +115,5 @@ def _was_intact(record: Record, own: Collection[str], since_s: float, time_s: fl
         count_ready(pods_at(record.pods, [name], at_s))
         >= count_ready(pods_at(record.pods, [name], since_s))
         for name in record.pods.keys() - own
-        for at_s in (max(time_s - REQUEST_S, since_s), time_s + _LAG_S)
+        for at_s in (max(time_s - REQUEST_S, since_s), seen_s)
     )

@@ -1,10 +1,14 @@
 """Applies all checks to the record of a run, and combines their results into a verdict."""
 
-from collections.abc import Iterator
+import math
+from collections.abc import Iterator, Sequence
+
+from attrs import evolve
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
 from kube_actors.chaos.judge.causes import diagnose
+from kube_actors.chaos.judge.claims import judge_claims
 from kube_actors.chaos.judge.disk_points import excuse_at_points
 from kube_actors.chaos.judge.disks import (
     absent_file,
@@ -13,32 +17,43 @@ from kube_actors.chaos.judge.disks import (
     judge_refused_starts,
     spared_by_power_cuts,
 )
-from kube_actors.chaos.judge.exemptions import (
-    BARE_POD,
-    CORRUPT_ONLY_COPY,
-    FULL_VOLUME,
-    LIMITED_READ,
-    RECOVERED_CRASH,
-    UNTESTED_UPGRADE,
-)
+from kube_actors.chaos.judge.exemptions import NO_SPARE, RECOVERED_CRASH
 from kube_actors.chaos.judge.faults import find_crashes, judge_misses
 from kube_actors.chaos.judge.findings import (
+    DeadEnd,
     FewRequests,
+    Lack,
     LongOutage,
     ManyErrors,
+    Observation,
+    Observations,
     RunFinding,
     RunVerdict,
     StaleReads,
+    Untested,
     WrongWrites,
 )
 from kube_actors.chaos.judge.histories import INVALID_HISTORY, judge_operations, judge_pods_history
+from kube_actors.chaos.judge.identity import ids_of
 from kube_actors.chaos.judge.jobs import judge_jobs
 from kube_actors.chaos.judge.machine_trouble import find_starvation, find_trouble
+from kube_actors.chaos.judge.outages import OUTAGE
+from kube_actors.chaos.judge.reachability import judge_reachability
 from kube_actors.chaos.judge.rollouts import judge_rollouts
-from kube_actors.chaos.judge.upgrades import is_upgrade_untested, judge_old_pods
+from kube_actors.chaos.judge.upgrades import excuse_upgrade, findings_of_rollback, judge_old_pods
 from kube_actors.chaos.judge.writes import judge_reads, judge_writes
-from kube_actors.chaos.plan import Limits, Plan
-from kube_actors.chaos.record import Holdup, HookFails, NoFirstResponse, Record, Silence
+from kube_actors.chaos.plan import ROLLBACK, UPGRADE, Limits, Plan
+from kube_actors.chaos.record import (
+    Exit,
+    FailingTest,
+    Holdup,
+    HookFails,
+    LeftOutTest,
+    NoFirstResponse,
+    Record,
+    ScriptedProbe,
+    Silence,
+)
 from kube_actors.invariants import Violation
 
 
@@ -63,7 +78,9 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     of_rollouts = judge_rollouts(record)
     is_of_helm = record.stop and isinstance(record.stop.problem, HookFails)
     # Helm has then waited in vain only because the test cluster is too small.
-    lacks_room = is_of_helm and {type(each) for each in of_rollouts} == {Exempted}
+    lacks_room = is_of_helm and {type(each) for each in of_rollouts} == {Untested}
+    crashes = find_crashes(record)
+    diagnoses = tuple(diagnose(record, crashes))
     seen = [
         *(() if lacks_room else _stop(plan, record)),
         *judge_refused_starts(record),
@@ -72,25 +89,28 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         *of_operations,
         *of_writes,
         *of_reads,
+        *judge_claims(record),
         *of_rollouts,
         *judge_old_pods(plan, record),
-        *judge_availability(plan.limits, record),
+        *judge_availability(plan, record, diagnoses),
+        *judge_reachability(record),
+        *_unusable_checks(record),
         *missed,
+        *spared_by_power_cuts(plan, record),
     ]
-    crashes = find_crashes(record)
     if not record.stop:
-        seen += (Exempted(BARE_POD, pod) for pod in record.lost_pods)
-        seen += (jobs := list(judge_jobs(plan, record, crashes)))
-        stuck = {each.object for each in of_rollouts if isinstance(each, RunFinding)}
-        stuck |= {member.pod for member in record.refused_starts}
-        over = (crash for crash in crashes if stuck.isdisjoint((crash.workload, crash.pod)))
-        seen += (Exempted(RECOVERED_CRASH, c.workload) for c in over if c.is_server or not jobs)
-    seen = [excuse_corrupt_only_copy(record, excuse_at_points(record, each)) for each in seen]
-    exemptions = {each.exemption for each in seen if isinstance(each, Exempted)}
-    is_down = record.lacks_majority or not exemptions.isdisjoint((CORRUPT_ONLY_COPY, FULL_VOLUME))
-    if LIMITED_READ in exemptions:
+        seen += (Exempted(NO_SPARE, pod) for pod in record.lost_pods)
+        seen += _crashes(plan, record, crashes, of_rollouts)
+    excused = [excuse_corrupt_only_copy(record, excuse_at_points(record, each)) for each in seen]
+    untested = [each for each in excused if isinstance(each, Untested)]
+    lacks = {each.lack for each in untested}
+    gives_errors = any(
+        isinstance(before, RunFinding) and isinstance(after, Exempted)
+        for before, after in zip(seen, excused, strict=True)
+    )
+    is_down = record.lacks_majority or gives_errors or Lack.SPACE in lacks
+    if Lack.WHOLE_READ in lacks:
         audit = None
-    findings = tuple(each for each in seen if isinstance(each, RunFinding))
     checks = _checks(plan, record, is_down=is_down) | {
         "acknowledged writes": audit,
         "max-stale": reads and plan.limits.stale_s is not None,
@@ -98,25 +118,82 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     }
     if history and not history.doubt:
         checks[f"{INVALID_HISTORY} ({history.model})"] = True
-    is_read = bool(audit or (history and not history.doubt))
+    findings = _distinct([each for each in excused if isinstance(each, RunFinding)])
+    trouble = find_trouble(plan, record, findings)
+    exempted = [each for each in excused if isinstance(each, Exempted)]
+    rollback = judge_run(evolve(plan, accepted=()), record.rollback) if record.rollback else None
+    if rollback and rollback.trouble:
+        untested.append(Untested(Lack.ROLLBACK, ""))
+    elif rollback:
+        findings += findings_of_rollback(findings, rollback)
+        untested += rollback.untested
+        exempted += rollback.exempted
+    accepted = [each for each in findings if is_accepted(each, plan, record)]
     return RunVerdict(
-        findings,
-        find_trouble(plan, record, findings),
-        tuple(dict.fromkeys(each for each in seen if isinstance(each, Exempted))),
+        tuple(each for each in findings if each not in accepted),
+        trouble,
+        tuple(dict.fromkeys(exempted)),
         tuple(name for name, is_checked in checks.items() if is_checked),
         tuple(crashes),
         audit,
         tuple(find_starvation(record)),
-        is_history_undecided=bool(record.history) and not pods_check,
         reads=reads,
-        diagnoses=tuple(diagnose(record, crashes)),
+        diagnoses=diagnoses,
         history=history,
-        spared=tuple(spared_by_power_cuts(plan, record)),
-        is_unread=bool(plan.write_check) and is_down and not is_read,
         absent_file=absent_file(record),
-        outdated_images=tuple(getattr(plan.cluster.get("local_images"), "doubts", ())),
-        rollback=judge_run(plan, record.rollback) if record.rollback else None,
+        rollback=rollback,
+        accepted=tuple(accepted),
+        untested=tuple(dict.fromkeys(untested)),
     )
+
+
+def is_accepted(finding: RunFinding, plan: Plan, record: Record) -> bool:
+    """Check whether the user has accepted a finding by one of its ids."""
+    return any(each in plan.accepted for each in ids_of(finding, record))
+
+
+def _distinct(findings: Sequence[RunFinding]) -> list[RunFinding]:
+    """Leave out each outage without a limit whose Service has broken in an upgrade."""
+    broken = {each.object for each in findings if each.invariant == UPGRADE}
+    return [each for each in findings if each.invariant != OUTAGE or each.object not in broken]
+
+
+def _crashes(
+    plan: Plan, record: Record, crashes: Sequence[Exit], of_rollouts: Observations
+) -> Observations:
+    """Judge the Jobs, and the containers that exited although the application recovered."""
+    found = judge_jobs(plan, record, crashes)
+    has_jobs = bool(found)
+    stuck = {each.object for each in of_rollouts if isinstance(each, RunFinding)}
+    stuck |= {member.pod for member in record.refused_starts}
+    is_first = record.series is None and record.group != ROLLBACK.group
+    first_fault_s = min((hit.begin_s for hit in record.hits), default=math.inf)
+    unprovoked: dict[str, Exit] = {}
+    for crash in crashes:
+        if not stuck.isdisjoint((crash.workload, crash.pod)):
+            continue
+        if crash.is_server and is_first and 0 <= crash.seen_s < first_fault_s:
+            unprovoked.setdefault(crash.workload, crash)
+        elif crash.is_server or not has_jobs:
+            found.append(Exempted(RECOVERED_CRASH, crash.workload))
+    return [*found, *map(crash_finding, unprovoked.values())]
+
+
+def crash_finding(crash: Exit) -> RunFinding:
+    """Return the finding that a server exits without any fault."""
+    return RunFinding("crash", crash.workload, crash.seen_s, crash)
+
+
+def _unusable_checks(record: Record) -> Iterator[Observation]:
+    """Judge the user's tests and probes that could check nothing, even before the faults."""
+    for note in record.notes:
+        match note:
+            case LeftOutTest(test, has_passed=False):
+                yield RunFinding("suite", f"test {test.name}", 0, test)
+            case LeftOutTest(test):
+                yield Untested(Lack.REPEATABLE_TEST, test.name)
+            case ScriptedProbe(probe):
+                yield Untested(Lack.PROBED_PROGRAM, str(probe))
 
 
 def is_damaged(record: Record, verdict: RunVerdict) -> bool:
@@ -126,22 +203,25 @@ def is_damaged(record: Record, verdict: RunVerdict) -> bool:
     always requires a reinstall, even if its member recovered: the next fault could destroy the only
     other copy of some data.
     """
-    passing = (LongOutage, ManyErrors, FewRequests, Silence, Holdup, StaleReads)
-    details = [finding.detail for finding in verdict.findings]
+    passing: tuple[type, ...] = (LongOutage, ManyErrors, FewRequests, Holdup, StaleReads)
+    passing += (Silence, DeadEnd, FailingTest)  # A new installation would have these too.
+    details = [finding.detail for finding in (*verdict.findings, *verdict.accepted)]
     has_lasting = any(
         each.right if isinstance(each, WrongWrites) else not isinstance(each, passing)
         for each in details
     )
     has_lasting |= any(traffic.stays_changed for traffic in record.traffic.values())
     has_lasting |= bool(damaged_pods(record) or record.changed_secrets)
+    has_lasting |= any(each.lack is Lack.WHOLE_READ for each in verdict.untested)
+    has_lasting |= bool(record.disk_activity and details)  # It would fail the next points too.
     return bool(has_lasting or verdict.trouble or record.lost_pods or record.unfinished)
 
 
-def _stop(plan: Plan, record: Record) -> Iterator[RunFinding | Exempted]:
+def _stop(plan: Plan, record: Record) -> Iterator[Observation]:
     if (stop := record.stop) is None:
         return
-    if is_upgrade_untested(plan, record):
-        yield Exempted(UNTESTED_UPGRADE, stop.object)
+    if excuse := excuse_upgrade(plan, record):
+        yield excuse
         return
     invariant: str = stop.phase
     if isinstance(stop.problem, Violation):

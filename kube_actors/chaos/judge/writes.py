@@ -9,18 +9,11 @@ from typing import Final
 from attrs import evolve
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge.exemptions import (
-    FAILED_READ,
-    LAGGING_REPLICA,
-    PASSING_DUPLICATE,
-    STALE_READ,
-    STANDBY_REPLICA,
-    UNACKNOWLEDGED_WRITE,
-    VANISHED_READ,
-)
+from kube_actors.chaos.judge.exemptions import STALE_READ, STANDBY, UNKNOWN_OUTCOME, WITHIN_LIMIT
 from kube_actors.chaos.judge.findings import (
     InventedValues,
     Observations,
+    RepeatedValues,
     RunFinding,
     StaleReads,
     UnfinishedReads,
@@ -148,24 +141,28 @@ def _judge_answers(
         invariant = "lost-writes" if total.lost else "duplicate-writes"
         seen = {value for read in history.during for value, _ in read.counts or ()}
         were_read = sum(write.value in seen for write in total.lost)
-        detail = WrongWrites(total, wrong, right, were_read, _page_size(history, last))
-        found.append(RunFinding(invariant, service, record.end_s, detail))
+        writes = WrongWrites(total, wrong, right, were_read, _page_size(history, last))
+        found.append(RunFinding(invariant, service, record.end_s, writes))
     if invented := _invented_values(history):
         found.append(RunFinding("invented-values", service, record.end_s, InventedValues(invented)))
     standbys = {read.replica for read in history.rounds[-1] if read.counts is None}
-    found += (Exempted(STANDBY_REPLICA, replica) for replica in sorted(standbys))
+    found += (Exempted(STANDBY, replica) for replica in sorted(standbys))
     # A read that failed has no values, and so is wrong too.
     lagging = {read.replica for reads in history.rounds for read in reads if is_wrong(read)}
     lagging -= {*wrong, *standbys}
-    found += (Exempted(LAGGING_REPLICA, replica or service) for replica in sorted(lagging))
-    if any(set(audit(read.counts).duplicated) - {*total.duplicated} for read in history.during):
-        found.append(Exempted(PASSING_DUPLICATE, service))
-    own = history.writes[history.earlier :]
-    unacknowledged = {write.value for write in own if not write.acknowledged}
-    counts = (pair for read in last for pair in read.counts or ())
-    repeated = {value for value, count in counts if count > check.occurrences} & unacknowledged
-    found += (Exempted(UNACKNOWLEDGED_WRITE, value) for value in sorted(repeated))
+    if not total.duplicated and (repeated := _repeated_values(check, history)):
+        detail = RepeatedValues(repeated)
+        return total, [*found, RunFinding("duplicate-writes", service, record.end_s, detail)]
+    found += (Exempted(STALE_READ, replica or service) for replica in sorted(lagging))
     return total, found
+
+
+def _repeated_values(check: WriteCheck, history: WriteHistory) -> tuple[str, ...]:
+    """Return the values of this run's writes that any read had too often."""
+    reads = (*history.during, *(read for each in history.rounds for read in each))
+    pairs = (pair for counts in {read.counts for read in reads} for pair in counts or ())
+    repeated = {value for value, count in pairs if count > check.occurrences}
+    return tuple(write.value for write in history.own if write.value in repeated)
 
 
 def _invented_values(history: WriteHistory) -> tuple[str, ...]:
@@ -199,8 +196,7 @@ def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
     """Return the size of the last reads if they seem to be cut off by pagination, or else 0.
 
     A read counts as cut off if it has only the oldest or only the newest values, and no other read
-    has more values. In addition, either its size is a multiple of ten, or an earlier read had the
-    same size although writes went on.
+    has more values. In addition, an earlier read had the same size although writes went on.
     """
     values = {value for value, _ in last[0].counts or ()}
     order = [write.value in values for write in history.writes if write.acknowledged]
@@ -211,12 +207,11 @@ def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
     if not (values and changes == 1 and last[0].asked is None and max(sizes) == len(values)):
         return 0
     written_s = max(history.acknowledged_s.values(), default=-math.inf)
-    was_full = any(
-        len(read.counts or ()) == len(values) and read.ended_s < written_s - _FULL_S
-        for read in history.during
-    )
-    size = len(values) + history.unlisted
-    return size if was_full or size % 10 == 0 else 0
+    # A store that has lost its data passes through every size again, but stays at none.
+    full_s = [read.ended_s for read in history.during if len(read.counts or ()) == len(values)]
+    was_full = len(full_s) > 1 and full_s[-1] == history.during[-1].ended_s
+    was_full = was_full and full_s[0] < written_s - _FULL_S
+    return len(values) + history.unlisted if was_full else 0
 
 
 def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observations]:
@@ -231,7 +226,7 @@ def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observati
         if read.counts is not None
     ]
     answered = [read.counts is not None for read in history.during]
-    failed: Observations = [] if all(answered) else [Exempted(FAILED_READ, history.subject)]
+    failed: Observations = [] if all(answered) else [Exempted(WITHIN_LIMIT, history.subject)]
     audit = audit_reads(reads, history.acknowledged_s, final)
     # The loss of an acknowledged value is another finding.
     gone = (value for value in audit.vanished if value not in history.acknowledged_s)
@@ -244,5 +239,5 @@ def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observati
         ]
     if not any(answered):
         return None, failed
-    exemptions = ((STALE_READ, audit.stale_s), (VANISHED_READ, audit.vanished))
+    exemptions = ((STALE_READ, audit.stale_s), (UNKNOWN_OUTCOME, audit.vanished))
     return audit, [*failed, *(Exempted(each, history.subject) for each, seen in exemptions if seen)]

@@ -112,7 +112,7 @@ class KnownPoints:
         self, seen: Sighting, activity: DiskActivity, crash: Sequence[Entry]
     ) -> bool:
         # An empty PID file keeps PostgreSQL from starting, by design, and endangers no data.
-        if seen.kind.pattern.endswith(".pid"):
+        if seen.kind.pattern.rpartition("/")[2] == "postmaster.pid":
             return False
         if seen.phase == "writes":
             return seen.kind not in self._timed

@@ -216,6 +216,7 @@ class Plan:
             soon as it is known, in the process that makes the run.
         volume_copies: A directory in which FUSE volumes are saved as faults leave them. The caller
             removes it.
+        accepted: The ids of the findings that do not fail a run.
     """
 
     manifests: Sequence[Any]
@@ -252,6 +253,7 @@ class Plan:
     suite: Sequence[TestCase] = ()
     on_clock_held: Callable[[str], object] | None = None
     volume_copies: Path | None = None
+    accepted: Collection[str] = ()
 
     @property
     def installed_charts(self) -> Sequence[Chart]:

@@ -54,6 +54,10 @@ class Traffic:
             the faults, by the kind of difference.
         stays_changed: True if the last response for some page still differed from that before the
             faults.
+        lost_pages: The number of ``changes`` in which a page that had worked gave a client error,
+            a new redirect or no body.
+        lag_s: In an upgrade, how long after the begin of the longest outage the run had seen every
+            change of the API's objects that preceded the first failure.
     """
 
     workloads: tuple[str, ...]
@@ -68,6 +72,8 @@ class Traffic:
     declined: int = 0
     changes: Counter[str] = Factory(Counter)
     stays_changed: bool = False
+    lost_pages: int = 0
+    lag_s: float = 0.0
 
     @classmethod
     def of(

@@ -1,9 +1,8 @@
-"""Describes what faults did to files, and why a run could not check for data loss. Pure."""
+"""Describes what faults did to files. Pure."""
 
 from collections.abc import Iterator
 from typing import Final
 
-from kube_actors.chaos.judge import FULL_VOLUME, LIMITED_READ, NO_START_ON_FUSE, RunVerdict
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.report.phrases import counted
 from kube_actors.faults import FileLoss
@@ -71,21 +70,3 @@ def assumption_lines(losses: list[FileLoss]) -> list[str]:
             more = f" and {counted(len(paths) - 1, 'more file')}" if len(paths) > 1 else ""
             lines.append(f"this assumes that {text}, for {printable(paths[0])}{more}")
     return lines or ([f"this assumes that {_UNSYNCED}"] if undone else [])
-
-
-def why_not_measured(verdict: RunVerdict) -> str:
-    """Explain why a run could not check for data loss, or return "" if it could."""
-    if any(each.exemption == FULL_VOLUME for each in verdict.exempted):
-        return "the test's own writes filled a volume; request more storage in its claim"
-    if verdict.is_unread:
-        return "the data could not be read while the member with the damaged disk was down"
-    if verdict.absent_file:
-        return f"nothing was damaged, because no file with data matched {verdict.absent_file}"
-    if any(each.exemption == LIMITED_READ for each in verdict.exempted):
-        return "the reads did not keep up with the ageing; check that they fetch all pages"
-    if any(each.exemption == NO_START_ON_FUSE for each in verdict.exempted):
-        return "the application did not start on FUSE volumes; see the logs of that run"
-    if not verdict.spared:
-        return ""
-    volume = f"the volume {verdict.spared[0].volume} of {verdict.spared[0].workload}"
-    return f"the power cut could lose no data, because {volume} kept its unsynced writes"

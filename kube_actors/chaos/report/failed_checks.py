@@ -1,6 +1,7 @@
 """Groups the violations of all runs by check and object, and ranks them. Pure."""
 
 from collections.abc import Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from kube_actors.chaos.judge import DATA_CHECKS, LIMIT_CHECKS, crashes_behind, workloads_of
@@ -25,9 +26,17 @@ class FailedCheck(NamedTuple):
     rows: Sequence[Row]
 
     @property
+    def ids(self) -> list[str]:
+        """The ids that accept the failure in all of the ``runs``."""
+        key = self.violation.invariant, self.violation.object
+        pairs = (pair for run in self.runs for pair in zip(run.violations, run.ids, strict=False))
+        own = (ids for each, ids in pairs if (each.invariant, each.object) == key)
+        return list(dict.fromkeys(chain.from_iterable(own)))
+
+    @property
     def is_single_replica(self) -> bool:
         """True if an availability limit was exceeded only because the workload has one replica."""
-        is_limit = self.violation.invariant in LIMIT_CHECKS
+        is_limit = self.violation.invariant.startswith("max-")
         return is_limit and {row.weakness.is_single_replica for row in self.rows} == {True}
 
 
@@ -72,11 +81,11 @@ def _explains(row: Row, violation: Violation, result: Result) -> bool:
         workloads_of(violation.object, result.record)
     )
     match violation.invariant:
-        case "max-outage":
+        case "max-outage" | "outage":
             return is_subject and weakness.outage_s > 0
         case "max-errors":
             return is_subject and weakness.failed > 0
-        case "max-drain":
+        case "max-drain" | "blocked-drain":
             return is_related and weakness.kind == "drain"
         case "recovery":
             return is_related and weakness.kind in ("rollout", "blocked")

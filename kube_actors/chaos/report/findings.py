@@ -33,6 +33,7 @@ from kube_actors.chaos.report.wording import LOG_OF
 
 _TEXT_CHARACTERS_MAX: Final = 190
 _OTHER_RUNS_MAX: Final = 2
+_AT_START: Final = ("start", "reachable", "suite")
 _ANOMALY_LINES_MAX: Final = 12
 """An anomaly with more lines is printed only with its run, and not again in the verdict."""
 
@@ -73,7 +74,7 @@ def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
     Each failed check, table row, crash and dependency appears in exactly one finding.
     """
     checks = failed_checks(results, rows)
-    rows = [row for row in rows if row.weakness.kind != "unmeasured"]  # The verdict lists these.
+    rows = [row for row in rows if row.weakness.kind != "unmeasured"]  # These fail a check.
     own = [check for check in checks if not check.is_single_replica]
     explaining = {id(row) for check in own for row in check.rows}
     singles = [row for row in rows if row.weakness.is_single_replica]
@@ -99,11 +100,6 @@ def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
         (last,) = _with_dependencies([last], [d for d in dependencies if d.subject in needy])
     ranked = [
         *_with_dependencies(observed, [d for d in dependencies if d.subject not in needy]),
-        *(
-            FindingText("the rollback went wrong; that fails no run", run, [run.rollback_problem])
-            for run in results
-            if run.rollback_problem
-        ),
         *(_of_crashes(each, rows) for each in crashes),
         *(_of_rows(group) for group in groups if group[0].weakness.kind == "warning"),
     ]
@@ -139,7 +135,7 @@ def _of_check(check: FailedCheck) -> FindingText:
     lines, drawing = unprovoked(quoted_crashes(violation, run), run), []
     if lines:
         title += ", whose container also exits without a fault"
-    elif run.injected and (violation.invariant != "start" or run.record.has_cut_first_start):
+    elif run.injected and (violation.invariant not in _AT_START or run.record.has_cut_first_start):
         title += f" under {faults_of(run)}"
     else:
         title += " before any fault"
@@ -153,7 +149,7 @@ def _of_check(check: FailedCheck) -> FindingText:
     for row in rows:
         label = "cause" if row.result is run else f"cause under {_under(row)}"
         lines += [f"{label}: {_cause(row)}", *_remedy_lines(row)]
-    is_stated = violation.invariant == "max-outage" and rows and rows[0].result is run
+    is_stated = violation.invariant in ("max-outage", "outage") and rows and rows[0].result is run
     if outages := _outages_by_fault(rows, but=rows[0] if is_stated else None):
         lines.append(f"{'also down' if is_stated else 'down'} under {outages}")
     if violation.invariant not in LIMIT_CHECKS:
@@ -169,9 +165,15 @@ def _of_check(check: FailedCheck) -> FindingText:
         if faults and len(others) > len(faults):
             examples += "; …"
         lines.append(f"the same check failed in {counted(len(others), 'more run')}{examples}")
+    lines += _id_lines([check])
     log_lines = [line for row in rows for line in row.weakness.log_lines]
     log_lines = log_lines or log_lines_of(quoted_crashes(violation, run)) or run.waiting_lines
     return FindingText(title, run, lines, log_lines, check, rows, drawing)
+
+
+def _id_lines(checks: Iterable[FailedCheck]) -> list[str]:
+    ids = [each for check in checks for each in check.ids]
+    return [f"id: {', '.join(ids)}"] if ids else []
 
 
 def _of_rows(group: Sequence[Row]) -> FindingText:
@@ -259,7 +261,7 @@ def _of_single_replicas(rows: Sequence[Row], checks: Sequence[FailedCheck]) -> F
         for row in reversed(rows)
         if row.weakness.kind == "dependency"
     }
-    lines += sorted(causes.values())
+    lines += [*sorted(causes.values()), *_id_lines(checks)]
     check = checks[0] if checks else None
     run = check.runs[0] if check else first.result
     return FindingText(title, run, lines, check=check, rows=rows)

@@ -59,7 +59,7 @@ def find_hazards(record: Record) -> list[Hazard]:
             workloads = [app.workloads[name] for name in names]
             found += _routing(service, workloads, len(app.zones))
             found += _undeclared_ports(service, workloads, is_scripted)
-    ends = find_dead_ends(record)
+    ends = (end for end in find_dead_ends(record) if not end.is_certain)
     found += (Hazard(end.subject, f"requests {end.reason}", end.remedy) for end in ends)
     return list(dict.fromkeys(found))
 

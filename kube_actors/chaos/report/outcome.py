@@ -28,6 +28,7 @@ class Outcome:
         cut_stage: The stage that the time limit cut short, if any.
         points: The points among the operations on the disk, if the search came that far.
         warnings: Warnings about the options, which concern no single run.
+        untested: What the search as a whole was asked to test, and did not.
         ending: Until the search reaches its end, it counts as interrupted.
         error: The error that ended the search, if any.
     """
@@ -38,6 +39,7 @@ class Outcome:
     cut_stage: Stage | None = None
     points: PointQueue | None = None
     warnings: list[str] = Factory(list)
+    untested: list[str] = Factory(list)
     ending: Ending = Ending.INTERRUPTED
     error: str = ""
 

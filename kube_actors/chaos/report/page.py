@@ -48,8 +48,8 @@ _COLUMNS_MAX: Final = 12
 _WRITES_MAX: Final = 20
 _QUOTED_MAX: Final = 8
 _LEGEND: Final = (
-    "Red: a check failed, or an outage needs a fix. Amber: any other harm, such as an outage "
-    "that a single replica cannot avoid."
+    "Red: a check failed. Amber: any other harm, such as an outage that a single replica cannot "
+    "avoid."
 )
 _DETAILED_MAX: Final = 200
 """Beyond this many runs, a passing one is shown only if the verdict refers to it."""
@@ -182,8 +182,7 @@ def _finding_sections(
                 text = f"The volume and its last operations, for the maintainer: {path.name}"
                 blocks += [Text(text, href=path.name), UNREDACTED_VOLUMES]
             blocks.append(Text("Timeline and logs of this run", href=f"#{anchors[run.name]}"))
-        is_red = finding.check or any(row.weakness.needs_action for row in finding.rows)
-        yield Section(finding.title, blocks, tone="finding failed" if is_red else "finding")
+        yield Section(finding.title, blocks, tone="finding failed" if finding.check else "finding")
     yield from findings.unhurt
 
 
@@ -235,11 +234,7 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
         columns.setdefault(label(result, with_nodes=with_nodes), []).append(result)
 
     broken = services_with_only_errors(results)
-    cases = (case for row in rows for case in (row, *row.milder))
-    red = {
-        (case.result.name, case.weakness.subject) for case in cases if case.weakness.needs_action
-    }
-    red |= {(r.name, v.object) for r in runs for v in r.violations if v.invariant in LIMIT_CHECKS}
+    red = {(r.name, v.object) for r in runs for v in r.violations if v.invariant in LIMIT_CHECKS}
 
     def cell(subject: str, column: Sequence[Result]) -> Text:
         for result in column:

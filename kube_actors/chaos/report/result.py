@@ -8,16 +8,17 @@ from typing import Any
 from attrs import Factory, define, evolve, field
 
 from kube_actors._base.compat_hooks import accepts_old_results
-from kube_actors.chaos.judge import RunFinding, RunVerdict
+from kube_actors.chaos.judge import RunFinding, RunVerdict, reported_ids
 from kube_actors.chaos.judge.causes import pods_at, signals_of
 from kube_actors.chaos.plan import Plan, PodState, disk_points_of
 from kube_actors.chaos.record import Exit, Record
 from kube_actors.chaos.report import wording
 from kube_actors.chaos.report.audits import compressed_history
-from kube_actors.chaos.report.disks import ranked_losses, why_not_measured
+from kube_actors.chaos.report.disks import ranked_losses
 from kube_actors.chaos.report.hazards import find_hazards
 from kube_actors.chaos.report.phrases import event_lines
 from kube_actors.chaos.report.run_remarks import Remark, remarks_on
+from kube_actors.chaos.report.unused_input import why_data_unchecked
 from kube_actors.faults import Evidence
 from kube_actors.invariants import Violation
 
@@ -44,6 +45,14 @@ def _evidence(result: "Result") -> Evidence:
     evidence = deepcopy(result.record.totals)
     evidence.checked.update(result.verdict.checked)
     return evidence
+
+
+def _accepted(result: "Result") -> list[tuple[Violation, tuple[str, ...]]]:
+    record, verdict = result.record, result.verdict
+    return [
+        (wording.violation_of(each, record, verdict), reported_ids(each, record))
+        for each in verdict.accepted
+    ]
 
 
 @accepts_old_results
@@ -110,7 +119,6 @@ class Result:
     reads = _View(lambda run: run.verdict.reads)
     history = _View(lambda run: run.verdict.history)
     diagnoses = _View(lambda run: run.verdict.diagnoses)
-    outdated_images = _View(lambda run: dict(run.verdict.outdated_images))
 
     _violations = _View(lambda run: wording.violations(run.record, run.verdict))
     violation = _View[Violation | None](lambda run: next(iter(run._violations), None))
@@ -127,12 +135,16 @@ class Result:
     """Why each Service that served nothing before the faults could not be measured."""
     waiting_lines = _View(lambda run: wording.waiting_lines(run.record))
     """After a failed start, the last log lines of the unready containers, as (container, line)."""
-    not_measured = _View(lambda run: why_not_measured(run.verdict))
+    not_measured = _View(lambda run: why_data_unchecked(run.verdict))
     """Why the run could not check for data loss, although it was meant to."""
     starvation = _View(lambda run: wording.longest_starvation(run.verdict))
     """The longest wait of the pods for a processor, and the warning about that wait."""
-    rollback_problem = _View(lambda run: wording.describe_rollback(run.record, run.verdict))
-    """What went wrong in the rollback after the run's upgrade. It does not fail the run."""
+    rollback = _View(lambda run: wording.describe_rollback(run.record, run.verdict))
+    """How the rollback after the run's upgrade went; empty if there was none."""
+    ids = _View(lambda run: [reported_ids(each, run.record) for each in run.verdict.findings])
+    """The ids of each of the ``violations``."""
+    accepted = _View(_accepted)
+    """The violations that the user has accepted, each with its ids."""
     evidence = _View(_evidence)
     hazards = _View(lambda run: find_hazards(run.record))
     """The risks that the manifests show, but the run did not."""

@@ -8,7 +8,7 @@ from attrs import evolve, frozen
 
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge import RESTART, twins
+from kube_actors.chaos.judge import NO_SPARE, twins
 from kube_actors.chaos.report.remedies import Remedy
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.weaknesses import Kind, Weakness, weaknesses_of
@@ -76,7 +76,7 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
     for result in results:
         for name in result.traffic.keys() - found.keys() - twins(result.record).keys():
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
-            if any(Exempted(RESTART, name) in run.exempted for run in results):
+            if any(Exempted(NO_SPARE, name) in run.exempted for run in results):
                 cause += ", except under faults during which no system can stay available"
             service = name.partition(":")[0]  # Strip the suffix that names a probe or the writes.
             own = [case for case in cases if case[0].object == service]
@@ -103,11 +103,11 @@ def extent(violation: Violation, result: Result) -> int:
             return len(reads.vanished)
         case "stale-reads" if reads:
             return int(max(reads.stale_s.values(), default=0))
-        case "max-outage" if traffic:
+        case "max-outage" | "outage" if traffic:
             return int(traffic.outage_s)
         case "max-errors" if traffic:
             return traffic.failed
-        case "max-drain" if violation.object in result.holdups:
+        case "max-drain" | "blocked-drain" if violation.object in result.holdups:
             return int(result.holdups[violation.object].duration_s)
     return 0
 

@@ -4,13 +4,7 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple, assert_never
 
 from kube_actors.api.storage import SIMULATED_VOLUMES
-from kube_actors.chaos.judge import (
-    CLUSTER_NOTICES,
-    FAILED_JOB,
-    SMALL_CLUSTER,
-    RunVerdict,
-    is_upgrade_untested,
-)
+from kube_actors.chaos.judge import CLUSTER_NOTICES, REFUSED_UPGRADE, RunVerdict
 from kube_actors.chaos.plan import (
     DEFAULT_CLASS,
     Plan,
@@ -22,7 +16,6 @@ from kube_actors.chaos.record import (
     LeftOutTest,
     Misplaced,
     NoDisks,
-    Note,
     Notice,
     Record,
     ScriptedProbe,
@@ -33,11 +26,8 @@ from kube_actors.chaos.record import (
 )
 from kube_actors.chaos.report.missed_points import describe_miss
 from kube_actors.chaos.report.wording import (
-    UNDECIDED,
     describe_rejection,
-    describe_silence,
     describe_stall,
-    describe_test,
     longest_starvation,
 )
 
@@ -72,7 +62,7 @@ def remarks_on(plan: Plan, record: Record, verdict: RunVerdict) -> tuple[Remark,
     return (
         *map(Remark, _on_the_plan(plan, record)),
         *_on_notes(plan, record),
-        *map(Remark, _on_the_run(plan, record, verdict)),
+        *map(Remark, _on_the_run(plan, record)),
         *map(Remark, _on_the_points(record)),
         *map(Remark, _on_the_upgrade(plan, record, verdict)),
         *(Remark(text, is_detail=True) for text in _on_the_machine(record, verdict)),
@@ -85,6 +75,8 @@ def _on_notes(plan: Plan, record: Record) -> Iterator[Remark]:
     has_power_cut = any(record.application.zones.keys() & hit.targets for hit in kills)
     spared: dict[object, list[SparedVolume]] = {}
     for note in record.notes:
+        if isinstance(note, ScriptedProbe | LeftOutTest):
+            continue  # The verdict has these.
         if not isinstance(note, SparedVolume):
             is_about_machine = isinstance(note, Notice) and note.is_about_machine
             yield Remark(_note(note, plan), is_detail=is_about_machine)
@@ -125,33 +117,22 @@ def _on_the_plan(plan: Plan, record: Record) -> Iterator[str]:
     if plan.client and not plan.workload:
         for name in defined_workloads(plan.client.functions):
             yield f"only write and read are checked; add --model {name} to use the other functions"
-    for name, silence in record.silences.items():
-        if silence.answering:
-            yield f"{name}: {describe_silence(silence)}"
 
 
-def _on_the_run(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[str]:
+def _on_the_run(plan: Plan, record: Record) -> Iterator[str]:
     for each in record.injections:
         # A generated fault may well affect nothing.
         warnings = each.warnings if plan.schedule is not None or record.group else ()
         yield from (f"{each.hit.fault}: {text}" for text in (*warnings, each.refusal) if text)
-    if verdict.is_history_undecided:
-        yield UNDECIDED
-    jobs = (each.subject for each in verdict.exempted if each.exemption == FAILED_JOB)
-    yield from (f"{job} has not succeeded; use --expect to make that a failure" for job in jobs)
-    for name in (each.subject for each in verdict.exempted if each.exemption == SMALL_CLUSTER):
-        yield (
-            f"the rollout of {name} was not tested to its end: the test cluster has no room for "
-            "its new pod; raise --nodes, or give larger nodes in --config"
-        )
 
 
 def _on_the_upgrade(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[str]:
     stop = record.stop
     if stop and stop.phase == "start" and plan.upgrade_from and has_upgrade(record.schedule):
         yield "the version of --upgrade-from did not start, so the upgrade was not tested"
-    if stop and isinstance(stop.problem, HookFails) and is_upgrade_untested(plan, record):
-        yield f"the chart's upgrade to itself was not tested: {stop.problem.message}"
+    is_refused = any(each.exemption == REFUSED_UPGRADE for each in verdict.exempted)
+    if stop and isinstance(stop.problem, HookFails) and (is_refused or verdict.untested):
+        yield f"the chart's upgrade was not tested: {stop.problem.message}"
     for secret, keys in record.changed_secrets.items() if not plan.upgrade_from else ():
         yield (
             f"each `helm upgrade` generates {', '.join(keys)} of {secret} again; if a pod stores "
@@ -164,7 +145,10 @@ def describe_no_disks(obstacle: NoDisks) -> str:
     return _NO_DISKS[obstacle.cause] + obstacle.lacking
 
 
-def _note(note: Note, plan: Plan) -> str:
+def _note(
+    note: Notice | UnreadWorkload | Unloaded | SimulatedClass | Misplaced | SparedVolume,
+    plan: Plan,
+) -> str:
     match note:
         case Notice(text):
             return text
@@ -172,8 +156,6 @@ def _note(note: Note, plan: Plan) -> str:
             return f"{service} gets no load: it leads to none of the application's pods"
         case Unloaded():
             return f"{note.service} gets no load: {note.standby} is meant to have no pod"
-        case ScriptedProbe(probe):
-            return f"--probe {probe} only connects: its pods are scripted (see --images)"
         case SimulatedClass(name, provisioner, kind):
             volumes = _REAL_VOLUMES.get(kind, f"simulated {kind} volumes")
             if not provisioner:
@@ -194,9 +176,6 @@ def _note(note: Note, plan: Plan) -> str:
                 f"the pods of {name} do not follow the seed's choice of nodes, so a node "
                 "fault may miss its pods"
             )
-        case LeftOutTest(test, has_passed):
-            when = "at its second run" if has_passed else "before any fault"
-            return f"the test `{test.name}` is left out: {when} it {describe_test(test)}"
         case SparedVolume(name, volume):
             return _spared(f"the volume {volume} of {name}", note)
         case _:

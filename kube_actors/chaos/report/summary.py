@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge import LIMIT_CHECKS, find_dependencies, twins, untested_stores
+from kube_actors.chaos.judge import find_dependencies, twins, untested_stores
 from kube_actors.chaos.plan import REQUEST_S, Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.audits import summarize_operations
@@ -81,25 +81,16 @@ def run_notes(result: Result, *, known_crashes: Collection[CrashKey] = ()) -> li
         for crash in reversed(result.crashes)
         if crash.seen_s >= 0 and crash_key(crash) not in known_crashes
     }
-    groups = () if result.injected else result.groups
+    groups, absent = () if result.injected else result.groups, result.verdict.absent_file
     return [
         *(f"replica group: {_members(group)}" for group in groups),
         *(f"not injected: {with_names(text, result)}" for text in result.skipped),
         *(f"crashed: {describe_crash(crash)}" for crash in reversed(first.values())),
         *(f"{pod} refused to start on its damaged disk" for pod in result.refused_starts),
         *filter(None, [result.not_measured]),
-        *(
-            [f"rollback: {result.rollback_problem or 'recovered'}"]
-            if result.record.rollback
-            else []
-        ),
+        *([f"nothing was damaged: no file with data matched {absent}"] if absent else []),
+        *([f"rollback: {result.rollback}"] if result.rollback else []),
     ]
-
-
-def image_warnings(result: Result) -> list[str]:
-    """Return a line for each image that may not be the user's latest build."""
-    doubts = result.outdated_images.items()
-    return [f"the image {name} may be outdated: {reason}" for name, reason in doubts]
 
 
 def _members(group: Group) -> str:
@@ -128,7 +119,6 @@ def headline(
         parts.append(f"{counted(crashed, 'container')} crashed")
     if singles and not parts:
         parts += _lesser_weaknesses(others)
-    parts += ["the rollback went wrong"] if any(run.rollback_problem for run in results) else []
     parts += _doubts(results)
     if singles:
         own = (row.weakness for row in singles if row.weakness.kind != "dependency")
@@ -139,8 +129,6 @@ def headline(
         parts.insert(0, "stopped early")
     elif not (failed or any(result.injected for result in results)):
         parts.append("no fault was injected")
-    elif not (failed or any(result.traffic for result in results)):
-        parts.append("there was no Service or pod to measure")
     if parts:
         return "; ".join(parts), False
     parts = [f"no outage in {counted(len(results), 'run')}", *_lesser_weaknesses(rows)]
@@ -177,8 +165,6 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
     """Yield the reasons why the chaos test may have missed a weakness of the application."""
     if unmeasured := len({name for result in results for name in result.unmeasured}):
         yield f"{unmeasured} Service{' was' if unmeasured == 1 else 's were'} not measured"
-    if count := sum(bool(run.not_measured and not run.violation) for run in results):
-        yield f"the check for lost data was not possible in {counted(count, 'run')}"
     if broken := services_with_only_errors(results):
         names = ", ".join(short_object(name, results[0]) for name in broken)
         yield f"{names} did not serve its pages even before the faults"
@@ -186,8 +172,6 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
     if changed:
         names = ", ".join(short_object(name, run) for name, run in changed.items())
         yield f"{names} answered differently under the faults"
-    if outdated := sorted({name for result in results for name in result.outdated_images}):
-        yield f"the tested image of {', '.join(outdated)} may be outdated"
 
 
 def _visits(results: Sequence[Result]) -> dict[str, Visit]:
@@ -210,7 +194,9 @@ def services_with_only_errors(results: Sequence[Result]) -> list[str]:
 
 
 def _wrong_data(results: Sequence[Result]) -> Iterator[str]:
-    audits = [result.writes for result in results if result.writes]
+    rollbacks = (run.verdict.rollback for run in results if run.verdict.rollback)
+    audits = [run.writes for run in results if run.writes]
+    audits += (each.writes for each in rollbacks if each.writes)
     lost, doubled = sum(len(a.lost) for a in audits), sum(len(a.duplicated) for a in audits)
     for count, fate in ((lost, "lost"), (doubled, "applied twice")):
         if count:
@@ -312,10 +298,6 @@ def notes(
         if text not in hidden
     ]
     warnings += more_warnings
-    warnings += (text for result in results for text in image_warnings(result))
-    properties = [found for result in results for found in result.properties]
-    met = {(found.kind, found.message) for found in properties if not found.missed}
-    warnings += (str(found) for found in properties if (found.kind, found.message) not in met)
     lines = [*_load_lines(results), *ageing_notes(results)]
     if audits := [result.writes for result in results if result.writes]:
         unread = sum(bool(run.injected and not run.writes) for run in results)
@@ -328,12 +310,6 @@ def notes(
     if text := describe_reads([result.reads for result in results if result.reads]):
         lines.append(f"reads: {text}")
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings) if text not in printed)
-    checked = {name for run in results for name in run.evidence.checked}
-    limited = checked.intersection(LIMIT_CHECKS)
-    if not limited and any(row.weakness.under and row.weakness.kind != "rollout" for row in rows):
-        lines.append(
-            "note: only --max-outage, --max-errors or --max-drain make these rows fail a run."
-        )
     if with_details and any(result.has_skipped and result.injected for result in results):
         lines.append(
             "note: TIME_WAIT, conntrack and ARP entries expire on the machine's clock: if an "
@@ -382,7 +358,7 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         if visit.unanswered:
             paths = ", ".join(visit.unanswered)
             yield f"load: {service} gave no response for {paths} before any fault; skipped"
-        if visit.is_broken:
+        if visit.is_broken and not visit.failure:
             yield (
                 f"warning: {service} gave only errors to visitors before any fault, so its row "
                 "proves little; correct it, or name a page that works with --probe"

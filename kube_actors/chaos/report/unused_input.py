@@ -1,18 +1,19 @@
-"""Messages about the faults and limits that a chaos test was given, but did not use. Pure."""
+"""Says what a chaos test was asked to test, and did not. Pure."""
 
 from collections.abc import Collection, Sequence
 from typing import Final
 
 from attrs import evolve
 
-from kube_actors.chaos.judge import Gap
-from kube_actors.chaos.plan import DISK_POINT, Plan, sweep
-from kube_actors.chaos.report.result import Result
+from kube_actors.chaos.judge import Gap, Lack, RunVerdict, Untested
+from kube_actors.chaos.plan import CORRUPTION, DISK_POINT, Plan, sweep
+from kube_actors.chaos.record import Record
 from kube_actors.faults import CATALOGUE
 
 _NO_POD: Final = "the manifests have no running pod"
 _GAPS: Final = {
     Gap.NO_FAULT: "no fault was injected: raise --duration, or allow more faults with --fault",
+    Gap.NO_SUBJECT: "the application: its manifests have no Service or running pod to measure",
     Gap.NO_POINT: (
         "--fault disk-point could check no crash point, so the test proves nothing; it needs a "
         "PersistentVolumeClaim that the store writes to, and reads that return all values"
@@ -33,17 +34,52 @@ _GAPS: Final = {
         "by --exclude or because they lead to no pod"
     ),
 }
+_DATA_LACKS: Final = {
+    Lack.DISK: "{} keeps its unsynced writes in a power cut; use a claim on a disk volume, or "
+    "choose other faults than kill",
+    Lack.SPACE: "the test's own writes filled a volume of {}; request more storage in its claim",
+    Lack.WHOLE_READ: "the reads of {} did not keep up with the ageing; let them return all values",
+    Lack.START_ON_FUSE: "{} did not start on FUSE volumes; see the logs of that run",
+    Lack.DECISION: "the pods' history was not judged as a {}: the checker gave up, or no "
+    "operation or no read completed",
+}
+_LACKS: Final = {
+    Lack.ROOM: "the end of the rollout of {}: the test cluster has no room for its new pod; raise "
+    "--nodes, or give larger nodes in --config",
+    Lack.PAGE: "{}, which gave only status 400 or 404; name a page that works with --probe, or "
+    "use --exclude",
+    Lack.PROGRAM: "{}, which failed, perhaps only because an image did not run; use --images or "
+    "--runtime oci",
+    Lack.PROBED_PROGRAM: "--probe {}, whose pods are scripted; use --images or --runtime oci",
+    Lack.REPEATABLE_TEST: "the test `{}`, which fails at its second run without faults",
+    Lack.FAULT: "the fault {}",
+    Lack.ROLLBACK: "the rollback, which this machine spoilt",
+} | {lack: f"the data: {text}" for lack, text in _DATA_LACKS.items()}
 
 
-def unused_faults(wanted: Collection[str], results: Sequence[Result]) -> list[str]:
-    """Return a warning for each fault or fault group in ``--fault`` that no run injected."""
-    names = {hit.fault.name for result in results for hit in result.hits}
-    names |= {DISK_POINT} & {result.group for result in results}
+def describe_untested(untested: Untested) -> str:
+    """Say what a run did not test, why, and what to do about it."""
+    return _LACKS[untested.lack].format(untested.subject)
+
+
+def why_data_unchecked(verdict: RunVerdict) -> str:
+    """Explain why a run could not check its data, or return "" if it could."""
+    lacks = (each for each in verdict.untested if each.lack in _DATA_LACKS)
+    return next((_DATA_LACKS[each.lack].format(each.subject) for each in lacks), "")
+
+
+def unused_faults(wanted: Collection[str], records: Sequence[Record]) -> list[str]:
+    """Return a line for each fault or fault group in ``--fault`` that no run injected."""
+    injected = (each for record in records for each in record.injections if not each.refusal)
+    names = {
+        each.hit.fault.name for each in injected if each.losses or each.hit.fault.name != CORRUPTION
+    }
+    names |= {DISK_POINT} & {record.group for record in records}
     used = names | {CATALOGUE[name].group for name in names}
     return [f"--fault {word}: no run injected this fault" for word in wanted if word not in used]
 
 
-def describe_empty_sweep(plan: Plan, baseline: Result) -> str:
+def describe_empty_sweep(plan: Plan, baseline: Record) -> str:
     """Say why no single-fault run follows ``baseline``, the run without faults."""
     app, scripted, inside = baseline.application, baseline.scripted, baseline.real_pod_faults
     possible = sweep(evolve(plan, faults=()), app, scripted, inside, groups=baseline.groups)

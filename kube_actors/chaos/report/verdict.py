@@ -2,6 +2,8 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from attrs import evolve
+
 from kube_actors.campaign import (
     CampaignVerdict,
     Finding,
@@ -13,19 +15,18 @@ from kube_actors.campaign import (
 from kube_actors.chaos.plan import DISK_POINT
 from kube_actors.chaos.report.disks import loss_lines
 from kube_actors.chaos.report.failed_checks import failed_checks
-from kube_actors.chaos.report.names import finding_with_names, run_title, short_object
+from kube_actors.chaos.report.names import finding_with_names, run_title
 from kube_actors.chaos.report.outcome import Outcome, Stage
-from kube_actors.chaos.report.phrases import counted
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row
 from kube_actors.chaos.report.summary import (
     exemptions_of,
     headline,
-    image_warnings,
     notes,
     run_notes,
     unprovoked,
 )
+from kube_actors.chaos.report.unused_input import describe_untested
 from kube_actors.faults import Evidence
 
 
@@ -41,13 +42,14 @@ def verdict_of(
         runs=[_summarize(run, replays.get(run.name, "")) for run in ranked],
         findings=[finding_of(run, replays.get(run.name, "")) for run in ranked if run.violation],
         exemptions=exemptions_of(results),
-        not_measured=list(_not_measured(results)),
         searched=list(_searched(outcome)),
         evidence=total_evidence(results),
         notes=notes(results, rows, outcome.warnings),
         ending=outcome.ending,
         error=outcome.error,
         suggestion=suggestion,
+        accepted=_accepted(results),
+        untested=[*_untested(results), *outcome.untested],
     )
 
 
@@ -66,7 +68,27 @@ def finding_of(result: Result, replay: str) -> Finding:
     details += unprovoked(result.crashes, result)
     if result.repeats:
         details.append(result.recurrence)
-    return Finding.of(result.name, result.seed, result.violation, replay, details)
+    ids = dict.fromkeys(each for ids in result.ids for each in ids)
+    return Finding.of(result.name, result.seed, result.violation, replay, details, ids)
+
+
+def _accepted(results: Sequence[Result]) -> list[Finding]:
+    """Return the first accepted finding for each check and object, with the ids of all."""
+    found: dict[tuple[str, str], Finding] = {}
+    for run in results:
+        for violation, ids in run.accepted:
+            key = violation.invariant, violation.object
+            first = found.get(key) or Finding.of(run.name, run.seed, violation)
+            found[key] = evolve(first, ids=tuple(dict.fromkeys((*first.ids, *ids))))
+    return list(found.values())
+
+
+def _untested(results: Sequence[Result]) -> Iterator[str]:
+    untested = dict.fromkeys(each for run in results for each in run.verdict.untested)
+    yield from map(describe_untested, untested)
+    properties = [found for result in results for found in result.properties]
+    met = {(found.kind, found.message) for found in properties if not found.missed}
+    yield from dict.fromkeys(str(p) for p in properties if (p.kind, p.message) not in met)
 
 
 def total_evidence(results: Sequence[Result]) -> Evidence:
@@ -78,26 +100,12 @@ def total_evidence(results: Sequence[Result]) -> Evidence:
 
 
 def _summarize(result: Result, replay: str) -> RunSummary:
-    details = [*run_notes(result), describe_exemptions(result.exempted), *image_warnings(result)]
+    details = [*run_notes(result), describe_exemptions(result.exempted)]
     details = list(filter(None, details))
     if result.violation is None:
         return RunSummary(run_title(result), details=details)
     finding = finding_with_names(finding_of(result, replay), result)
     return RunSummary(run_title(result), finding.text, details=[*finding.lines(), *details])
-
-
-def _not_measured(results: Sequence[Result]) -> Iterator[str]:
-    reasons = {
-        short_object(service, run): reason
-        for run in results
-        for service, reason in run.unmeasured.items()
-    }
-    for reason in dict.fromkeys(reasons.values()):
-        names = ", ".join(name for name in reasons if reasons[name] == reason)
-        yield f"not measured: {names}: {reason}"
-    if unchecked := [run for run in results if run.not_measured and not run.violation]:
-        runs = counted(len(unchecked), "run")
-        yield f"not measured: lost data in {runs}; in the first, {unchecked[0].not_measured}"
 
 
 def _searched(outcome: Outcome) -> Iterator[Share]:

@@ -108,12 +108,6 @@ class Weakness(NamedTuple):
             return Priority.NO_OUTAGE
         return Priority.ORDINARY_OUTAGE if self.is_ordinary else Priority.OTHER_OUTAGE
 
-    @property
-    def needs_action(self) -> bool:
-        """True for an outage of more than a second, in an ordinary operation or with a remedy."""
-        can_be_fixed = self.is_ordinary or bool(self.remedy.text)
-        return self.outage_s > 1 and can_be_fixed and not self.is_single_replica
-
 
 def weaknesses_of(result: Result) -> Iterator[Weakness]:
     """Yield each way in which a run hurt a Service or workload, with its cause and a fix.

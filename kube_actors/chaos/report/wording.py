@@ -9,13 +9,17 @@ from typing import Final, assert_never
 from kube_actors.chaos.judge import (
     BrokenOldPods,
     CutShort,
+    DeadEnd,
     FailedJob,
     FewRequests,
     HistoryAudit,
+    InRollback,
     InventedValues,
     Limited,
     LongOutage,
+    LostClaim,
     ManyErrors,
+    RepeatedValues,
     RunFinding,
     RunVerdict,
     StaleReads,
@@ -38,6 +42,7 @@ from kube_actors.chaos.plan import (
 )
 from kube_actors.chaos.record import (
     CheckFails,
+    Exit,
     FailingTest,
     Holdup,
     HookFails,
@@ -52,6 +57,7 @@ from kube_actors.chaos.record import (
 from kube_actors.chaos.report.audits import describe_audit
 from kube_actors.chaos.report.causes import describe_state, why_not_ready
 from kube_actors.chaos.report.phrases import (
+    counted,
     describe_crash,
     describe_reads,
     last_lines,
@@ -62,9 +68,6 @@ from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
 from kube_actors.serialization import printable
 
-UNDECIDED: Final = (
-    "a history was not judged: the checker gave up, or no operation or no read completed"
-)
 _LESS_BUSY: Final = "run the test on a machine that is less busy"
 _HOOK_LINES: Final = 10
 _TEST_CHARACTERS_MAX: Final = 300
@@ -78,7 +81,7 @@ def violations(record: Record, verdict: RunVerdict) -> list[Violation]:
     """Word each finding of a run. Trouble with the machine is a violation if there is no other."""
     if not verdict.findings and (error := set_up_error(record, verdict)):
         return [Violation("set-up", error, record.end_s)]
-    return [_violation(finding, record, verdict) for finding in verdict.findings]
+    return [violation_of(finding, record, verdict) for finding in verdict.findings]
 
 
 def injected(record: Record) -> list[tuple[float, float, str]]:
@@ -136,9 +139,12 @@ def longest_starvation(verdict: RunVerdict) -> tuple[float, str] | None:
 # -- findings
 
 
-def _violation(finding: RunFinding, record: Record, verdict: RunVerdict) -> Violation:
+def violation_of(finding: RunFinding, record: Record, verdict: RunVerdict) -> Violation:
+    """Word one finding of a run."""
     begun = (each.description for each in record.injections if each.hit.begin_s <= finding.time_s)
     revision, faults, obj = 0, tuple(begun), finding.object
+    if isinstance(finding.detail, InRollback):
+        faults = ()
     if isinstance(finding.detail, Stop):
         revision, faults = finding.detail.revision, finding.detail.faults
     elif isinstance(finding.detail, WrongHistory):
@@ -154,11 +160,26 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
         case Property():
             return str(detail)
         case WrongHistory(model, judgement):
-            return linearizability.explain(judgement, model) if judgement else UNDECIDED
+            return linearizability.explain(judgement, model)
         case HistoryAudit():
             return describe_audit(detail)
         case InventedValues(values):
             return f"reads returned values that were never written, such as {values[0]}"
+        case RepeatedValues(values):
+            return f"a read had {counted(len(values), 'value')} more than once, such as {values[0]}"
+        case InRollback(inner):
+            assert record.rollback is not None
+            assert verdict.rollback is not None
+            return f"in the rollback, {_finding(inner, record.rollback, verdict.rollback)}"
+        case LostClaim(is_deleted):
+            fate = "was deleted, with its data" if is_deleted else "has no pod any more"
+            return f"the claim {fate}; keep its name, or move its data to the new claim"
+        case DeadEnd(reason=reason, remedy=remedy):
+            return f"requests {reason}; {remedy}"
+        case Exit():
+            return _joined(f"without any fault, {describe_crash(detail)}", last_lines(detail))
+        case FailingTest():
+            return f"it {describe_test(detail)}"
         case WrongWrites():
             return _wrong_writes(detail)
         case StaleReads(audit, limit_s):
@@ -170,6 +191,8 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
                 why = describe_rejection(failed.rejection)
                 text = f"no final read{source} in {waited_s:g} s; reads {why}"
             return _joined(text, _last_logged(finding.object, record, failed and failed.replica))
+        case LongOutage(outage_s, None):
+            return f"it was down for {seconds(outage_s)}"
         case LongOutage(outage_s, limit_s):
             return f"it was down for {seconds(outage_s)}; --max-outage allows {limit_s:g} s"
         case ManyErrors(failed_count, sent, allowed):
@@ -179,10 +202,10 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             advice = f"make the Service answer, or leave it out with {option}"
             if finding.object in record.visits and record.visits[finding.object].failure:
                 advice = f"name a page that works with --probe, or use {option}"
-            text = f"it was not measured: {describe_silence(detail)}; {advice}"
+            text = f"{describe_silence(detail)}; {advice}"
             return _joined(text, _last_logged(finding.object, record) if detail.endpoints else "")
         case FailedJob(reason, crash):
-            when = "before any fault" if finding.invariant == "start" else "in the upgrade"
+            when = "by itself" if finding.invariant == "start" else "in the upgrade"
             text = f"the Job failed {when} ({reason})"
             return _joined(text, describe_crash(crash), last_lines(crash)) if crash else text
         case CutShort():
@@ -281,8 +304,8 @@ def _wrong_writes(found: WrongWrites) -> str:
     fates = ((audit.lost, "lost"), (audit.duplicated, "applied twice or more"))
     text = "; ".join(describe(writes, fate) for writes, fate in fates if writes)
     if found.page_size:
-        page = f"the response has exactly {found.page_size:,} values, as a full page would"
-        return f"{text}. The read may be paginated: {page}. Read all pages, in a --client file"
+        page = f"The reads stayed at {found.page_size:,} values while the writes went on"
+        return f"{text}. {page}; a guess: they are paginated, so read all pages in a --client file"
     if found.were_read:
         text += f"; {found.were_read:,} of the lost values had been read before"
     if found.right:
@@ -318,22 +341,17 @@ def describe_test(test: FailingTest) -> str:
 
 
 def describe_rollback(record: Record, verdict: RunVerdict) -> str:
-    """Say how the rollback after a run's upgrade went wrong, or return "" if it did not.
-
-    What the upgrade has shown already, such as the outage of a single replica, is left out.
-    """
+    """Say how the rollback after a run's upgrade went, or return "" if there was none."""
     if not (record.rollback and verdict.rollback):
         return ""
-    known = {(finding.invariant, finding.object) for finding in verdict.findings}
-    for violation in violations(record.rollback, verdict.rollback):
-        if (violation.invariant, violation.object) not in known:
-            return f"{violation.object or violation.invariant}: {violation.text}"
-    errors = []
+    if verdict.rollback.trouble:
+        return set_up_error(record.rollback, verdict.rollback)
+    if verdict.rollback.findings:
+        return "failed"
+    errors = ["recovered"]
     for name, traffic in record.rollback.traffic.items():
         for reason, count in traffic.reasons.most_common(1):
-            upgrade, is_status = record.traffic[name], reason.startswith("got status")
-            if count > 2 * (upgrade.reasons[reason] if is_status else upgrade.failed):
-                errors.append(f"{name}: {count:,} of {traffic.sent:,} requests {reason}")
+            errors.append(f"{name}: {count:,} of {traffic.sent:,} requests {reason}")
     return "; ".join(errors)
 
 

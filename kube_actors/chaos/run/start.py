@@ -193,8 +193,8 @@ async def _await_ready(installation: Installation) -> None:
         await anyio.sleep(_AUTOSCALER_S)
     await await_health(diagnose, plan.always, objects, plan.recover_s)
 
-    # Only a Job that has failed for good fails a limit, so wait for the outcome of its retries.
-    if plan.limits.on_requests and retrying_jobs(objects()):
+    # Only a Job that has failed for good fails the run, so wait for the outcome of its retries.
+    if retrying_jobs(objects()):
         await await_job_retries(objects)
 
 

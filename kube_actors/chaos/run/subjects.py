@@ -79,15 +79,13 @@ def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
 def patience_s(plan: Plan, probe: Probe | None, silence: Silence) -> float:
     """Return how long to wait for a Service's first answer.
 
-    A Service with scripted pods gets the full ``--recover`` timeout. Waiting for a running program
-    is slow, so such a Service gets it only if a probe or a limit needs the answer.
+    A Service of which no pod answers gets the full ``--recover`` timeout.
     """
     if probe or silence.is_scripted:
         return plan.recover_s
     if not silence.endpoints:
         return min(_ENDPOINTS_S, plan.recover_s)
-    is_needed = plan.limits.on_requests and not silence.answering
-    return plan.recover_s if is_needed else min(_LISTEN_S, plan.recover_s)
+    return min(_LISTEN_S, plan.recover_s) if silence.answering else plan.recover_s
 
 
 async def await_answers(
@@ -124,8 +122,8 @@ async def explore_services(
     """
     app, found = Application.of(objects), dict[str, Visit]()
     written = plan.requests and not plan.client and plan.requests.write.target.service_name
-    # A site without a working page fails a limit, so it gets as much time as a silent Service.
-    is_needed = plan.limits.on_requests and not (plan.write_check or plan.probes)
+    # A site without a working page fails the run, so it gets as much time as a silent Service.
+    is_needed = not (plan.write_check or plan.probes)
     deadline_s = anyio.current_time() + (plan.recover_s if is_needed else 0)
 
     async def explore(name: str) -> None:

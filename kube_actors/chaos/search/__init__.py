@@ -4,7 +4,7 @@ It runs each single fault (the sweep) and random combinations of faults (the see
 minimizes failures, and tries the suggested fixes.
 """
 
-from kube_actors.chaos.search.campaign import Search, SearchOptions, SpoiltRun, require_checked
+from kube_actors.chaos.search.campaign import Search, SearchOptions, SpoiltRun
 from kube_actors.chaos.search.chart_values import with_chart_values
 from kube_actors.chaos.search.disks import check_disks
 from kube_actors.chaos.search.remedies import try_remedies
@@ -15,7 +15,6 @@ __all__ = [
     "Search",
     "SearchOptions",
     "SpoiltRun",
-    "require_checked",
     "check_disks",
     "confirm",
     "Interrupted",

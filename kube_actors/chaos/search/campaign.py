@@ -1,14 +1,14 @@
 """The policy of ``chaos run``: which runs a whole chaos test makes, and in which order."""
 
 import math
-from collections.abc import Callable, Collection, Generator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from contextlib import closing
 from typing import Protocol
 
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Budget, Ending
-from kube_actors.chaos.judge import Gap, unchecked_limit
+from kube_actors.chaos.judge import Gap, crash_finding, has_measured, is_accepted, unchecked_limit
 from kube_actors.chaos.plan import (
     DISK_POINT,
     SWEEP_ONLY_FAULTS,
@@ -22,6 +22,7 @@ from kube_actors.chaos.report import (
     Outcome,
     Result,
     Stage,
+    crash_key,
     describe_empty_sweep,
     describe_gap,
     point_warnings,
@@ -87,14 +88,11 @@ class Progress(Protocol):
     def confirmed(self, result: Result) -> None:
         """A failed run was repeated on a newly deployed application, or no time was left."""
 
+    def failed_later(self, result: Result) -> None:
+        """A run that had passed has failed, because of what a run without faults showed."""
+
     def trying_remedies(self, count: int) -> None:
         """The suggested fixes are about to be tried."""
-
-
-def require_checked(limits: Limits, results: Sequence[Result]) -> None:
-    """Raise ValueError if the user set a limit, such as ``--max-outage``, that no run measured."""
-    if gap := unchecked_limit(limits, [(run.record, run.verdict) for run in results]):
-        raise ValueError(describe_gap(gap))
 
 
 def _has_no_random_fault(plan: Plan) -> bool:
@@ -119,7 +117,7 @@ class Search:
         """Make the sweep and the seeds' runs, confirm the failures, and try the suggested fixes.
 
         Raises:
-            ValueError: The plan is invalid, or the runs tested nothing.
+            ValueError: The plan is invalid, or has no single fault to try.
             SpoiltRun: A run says nothing about the application.
         """
         plan, options, outcome = self._plan, self._options, self._outcome
@@ -130,7 +128,7 @@ class Search:
             self._sweep(groups=[UPGRADE])
         is_baseline_broken = not all(result.verdict.passed for result in self._results[:1])
         if options.sweep_only and len(self._results) == 1 and not is_baseline_broken:
-            raise ValueError(describe_empty_sweep(plan, self._results[0]))
+            raise ValueError(describe_empty_sweep(plan, self._results[0].record))
         if self._budget.reached:
             outcome.cut_stage = Stage.POINTS if Stage.POINTS in outcome.planned else Stage.SWEEP
         elif not (options.sweep_only or is_baseline_broken or _has_no_random_fault(plan)):
@@ -140,11 +138,9 @@ class Search:
         if plan.skip_idle:
             self._confirm()
         if not (options.expired() or options.interrupted()):
-            mark_unprovoked(plan, self._results)
-        if all(result.verdict.passed for result in self._results):
-            self._require_evidence()
-        if not is_baseline_broken:
-            outcome.warnings += unused_faults(plan.faults, self._results)
+            self._check_crashes()
+        if not (is_baseline_broken or options.interrupted()):
+            outcome.untested += self._untested()
         outcome.rows = worst_rows(self._results)
         if options.interrupted():
             return
@@ -242,15 +238,58 @@ class Search:
         if first and first.series and not first.repeats and plan.repeats is None and expired():
             self._progress.confirmed(first)
 
-    def _require_evidence(self) -> None:
-        require_checked(self._plan.limits, self._results)
-        activities = (result.record.disk_activity for result in self._results)
-        if self._plan.schedule and any(each and each.missed for each in activities):
-            raise ValueError(describe_gap(Gap.MISSED_POINT))
-        queue, is_cut = self._outcome.points, self._budget.reached or self._options.interrupted()
-        has_tried = queue is not None and bool(queue.tried)
-        if DISK_POINT in self._plan.faults and not (self._plan.schedule or has_tried or is_cut):
-            raise ValueError(describe_gap(Gap.NO_POINT))
-        has_injected = any(result.hits for result in self._results)
-        if self._plan.schedule is None and not (has_injected or self._options.interrupted()):
-            raise ValueError(describe_gap(Gap.NO_FAULT))
+    def _check_crashes(self) -> None:
+        """Fail the first run whose server also crashes without faults, unless a run has failed."""
+        plan, results = self._plan, self._results
+        mark_unprovoked(plan, results)
+        if not all(run.verdict.passed for run in results):
+            return
+        for number, run in enumerate(results):
+            keys = set(map(crash_key, run.crashes))
+            for finding in (crash_finding(e) for e in run.unprovoked if crash_key(e) in keys):
+                if is_accepted(finding, plan, run.record):
+                    verdict = evolve(run.verdict, accepted=(*run.verdict.accepted, finding))
+                    results[number] = evolve(run, verdict=verdict)
+                else:
+                    results[number] = evolve(run, verdict=evolve(run.verdict, findings=(finding,)))
+                    self._progress.failed_later(results[number])
+                    return
+
+    def _untested(self) -> list[str]:
+        """Say what the user asked for, and no run has tested."""
+        plan, records = self._plan, [run.record for run in self._results]
+        gaps = list(self._gaps()) if all(run.verdict.passed for run in self._results) else []
+        lines = [describe_gap(gap) for gap in gaps]
+        if Gap.NO_FAULT not in gaps:
+            lines += unused_faults(plan.faults, records)
+        if stage := self._cut_finite_stage():
+            lines.append(f"the remaining {stage.value}: raise --time, or leave it out")
+        return lines
+
+    def _gaps(self) -> Iterator[Gap]:
+        plan, results = self._plan, self._results
+        records = [run.record for run in results]
+        if gap := unchecked_limit(plan.limits, [(run.record, run.verdict) for run in results]):
+            yield gap
+        elif not has_measured(plan, records):
+            yield Gap.NO_SUBJECT
+        if plan.schedule and any(r.disk_activity and r.disk_activity.missed for r in records):
+            yield Gap.MISSED_POINT
+        queue = self._outcome.points
+        if DISK_POINT in plan.faults and not (queue is not None and queue.tried):
+            yield Gap.NO_POINT
+        if plan.schedule is None and not any(record.hits for record in records):
+            yield Gap.NO_FAULT
+
+    def _cut_finite_stage(self) -> Stage | None:
+        """Return the stage that ``--time`` ended, if the user asked for all of its runs.
+
+        A limit is a claim about every fault of the sweep, and about every seed that was named.
+        """
+        plan, options, outcome = self._plan, self._options, self._outcome
+        has_limit = plan.limits != Limits() or plan.always or plan.expect
+        if outcome.cut_stage is Stage.SWEEP and (has_limit or options.sweep_only):
+            return Stage.SWEEP
+        done = sum(not run.group for run in self._results)
+        is_cut = options.expired() and done < outcome.planned.get(Stage.SEEDS, 0)
+        return Stage.SEEDS if has_limit and is_cut else None

@@ -8,7 +8,7 @@ from collections import Counter
 import anyio
 
 from kube_actors.campaign import Channel
-from kube_actors.chaos.judge import LIMITED_READ, RunVerdict, is_damaged, judge_run, reads_left_s
+from kube_actors.chaos.judge import RunVerdict, is_damaged, judge_run, reads_left_s
 from kube_actors.chaos.plan import (
     Application,
     Experiment,
@@ -77,10 +77,7 @@ class _Series:
             experiment is None
             or is_damaged(record, verdict)
             or needs_new_installation(experiment.schedule)
-            # The damage of one point would fail the next points too.
-            or (record.disk_activity and not verdict.passed)
             or (record.disk_activity and record.disk_activity.is_overgrown)
-            or any(each.exemption == LIMITED_READ for each in verdict.exempted)
             or (
                 self._plan.upgrade_from
                 and any(map(has_upgrade, (record.schedule, experiment.schedule)))

@@ -28,6 +28,7 @@ _HOLD_S: Final = 0.02
 _DEADLOCK_S: Final = 1.2
 """Longer than databases usually wait before they end a deadlock."""
 _NO_MEMBER: Final = Rejection("found no member pod with an IP address")
+_ABORTED: Final = Rejection("were aborted, every one that writes")
 _NO_NEW_LOCK: Final = Rejection("were refused even a lock that no client had ever held")
 
 
@@ -290,10 +291,15 @@ class WorkloadClients(DataClient):
 
     async def _take_turn(self, client: Client, *, until_update: bool = False) -> None:
         """Run one operation. If it acquires a lock, hold the lock briefly and then release it."""
-        has_acquired = False
+        has_acquired, aborts = False, 0
         for _ in range(_TURN_OPERATIONS_MAX):
             request = self._log.next_request(client.number)
-            await self._operate(client, request, self._pool.member_of(client))
+            answer = await self._operate(client, request, self._pool.member_of(client))
+            if until_update and _is_abort(request, answer):
+                aborts += 1
+                if aborts < _BURST_FAILURES:
+                    continue  # A conflict is no outage, and an application would try again.
+                client.rejection = _ABORTED
             is_timeout = client.rejection and client.rejection.reason == TIMED_OUT
             if request.function == "release" and not (has_acquired or is_timeout):
                 continue  # The token may not hold the lock, for which many libraries raise.
@@ -343,7 +349,7 @@ class WorkloadClients(DataClient):
             client.rejection = Rejection(returned) if answer[0] == "info" else None
             if answer[0] != "ok":
                 self._rejections[request.function] = Rejection(returned)
-        if not (client.rejection or is_read(request)):
+        if not (client.rejection or is_read(request) or _is_abort(request, answer)):
             self._changes += answer[0] == "ok"
             self._updated.set()
             self._updated = anyio.Event()
@@ -370,7 +376,9 @@ class WorkloadClients(DataClient):
             await idle.wait()
         deadline_s, answering = anyio.current_time() + timeout_s, set[str]()
         watch_s = self._file.watch_s if self._log.is_disturbed else 0
+        refusal: Rejection | None = None
         while True:
+            first = len(self._log.operations)
             answered = await self._answering_members()
             answering |= answered
             in_use = self._pool.members_in_use()
@@ -380,13 +388,13 @@ class WorkloadClients(DataClient):
                 deadline_s, watch_s, answering = deadline_s + watch_s, 0, set()
             elif answered and self._keepers:
                 self._keepers.clear()
-            elif is_whole and await self._grants_new_locks():
+            elif is_whole and not (refusal := await self._refusal_of_updates(first)):
                 self._recovered = answering
                 return None
             elif anyio.current_time() < deadline_s:
                 await anyio.sleep(POLL_S)
-            elif is_whole:
-                return self.subject, _NO_NEW_LOCK
+            elif is_whole and refusal:
+                return self.subject, refusal
             else:
                 self._recovered, excused = answering, answering | damaged
                 failing = (
@@ -395,17 +403,26 @@ class WorkloadClients(DataClient):
                 client = next(failing, self._pool.regulars[0])
                 return client.member or self.subject, client.rejection or _NO_MEMBER
 
-    async def _grants_new_locks(self) -> bool:
-        """In a test of locks, send a burst on new keys, and check that some acquire succeeds.
+    async def _refusal_of_updates(self, first: int) -> Rejection | None:
+        """Say why no update has taken effect from the operation ``first`` on; None if one has.
 
-        A refusal is an answer, and never breaks mutual exclusion. So without this check, a service
-        that refuses every lock would pass.
+        A refusal is an answer, and never breaks consistency. So without this check, a store that
+        refuses every write or lock would pass. Locks are tried on new keys.
         """
-        if None in [self._log.add_lock() for _ in range(KEYS)]:
-            return True
-        before = len(self._log.operations)
-        await self._answering_members()
-        return any(each.result is True for each in self._log.operations[before:])
+        if None not in [self._log.add_lock() for _ in range(KEYS)]:
+            first = len(self._log.operations)
+            await self._answering_members()
+            has_granted = any(each.result is True for each in self._log.operations[first:])
+            return None if has_granted else _NO_NEW_LOCK
+        updates = [
+            each
+            for each in self._log.operations[first:]
+            if each.function not in ("dequeue", "cas")
+            and not is_read(Request(0, each.function, each.value))
+        ]
+        if not updates or any(each.outcome == "ok" for each in updates):
+            return None
+        return Rejection(updates[-1].error) if updates[-1].error else _ABORTED
 
     async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> None:
         """After the faults, reread the data until the result is conclusive or time is up."""
@@ -464,3 +481,8 @@ class WorkloadClients(DataClient):
         """Return the clients of the next run, which have the same processes and a new history."""
         log = self._log.for_next_run()
         return WorkloadClients(self._file, self.subject, self._pool, log, self._random)
+
+
+def _is_abort(request: Request, answer: Answer) -> bool:
+    """Check whether a store has certainly not committed a transaction that writes."""
+    return request.function == "txn" and answer[0] == "fail" and not is_read(request)

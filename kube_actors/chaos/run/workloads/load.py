@@ -9,7 +9,7 @@ from typing import Final
 import anyio
 from attrs import evolve
 
-from kube_actors.chaos.plan import REQUEST_S, Page, pods_by_workload
+from kube_actors.chaos.plan import REQUEST_S, Page, has_upgrade, pods_by_workload
 from kube_actors.chaos.record import (
     NO_ENDPOINT,
     NODE_DOWN,
@@ -59,7 +59,7 @@ class Load(Workload):
         self._began_s = 0.0
         self._counted = math.inf
         self._sent, self._changed_s, self._idle = 0, 0.0, anyio.CancelScope()
-        self._is_stopped = self._has_had_fault = False
+        self._is_stopped = self._has_had_fault = self._has_upgrade = False
         self._stalls: list[tuple[float, float]] = []
         """The begin and end of each period in which the machine did not let the load run."""
         run.on_change.append(self._objects_changed)
@@ -67,6 +67,7 @@ class Load(Workload):
 
     async def begin(self, schedule: Schedule) -> None:
         """Start sending requests, until ``stop`` is called or the run ends."""
+        self._has_upgrade = has_upgrade(schedule)
         self._run.start_task(self._generate)
 
     def _objects_changed(self, plurals: set[str]) -> None:
@@ -228,11 +229,13 @@ class Load(Workload):
 
         def compare(page: Page, answer: Answer) -> None:
             disturbed_s = self._changed_s if self._has_had_fault else None
-            changes.append(
-                target.compare(page, answer, backend.uid if backend else "", disturbed_s)
-            )
+            uid = backend.uid if backend else ""
+            changes.append(target.compare(page, answer, uid, disturbed_s))
+            if (uid, page.path) in target.lost_pages:
+                lost.append(page)
 
         declined: list[Page] = []
+        lost: list[Page] = []
         changes: list[str] = []
         began_s = anyio.current_time()
         reason = await self._targets.visitor(target).visit(
@@ -243,6 +246,7 @@ class Load(Workload):
         if not reason:
             self._responses[target].answered_s = began_s
             self._responses[target].declined += bool(declined)
+            self._responses[target].lost_pages += bool(lost) and not declined
         return reason
 
     async def _is_declined(
@@ -278,9 +282,16 @@ class Load(Workload):
             self._responses[target].add_failure(
                 number, outcome, usual_streak, is_partial=target.is_partial
             )
+            if self._has_upgrade and number - 1 not in self._responses[target].failed:
+                self._run.start_task(partial(self._catch_up, target, number))
         if target.probe or target.takes_writes:
             has_succeeded = outcome.reason in ("", WAITED)
             self._responses[target].timings.append((number / self._rate, latency_s, has_succeeded))
+
+    async def _catch_up(self, target: Target, number: int) -> None:
+        """Note when the run has seen every change that can have caused a request to fail."""
+        await self._run.installation.mirror.catch_up()
+        self._responses[target].seen_s[number] = anyio.current_time() - self._began_s
 
     def _recent_failure(self, target: Target) -> str:
         """Return why a recent request to a target failed, or "".
@@ -347,8 +358,12 @@ class Load(Workload):
     def _traffic(self, target: Target) -> Traffic:
         responses = self._responses[target]
         count = int(min(self._sent, max(self._counted, max(responses.failed, default=0) + 1)))
+        traffic = Traffic.of(target.route.workloads, count, self._rate, responses.failed)
+        begin_s = traffic.worst[0]
         return evolve(
-            Traffic.of(target.route.workloads, count, self._rate, responses.failed),
+            traffic,
+            lag_s=responses.seen_s.get(round(begin_s * self._rate), begin_s) - begin_s,
+            lost_pages=responses.lost_pages,
             endpoints=target.route.first_count,
             is_cut_short=bool(self._recent_failure(target)),
             declined=responses.declined,

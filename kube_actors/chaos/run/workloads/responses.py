@@ -22,6 +22,8 @@ class Responses:
         timings: The requests of a probe or a writer, as (time, latency, succeeded).
         declined: The number of requests in which only the page of a pod's probe failed.
         changes: The number of requests with an unusual response, by the kind of difference.
+        lost_pages: The number of those in which a page no longer worked.
+        seen_s: When the run had caught up with the API after a failure, by the request's number.
         answered_s: When the last successful visit of the pages began.
     """
 
@@ -29,6 +31,8 @@ class Responses:
     timings: list[tuple[float, float, bool]] = Factory(list)
     declined: int = 0
     changes: Counter[str] = Factory(Counter)
+    lost_pages: int = 0
+    seen_s: dict[int, float] = Factory(dict)
     answered_s: float = -math.inf
     _failed_s: float = -math.inf
     _reason: str = ""
