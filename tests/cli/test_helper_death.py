@@ -192,7 +192,8 @@ def test_an_operator_is_not_blamed_for_the_death_of_the_tracer():
 
 def test_run_does_not_pass_off_the_death_of_the_tracer_as_the_commands_exit_code():
     script = f"{KILL}import time\ntime.sleep(300)\n"
-    script += "kill('tracer import', psutil.Process().parent().parent())\ntime.sleep(300)"
+    # The script is a part of its own command line, in which ``kill`` must not find the words.
+    script += "kill('tracer' + ' import', psutil.Process().parent().parent())\ntime.sleep(300)"
     code, output = run("run", "--skip-idle", "--", sys.executable, "-c", script)
     assert (code, output.splitlines()[-1]) == (2, f"error: {TRACER}")
 
