@@ -52,8 +52,8 @@ CALICO = manifest("NetworkPolicy", {}, "crd.projectcalico.org/v1")
     [
         (ingress(("web", {"number": 80}), ("web", {"name": "http"})), "passes"),
         (ingress(("redirect", {"name": "use-annotation"})), "passes"),
-        (ingress(("elsewhere", {"number": 80})), "warns"),
-        (ingress(("web", {"number": 80}), ("web", {"number": 81})), "warns"),
+        (ingress(("elsewhere", {"number": 80})), "fails"),
+        (ingress(("web", {"number": 80}), ("web", {"number": 81})), "fails"),
         (ingress(("web", {"name": "https"})), "fails"),
         ({"networkpolicies": [policy()]}, "fails"),
         ({"networkpolicies": [policy({"ports": [{"port": 80}]})]}, "fails"),
@@ -68,24 +68,25 @@ CALICO = manifest("NetworkPolicy", {}, "crd.projectcalico.org/v1")
         ),
     ],
 )
-def test_a_route_to_nowhere_is_reported_and_fails_a_limit_if_no_other_can_exist(objects, expected):
+def test_a_route_to_nowhere_is_reported_and_fails_if_it_is_certain(objects, expected):
     run = run_with(**objects)
     assert bool(find_dead_ends(run)) == (expected != "passes")
-    assert outcome(LIMITED, run) == (["max-errors"] if expected == "fails" else [])
-    assert outcome(PLAN, run) == outcome(LIMITED, evolve(run, traffic={}, excluded=(WEB,))) == []
+    assert outcome(PLAN, run) == (["reachable"] if expected == "fails" else [])
+    excluded = (WEB, "service/default/elsewhere")
+    assert outcome(LIMITED, evolve(run, traffic={}, excluded=excluded)) == []
 
 
-def test_a_site_without_a_working_page_fails_a_limit_unless_writes_measure_its_pods():
+def test_a_site_without_a_working_page_fails_unless_writes_measure_its_pods():
     run = evolve(run_with(), visits={WEB: Visit(failure="got status 500 for /")})
     writes = {f"{WEB}:writes": Traffic.of(run.application.services[WEB], 60, 1, {})}
-    assert outcome(LIMITED, run) == ["max-errors"]
-    assert outcome(LIMITED, evolve(run, traffic=run.traffic | writes)) == outcome(PLAN, run) == []
+    assert outcome(PLAN, run) == ["reachable"]
+    assert outcome(PLAN, evolve(run, traffic=run.traffic | writes)) == []
     assert list(conclude(PLAN, run).unmeasured) == [WEB]
 
 
 def failed_job(second=0, **metadata):
     time = f"1970-01-01T00:00:0{second}Z"
-    job = manifest("Job", {}, "batch/v1")
+    job = manifest("Job", {"template": {"spec": {"containers": []}}}, "batch/v1")
     job["metadata"] |= {"uid": "1", **metadata}
     condition = {"type": "Failed", "status": "True", "lastTransitionTime": time}
     return record(objects={"jobs": [job | {"status": {"conditions": [condition]}}]})
@@ -95,16 +96,16 @@ def failed_job(second=0, **metadata):
     "run",
     [
         failed_job(second=5),
-        failed_job(ownerReferences=[{"kind": "CronJob"}]),
         failed_job(annotations={"helm.sh/hook": "test"}),
         evolve(failed_job(), series=faults.Schedule()),
         evolve(failed_job(), refusals=((None, "postgres", 5432),)),
         evolve(failed_job(), exits=(ended(-5, code=127, is_server=False),)),
     ],
 )
-def test_a_failed_job_passes_if_a_fault_or_the_test_may_be_the_cause(run):
-    assert outcome(LIMITED, run) == outcome(PLAN, failed_job()) == []
-    assert outcome(LIMITED, failed_job()) == ["start"]
+def test_a_failed_job_is_no_finding_if_a_fault_or_the_test_may_be_the_cause(run):
+    assert outcome(PLAN, run) == []
+    assert outcome(PLAN, failed_job()) == ["start"]
+    assert outcome(PLAN, failed_job(ownerReferences=[{"kind": "CronJob"}])) == ["start"]
 
 
 @pytest.mark.parametrize(
@@ -123,7 +124,7 @@ def test_a_migration_fails_the_start_only_once_its_retries_are_used_up(policy, f
     pod = {"restartPolicy": policy, "containers": [{"name": "main", "image": "migrate"}]}
     job = manifest("Job", {"backoffLimit": 3, "template": {"spec": pod}}, "batch/v1")
     images = {"images": {"migrate": migrate}}
-    plan = plan_of([*app("web"), job], faults.PodKill("pod/*"), limits=LIMITS, cluster=images)
+    plan = plan_of([*app("web"), job], faults.PodKill("pod/*"), cluster=images)
     result = chaos.run_once(evolve(plan, schedule=faults.Schedule()), 0)
     found = [(each.invariant, "no such column" in each.text) for each in result.violations]
     screen = chaos.verdict_screen([result], [], "", [])
@@ -153,3 +154,51 @@ def test_a_fault_is_not_blamed_for_a_container_that_also_exits_without_it(tmp_pa
     assert result.exit_code == 1, result.stdout
     assert "deployment/web, whose container also exits without a fault\n" in result.stdout
     assert "in a run without faults too, web-" in result.stdout
+
+
+def test_a_server_that_exits_without_a_fault_fails_until_that_is_accepted(tmp_path):
+    manifests = app("web", annotations={f"{PREFIX}run-s": "100", f"{PREFIX}exit-code": "3"})
+    (path := tmp_path / "app.yaml").write_text("\n---\n".join(map(json.dumps, manifests)))
+    (schedule := tmp_path / "faults.json").write_text(
+        json.dumps(
+            {
+                "format": 1,
+                "faults": [{"at_s": 1, "for_s": 95, "fault": "pause", "targets": ["scheduler/*"]}],
+            }
+        )
+    )
+    words = f"-f {path} --nodes 1 --jobs 1 --no-skip-idle --no-shrink --schedule {schedule}"
+    words += f" --accepted {tmp_path}/accepted.txt"
+    first = chaos_run(f"{words} --update-accepted")
+    assert (first.exit_code, "FAILED crash of deployment/web" in first.stdout) == (1, True)
+    second = chaos_run(words)
+    assert (second.exit_code, "accepted: crash: without any" in second.stdout) == (0, True)
+
+
+@pytest.mark.parametrize(
+    ("manifests", "options", "untested"),
+    [
+        (
+            [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}],
+            "--duration 20s",
+            "no Service or running pod",
+        ),
+        (
+            app("web", 2),
+            "--sweep-only --fault pod-kill --fault disk-slow",
+            "--fault disk-slow: no run",
+        ),
+        (app("web", 2), "--sweep-only --fault pod-kill --probe web:80/cart", "pods are scripted"),
+        (
+            app("web", 2),
+            "--no-sweep --duration 20s --fault pod-kill --runs 3 --time 1ms --max-outage 1m",
+            "remaining seeds",
+        ),
+    ],
+)
+def test_what_was_asked_for_and_not_tested_exits_with_2(manifests, options, untested, tmp_path):
+    (path := tmp_path / "app.yaml").write_text("\n---\n".join(map(json.dumps, manifests)))
+    result = chaos_run(f"-f {path} --jobs 1 --no-skip-idle --no-remedies --json {options}")
+    data = json.loads(result.stdout)
+    assert (result.exit_code, data["passed"]) == (2, False)
+    assert [untested in line for line in data["untested"]] == [True]

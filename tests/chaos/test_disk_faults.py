@@ -185,19 +185,17 @@ def printed(plan, found):
     return result, chaos.RunLog().lines(result, "")
 
 
-def test_data_loss_is_reported_as_not_measured_if_the_only_pod_refuses_its_damaged_disk():
+def test_a_store_that_stays_down_after_a_failed_sync_has_not_recovered():
     result, lines = printed(CHECKED, refused(1, ["!"] * 5))
-    assert lines[0] == "fault: not measured"
-    assert (result.verdict.is_unread, result.refused_starts) == (True, [POD])
-    assert result.evidence.checked.isdisjoint({"acknowledged writes", "recovery"})
-    assert not chaos.headline([result], [])[1]
+    assert (lines[0], result.violation.invariant) == ("fault: FAILED", "recovery")
+    assert "acknowledged writes" not in result.evidence.checked
 
 
 @pytest.mark.parametrize(("survivor", "outcome"), [("ab", "passed"), ("a", "FAILED")])
 def test_if_one_of_two_members_has_a_damaged_disk_the_data_of_the_other_is_still_checked(
     survivor, outcome
 ):
-    result, lines = printed(CHECKED, refused(2, [f"! ! {survivor}"] * 5))
+    result, lines = printed(CHECKED, refused(2, [f"! ! {survivor}"] * 5, faults.IoMistake(POD)))
     assert lines[0] == f"fault: {outcome}"
     assert "acknowledged writes" in result.evidence.checked
 

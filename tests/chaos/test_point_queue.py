@@ -316,7 +316,7 @@ def test_only_the_files_that_the_ageing_made_are_corrupted_after_an_ageing():
         (NotReady(2, 3, None), []),
         (NotReady(1, 3, None), ["start"]),
         (NotReady(0, 1, None), ["start"]),
-        (NoFirstResponse("set-up", Rejection("409")), []),
+        (NoFirstResponse("set-up", Rejection("409")), ["unchecked-writes"]),
         (NoFirstResponse("write", Rejection("500")), ["unchecked-writes"]),
     ],
 )
@@ -345,7 +345,7 @@ def test_a_read_that_the_ageing_outgrew_before_any_fault_is_not_measured(
     assert outcome(PLAN, run) == expected
     if not expected:
         assert "acknowledged writes" not in judge_run(PLAN, run).checked
-        assert "fetch all pages" in conclude(PLAN, run).not_measured
+        assert "return all values" in conclude(PLAN, run).not_measured
 
 
 @pytest.mark.parametrize(
@@ -367,7 +367,7 @@ def test_only_a_read_that_fails_because_of_its_size_is_excused(rejection, expect
     [
         (1, faults.DiskFull(POD), None, ["recovery"]),
         (3, faults.DiskFull(POD), None, []),
-        (1, faults.IoError(POD), None, []),
+        (1, faults.IoError(POD), None, ["recovery"]),
         (1, faults.IoError(POD), DiskActivity(), ["recovery"]),
         (3, faults.IoError(POD), DiskActivity(), []),
     ],

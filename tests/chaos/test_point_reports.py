@@ -52,8 +52,8 @@ def test_the_warning_for_a_written_point_that_was_missed_says_what_did_occur(poi
     assert describe_miss(point, AGED).endswith(ending)
 
 
-@pytest.mark.parametrize(("stored", "expected"), [(200, []), (256, []), (230, ["lost-writes"])])
-def test_a_read_of_a_round_number_of_the_oldest_values_is_a_limit(stored, expected):
+@pytest.mark.parametrize("stored", [200, 256, 230])
+def test_a_round_number_of_values_does_not_excuse_the_loss_of_the_others(stored):
     values = [f"v{number:03}" for number in range(300)]
     read = reads("a").rounds[0][0]._replace(counts=frozenset((v, 1) for v in values[:stored]))
     history = evolve(
@@ -65,5 +65,4 @@ def test_a_read_of_a_round_number_of_the_oldest_values_is_a_limit(stored, expect
         rounds=tuple((read._replace(began_s=s, ended_s=s),) for s in range(100, 400, 50)),
     )
     run = record(writes=history, disk_activity=DiskActivity(writes=9))
-    assert outcome(PLAN, run) == expected
-    assert outcome(PLAN, evolve(run, disk_activity=None)) == ["lost-writes"]
+    assert outcome(PLAN, run) == ["lost-writes"]

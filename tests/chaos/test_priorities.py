@@ -18,13 +18,14 @@ from kube_actors.chaos.record import (
     STOPPED,
     TIMED_OUT,
     WAITED,
+    CpuWait,
     Failure,
     Hit,
     Notice,
     Traffic,
 )
 from kube_actors.chaos.search import conclude
-from tests.chaos.judge.records import PLAN
+from tests.chaos.judge.records import PLAN, outcome
 from tests.chaos.judge.test_chains import SITE, failing, of_site, pod_kill, site_and_stores
 from tests.chaos.test_causes import WEB, application, kill, record_of
 
@@ -69,9 +70,10 @@ def verdict(results, rows):
 def test_a_rollout_outage_without_a_readiness_probe_has_that_cause_with_any_symptom(reason, nodes):
     record = replaced(failing(range(11, 67), reason), nodes=nodes, container=PORT)
     results, rows = judged(killed(), record)
-    headline, title, cause, remedy, last = verdict(results, rows)
-    assert headline.startswith("verdict: web was down for 56 s under rollout-restart; 1 single")
-    assert title == "web was down for 56 s under rollout-restart"
+    headline, title, text, cause, remedy, _, last = verdict(results, rows)
+    assert "(outage); web was down for 56 s under rollout-restart; 1 single" in headline
+    assert title.startswith("FAILED outage of web under ")
+    assert text.startswith("  it was down for 56 s;")
     assert cause.startswith("  cause: no readiness probe on main")
     assert remedy.startswith("  remedy: add a readiness probe")
     assert last.startswith("single replica: web; down for up to 180 s")
@@ -160,14 +162,11 @@ def test_the_verdict_has_the_longest_outage_under_each_kind_of_fault(limits):
 
 def test_an_outage_in_an_ordinary_operation_precedes_a_longer_outage_under_a_dead_node():
     lines = verdict(*judged(killed(), killed("aa"), replaced(SLOW)))
-    assert lines[0].startswith(
-        "verdict: web was down for 56 s under rollout-restart; web was down for 180 s under kill"
-    )
-    titles = [line.partition(" under")[0] for line in lines[1:] if line[0] != " "]
-    assert titles == [
-        "web was down for 56 s",
-        "web was down for 180 s",
-        "single replica: web; down for up to 180 s,",
+    assert "; web was down for 56 s under rollout-restart; web was down for 180 s under" in lines[0]
+    assert re.findall(r"down for (?:up to )?(\d+) s|kill \((\d+) s", "\n".join(lines[1:])) == [
+        ("56", ""),
+        ("", "180"),
+        ("180", ""),
     ]
 
 
@@ -185,20 +184,54 @@ def test_a_site_that_is_down_only_while_its_single_database_is_down_is_listed_la
 @pytest.mark.parametrize(
     ("records", "limit_s", "red_cells", "pill"),
     [
-        ([killed(), replaced(SLOW, DRAIN)], None, [], "mild"),
+        ([killed(), replaced(SLOW, DRAIN)], None, [], "good"),
         ([killed(), replaced(SLOW)], None, ["56 s"], "bad"),
         ([killed("aa")], None, ["180 s"], "bad"),
         ([killed(), replaced(SLOW, DRAIN)], 60, ["180 s"], "bad"),
     ],
 )
-def test_the_page_is_red_only_where_a_check_failed_or_an_outage_can_be_fixed(
-    records, limit_s, red_cells, pill, tmp_path
-):
+def test_the_page_is_red_only_where_a_check_failed(records, limit_s, red_cells, pill, tmp_path):
     results, _ = judged(*records, plan=evolve(PLAN, limits=chaos.Limits(limit_s)))
     page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")
     assert re.findall(r'class="cell down"><a [^>]*>down ([^<]*)', page) == red_cells
     assert page.count('class="finding failed"') == len(red_cells)
     assert f'class="pill {pill}"' in page
+
+
+RECREATE = {"type": "Recreate"}
+NO_POD = failing(range(10, 30), NO_ENDPOINT)
+
+
+@pytest.mark.parametrize(
+    ("record", "needs_fix"),
+    [
+        (replaced(SLOW), True),
+        (replaced(SLOW, container=PROBE), True),
+        (killed("aa"), True),
+        (replaced(NO_POD, strategy={"rollingUpdate": {"maxUnavailable": 2}}, nodes="ab"), True),
+        (killed(), False),
+        (replaced(NO_POD, DRAIN, ready_s=30), False),
+        (replaced(SLOW, strategy=RECREATE), False),
+        (replaced(NO_POD, nodes="ab", ready_s=30, strategy=RECREATE), False),
+        (replaced(BRIEF, container=PROBE), False),
+        (paused(failing(range(10, 43), "got status 500")), False),
+        (site_and_stores(range(11, 90)), False),
+        (evolve(replaced(SLOW), cpu_waits=(CpuWait(11, 67, 55),)), False),
+        (evolve(replaced(SLOW), stalls=((11, 66),)), False),
+    ],
+)
+def test_without_a_limit_an_outage_fails_only_if_the_replicas_could_have_avoided_it(
+    record, needs_fix
+):
+    assert outcome(PLAN, record) == ["outage"] * needs_fix
+    assert outcome(evolve(PLAN, limits=chaos.Limits(600)), record) == []
+
+
+def test_an_id_accepts_a_finding_under_its_own_fault_only():
+    (result,), _ = judged(replaced(SLOW))
+    plan = evolve(PLAN, accepted=result.ids[0])
+    assert outcome(plan, replaced(SLOW)) == []
+    assert outcome(plan, killed("aa")) == ["outage"]
 
 
 def test_a_warning_is_printed_with_the_first_run_that_has_it_and_not_before_the_verdict():

@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import NodeSpec, chaos, faults
-from kube_actors.chaos.judge import StuckRollout
+from kube_actors.chaos.judge import Lack, StuckRollout, Untested
 from tests.chaos.test_verdict import PROBE, SLOW, app, plan_of
 
 ROLLOUT = faults.RolloutRestart("deployment/default/web")
@@ -33,11 +33,11 @@ def test_a_rollout_blocked_by_a_quota_fails_and_the_suggested_fix_is_tried():
     assert (row.helps, row.after) == (True, "it finishes")
 
 
-def test_a_rollout_that_needs_another_node_passes_with_a_warning():
+def test_a_rollout_that_needs_another_node_is_not_tested():
     large = {"resources": {"requests": {"cpu": "3"}}}
     result = chaos.run_once(plan_of(app("web", 2, container=large), ROLLOUT), 0)
-    assert (result.violation, exemptions(result)) == (None, {"small-cluster"})
-    assert any("raise --nodes" in warning for warning in result.warnings)
+    assert result.violation is None
+    assert result.verdict.untested == (Untested(Lack.ROOM, "deployment/default/web"),)
 
 
 @pytest.mark.parametrize(

@@ -7,8 +7,10 @@ import pytest
 from attrs import evolve
 
 from kube_actors import chaos
+from kube_actors.chaos.judge import unchecked_limit
 from kube_actors.chaos.record import Read, WriteHistory
 from kube_actors.chaos.record.files import read_record
+from kube_actors.chaos.report import describe_gap
 from kube_actors.chaos.run import logs
 from kube_actors.chaos.search import conclude
 from kube_actors.checkers import Write
@@ -88,21 +90,21 @@ def history(count, kept, earlier=0, during=()):
 @pytest.mark.parametrize(
     ("found", "is_page"),
     [
-        (history(130, range(100)), True),
-        (history(130, range(30, 130)), True),
+        (history(130, range(100)), False),
+        (history(130, range(30, 130), during=[(120, range(20, 120))]), True),
+        (history(130, range(80, 130), during=[(50, range(50))]), False),
         (history(130, range(25), during=[(40, range(25))]), True),
         (history(130, range(25)), False),
         (history(130, [*range(50), *range(80, 130)]), False),
         (history(130, range(120, 130), during=[(40, range(40))]), False),
         (evolve(history(130, range(100, 130), earlier=100), largest_earlier_read=90), False),
-        (evolve(history(130, range(100, 130), earlier=100), largest_earlier_read=30), True),
     ],
 )
-def test_lost_writes_fail_the_run_with_a_pagination_hint_if_a_read_returned_a_full_page(
+def test_lost_writes_fail_the_run_with_a_pagination_hint_if_an_earlier_read_was_cut_off(
     found, is_page
 ):
     violation = conclude(PLAN, record(writes=found)).violation
-    assert (violation.invariant, "full page" in violation.text) == ("lost-writes", is_page)
+    assert (violation.invariant, "paginated" in violation.text) == ("lost-writes", is_page)
 
 
 def test_a_write_from_an_earlier_run_counts_in_a_later_run_only_if_it_is_lost_there():
@@ -134,19 +136,17 @@ def test_an_error_overwrites_the_passing_report_of_an_earlier_command(tmp_path):
     assert "ended by an error" in (tmp_path / "report.html").read_text("utf-8")
 
 
-def test_an_outage_limit_is_rejected_if_every_service_is_excluded_from_measurement():
-    result = conclude(PLAN, record(excluded=(WEB,)))
-    with pytest.raises(ValueError, match="--exclude"):
-        chaos.require_checked(chaos.Limits(outage_s=1), [result])
-
-
 @pytest.mark.parametrize(
-    ("excluded", "reason"), [((WEB,), "left out, by --exclude"), ((), "manifests have no Service")]
+    ("limits", "excluded", "reason"),
+    [
+        (chaos.Limits(outage_s=1), (WEB,), "see --exclude"),
+        (chaos.Limits(errors=0), (WEB,), "left out, by --exclude"),
+        (chaos.Limits(errors=0), (), "manifests have no Service"),
+    ],
 )
-def test_max_errors_explains_why_no_service_got_requests(excluded, reason):
+def test_a_limit_explains_why_no_service_got_requests(limits, excluded, reason):
     result = conclude(PLAN, record(excluded=excluded))
-    with pytest.raises(ValueError, match=reason):
-        chaos.require_checked(chaos.Limits(errors=0), [result])
+    assert reason in describe_gap(unchecked_limit(limits, [(result.record, result.verdict)]))
 
 
 def test_the_summary_row_for_lost_writes_names_the_run_in_which_they_were_lost():

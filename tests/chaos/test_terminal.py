@@ -97,7 +97,7 @@ def test_outages_of_single_replica_workloads_are_summarized_in_one_line_after_ot
     killed = run(faults.Kill("node/a"), RunVerdict(exceeded))
     results = [killed, stuck()]
     rows = [single_replica(name, killed) for name in "ab"]
-    assert screen(results, rows)[1:-3] == [
+    assert [line for line in screen(results, rows)[1:-3] if "id: " not in line] == [
         "single replicas:",
         "  remedy for a, b: replicas: 2 (untried)",
         "",

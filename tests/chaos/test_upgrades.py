@@ -71,12 +71,12 @@ def test_a_change_of_an_immutable_field_fails_the_upgrade_whatever_faults_are_ch
     assert "field is immutable" in done.output
 
 
-def test_a_failed_rollback_is_reported_but_does_not_fail_the_command(upgrade):
+def test_a_failed_rollback_is_a_finding(upgrade):
     settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}}
     old, new = {**settings, "data": {"a": "1"}}, {**settings, "data": {}, "immutable": True}
     done = upgrade([*web(1), old], [*web(1), new])
-    assert done.exit_code == 0, done.output
-    assert "rollback" in done.output.partition("verdict:")[2]
+    assert done.exit_code == 1, done.output
+    assert "FAILED rollback" in done.output.partition("verdict:")[2]
     assert "immutable" in done.output.partition("verdict:")[2]
 
 
@@ -87,12 +87,14 @@ def test_an_old_version_that_does_not_start_is_named_and_replayed(upgrade):
     assert '"fault": "upgrade"' in done.output.partition("replay:")[2]
 
 
-def test_a_job_that_fails_only_in_the_upgrade_fails_the_upgrade(upgrade):
+def test_a_job_that_fails_at_the_start_also_fails_the_upgrade(upgrade):
     job = hook("migrate", "")
     job["metadata"] = {"name": "migrate"}
     fails = {f"simulate.kube-actors.dev/{name}": "1" for name in ("run-s", "exit-code")}
     job["spec"]["template"]["metadata"] = {"annotations": fails}
-    done = upgrade(web(1), [*web(2), job])
+    options = "--fault upgrade --no-remedies --accepted accepted.txt --update-accepted"
+    assert "FAILED start of job/migrate" in upgrade(web(1), [*web(2), job], options).output
+    done = upgrade(web(1), [*web(2), job], options)
     assert (done.exit_code, "FAILED upgrade of job/migrate" in done.output) == (1, True), (
         done.output
     )
@@ -100,11 +102,11 @@ def test_a_job_that_fails_only_in_the_upgrade_fails_the_upgrade(upgrade):
 
 
 @pytest.mark.parametrize("renamed", [[1], [0, 1]])
-def test_a_renamed_service_is_not_measured_and_so_fails_a_limit(upgrade, renamed):
+def test_a_renamed_service_fails_its_clients(upgrade, renamed):
     new = web(2)
     for index in renamed:
         new[index]["metadata"] = {"name": "shop"}
-    done = upgrade(web(1), new, "--fault upgrade --max-errors 0")
+    done = upgrade(web(1), new)
     assert (done.exit_code, "puts another Service" in done.output) == (1, True), done.output
 
 
@@ -266,14 +268,14 @@ def test_pods_that_need_a_post_install_hook_would_deadlock_under_wait(tmp_path, 
 
 
 @pytest.mark.system("helm")
-def test_an_upgrade_that_only_lacks_a_node_is_not_a_failure(tmp_path):
+def test_an_upgrade_that_only_lacks_a_node_is_not_tested(tmp_path):
     term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {}}
     apart = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
     for version, name in enumerate(("old", "new"), 1):
         objects = app("web", container={"image": f"web:{version}"}, pod={"affinity": apart})
         write_chart(tmp_path / name, objects, version)
     code, output = run_command(tmp_path, "-f", "new", "--upgrade-from", "old", "--fault=upgrade")
-    assert (code, "raise --nodes" in output) == (0, True), output
+    assert (code, "raise --nodes" in output) == (2, True), output
 
 
 @pytest.mark.system("helm")

@@ -14,6 +14,7 @@ from kube_actors import PythonImage, chaos, faults
 from kube_actors.chaos.judge.causes import kinds
 from kube_actors.chaos.plan.experiments import combination
 from kube_actors.chaos.record.traffic import Failure, Traffic
+from kube_actors.chaos.report import Outcome, verdict_of
 from kube_actors.chaos.run.workloads import Load
 from kube_actors.cli import main
 from tests.support.programs import KUBECTL
@@ -195,13 +196,11 @@ time.sleep(1e6)
     ],
 )
 def test_a_property_violation_that_a_pod_reports_about_itself_fails_the_run(bug, tmp_path):
-    manifests = app("web", container={"command": ["python", "-c", REPORTER, bug]})
+    manifests = app("web", container={"command": ["python", "-c", REPORTER, bug]})[:1]
     cluster = {"images": {"web": PythonImage(tmp_path)}}
     result = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=web]"), cluster=cluster), 0)
     assert (result.violation.invariant if result.violation else "none") == bug
-    remarks = [each for each in chaos.remarks([result], []) if "no mount namespace" not in each]
-    assert remarks == ["warning: sometimes 'retried' never held"]
-    assert list(result.unmeasured) == ["service/default/web"]
+    assert verdict_of(Outcome([result]), {}).untested == ["sometimes 'retried' never held"]
     page = chaos.write_report([result], {0: "again"}, tmp_path).read_text("utf-8")
     assert page.count("&lt;b&gt;started") == 2  # The killed pod's log is kept.
 

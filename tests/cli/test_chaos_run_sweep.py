@@ -78,4 +78,5 @@ def test_the_verdict_says_stopped_early_only_if_the_time_limit_skipped_a_run(
     output = chaos_run(f"{web} {flags} --time 0.001s --report {tmp_path}/out").output
     assert (f"limit was reached before {left_out}" in output) == bool(left_out)
     assert ("stopped early" in output) == bool(left_out)
-    assert ("<skipped" in (tmp_path / "out/junit.xml").read_text()) == bool(left_out)
+    cases = (tmp_path / "out/junit.xml").read_text()
+    assert ("<error" in cases, "<skipped" in cases) == ("each" in left_out, "any" in left_out)

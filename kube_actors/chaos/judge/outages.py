@@ -1,5 +1,6 @@
 """Decides whether an outage needs a fix, if the user has set no limit on requests. Pure."""
 
+from collections.abc import Iterable
 from typing import Final
 
 from kube_actors.chaos.judge.causes import (
@@ -59,6 +60,8 @@ def is_avoidable(diagnosis: Diagnosis, record: Record) -> bool:
     is_blocked = any(each.has(*_AVOIDABLE) for each in diagnosis.obstacles)
     if is_blocked and (is_ordinary or record.sole_fault):
         return True
+    if _has_failed_over(diagnosis, harm.end_s, record) and not isinstance(cause, kinds.Colocated):
+        return False
     match cause:
         case kinds.EarlyStart() | kinds.PublishedUnready() | kinds.UnlimitedDrains():
             return True
@@ -69,10 +72,25 @@ def is_avoidable(diagnosis: Diagnosis, record: Record) -> bool:
         case kinds.Dependency(lingered_s=lingered_s):
             return is_ordinary and lingered_s > _RECONNECT_S
         case None:
-            members = {name for group in record.groups for name in group.workloads}
-            has_failed_over = any(loss.by for loss in find_losses(record, members))
-            return is_ordinary and not (without_spare or has_failed_over)
+            return is_ordinary and not without_spare
     return False
+
+
+def _has_failed_over(diagnosis: Diagnosis, end_s: float, record: Record) -> bool:
+    """Check whether faults took a member of a replica group, or only some of a Service's pods.
+
+    If the other pods could not serve then, the one that was lost was their primary.
+    """
+
+    def lost_pods(workloads: Iterable[str]) -> set[str]:
+        losses = find_losses(record, workloads)
+        return {loss.pod.name for loss in losses if loss.by and loss.begin_s < end_s}
+
+    members = [name for group in record.groups for name in group.workloads]
+    is_of_pace = isinstance(diagnosis.cause, kinds.RolloutPace | kinds.UnlimitedDrains)
+    replicas = sum(record.application.workloads[name].replicas for name in diagnosis.workloads)
+    is_partial = 0 < len(lost_pods(diagnosis.workloads)) < replicas
+    return not is_of_pace and (is_partial or bool(lost_pods(members)))
 
 
 def _has_spare(workload: Workload, fault: Hit) -> bool:

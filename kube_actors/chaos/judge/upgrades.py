@@ -20,7 +20,6 @@ from kube_actors.chaos.judge.machine_trouble import unstartable
 from kube_actors.chaos.plan import (
     READY,
     REQUEST_S,
-    ROLLBACK,
     TERMINATING,
     UPGRADE,
     Plan,
@@ -58,7 +57,7 @@ def findings_of_rollback(upgrade: Sequence[RunFinding], rollback: RunVerdict) ->
     known = {(each.invariant, each.object) for each in upgrade if each.invariant not in DATA_CHECKS}
     return [
         RunFinding(
-            each.invariant if each.invariant in DATA_CHECKS else ROLLBACK.group,
+            each.invariant if each.invariant in DATA_CHECKS else "rollback",
             each.object,
             each.time_s,
             InRollback(each),

@@ -196,7 +196,8 @@ def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
     """Return the size of the last reads if they seem to be cut off by pagination, or else 0.
 
     A read counts as cut off if it has only the oldest or only the newest values, and no other read
-    has more values. In addition, an earlier read had the same size although writes went on.
+    has more values. In addition, an earlier read was already cut off at that size, and writes
+    went on after it.
     """
     values = {value for value, _ in last[0].counts or ()}
     order = [write.value in values for write in history.writes if write.acknowledged]
@@ -207,11 +208,17 @@ def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
     if not (values and changes == 1 and last[0].asked is None and max(sizes) == len(values)):
         return 0
     written_s = max(history.acknowledged_s.values(), default=-math.inf)
-    # A store that has lost its data passes through every size again, but stays at none.
-    full_s = [read.ended_s for read in history.during if len(read.counts or ()) == len(values)]
-    was_full = len(full_s) > 1 and full_s[-1] == history.during[-1].ended_s
-    was_full = was_full and full_s[0] < written_s - _FULL_S
+    # A store that has lost its data passes through each size again, and so needs both conditions.
+    was_full = any(
+        len(read.counts or ()) == len(values) < _acknowledged_by(read.began_s, history)
+        and read.ended_s < written_s - _FULL_S
+        for read in history.during
+    )
     return len(values) + history.unlisted if was_full else 0
+
+
+def _acknowledged_by(time_s: float, history: WriteHistory) -> int:
+    return sum(at_s < time_s for at_s in history.acknowledged_s.values())
 
 
 def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observations]:

@@ -192,7 +192,7 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
                 text = f"no final read{source} in {waited_s:g} s; reads {why}"
             return _joined(text, _last_logged(finding.object, record, failed and failed.replica))
         case LongOutage(outage_s, None):
-            return f"it was down for {seconds(outage_s)}"
+            return f"it was down for {seconds(outage_s)}; fix that, or allow it with --max-outage"
         case LongOutage(outage_s, limit_s):
             return f"it was down for {seconds(outage_s)}; --max-outage allows {limit_s:g} s"
         case ManyErrors(failed_count, sent, allowed):
@@ -346,7 +346,7 @@ def describe_rollback(record: Record, verdict: RunVerdict) -> str:
         return ""
     if verdict.rollback.trouble:
         return set_up_error(record.rollback, verdict.rollback)
-    if verdict.rollback.findings:
+    if any(isinstance(each.detail, InRollback) for each in (*verdict.findings, *verdict.accepted)):
         return "failed"
     errors = ["recovered"]
     for name, traffic in record.rollback.traffic.items():

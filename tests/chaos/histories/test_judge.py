@@ -100,9 +100,10 @@ def pods_history(*calls):
     return record(history="\n".join(map(json.dumps, events)))
 
 
-def test_a_history_logged_by_pods_fails_as_uncheckable_if_no_read_succeeded():
+def test_a_history_logged_by_pods_is_not_tested_if_no_read_succeeded():
     blind = pods_history(("write", 1, "ok", 1), ("read", None, "info", None))
-    assert "was not judged" in conclude(evolve(PLAN, model="register"), blind).violation.text
+    for plan in (PLAN, evolve(PLAN, model="register")):
+        assert "was not judged" in conclude(plan, blind).not_measured
 
 
 def test_ids_logged_by_pods_are_checked_for_uniqueness_without_a_model_option():

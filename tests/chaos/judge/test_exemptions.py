@@ -1,17 +1,19 @@
 """Each exemption prevents a false alarm, and the nearest true bug still fails."""
 
-import json
 from collections import Counter
 
 import pytest
 from attrs import evolve
 
 from kube_actors import faults
-from kube_actors.chaos.judge import exemptions, reads_left_s
-from kube_actors.chaos.plan import READY, UNSCHEDULABLE, DiskActivity, PodState
+from kube_actors.campaign import Ending
+from kube_actors.chaos.judge import Lack, exemptions, reads_left_s
+from kube_actors.chaos.plan import READY, UNSCHEDULABLE, DiskActivity, Page, PodState, Visit
 from kube_actors.chaos.plan.plan import Limits
 from kube_actors.chaos.record.events import (
+    FailingTest,
     HookFails,
+    LeftOutTest,
     NotReady,
     RequestsFail,
     Silence,
@@ -19,6 +21,7 @@ from kube_actors.chaos.record.events import (
     Unloaded,
     Withheld,
 )
+from kube_actors.chaos.report import Outcome, verdict_of
 from kube_actors.chaos.report.summary import exemptions_of
 from kube_actors.chaos.search.seeds import conclude
 from kube_actors.node.images import SCRIPTED_IMAGE
@@ -38,29 +41,21 @@ from tests.chaos.judge.records import (
     record,
     refused,
 )
+from tests.chaos.test_broken_applications import run_with
 
 LIMITED = evolve(PLAN, limits=Limits(outage_s=5))
+NO_ERRORS = evolve(PLAN, limits=Limits(errors=0))
 GENERATED, REAL = evolve(PLAN, schedule=None), evolve(PLAN, real_time=True)
 STUCK = Stop(NotReady(0, 1, None), POD, "recovery", 99, 60)
 UNSTARTED = after_first_start(NotReady(0, 1, None))
 _REFUSAL = HookFails("execution error at (shop/a.yaml:1): give the password", (), "helm upgrade")
 REFUSED_UPGRADE = Stop(_REFUSAL, "release/shop", "faults", 4, 1)
-FAILED = {
-    "apiVersion": "batch/v1",
-    "kind": "Job",
-    "metadata": {"name": "migrate", "namespace": "default", "uid": "1"},
-    "spec": {"template": {"spec": {"containers": []}}},
-    "status": {"conditions": [{"type": "Failed", "status": "True"}]},
-}
 ENQUEUES = [("enqueue", number, None) for number in range(15)]
 DEQUEUES = [("dequeue", None, number) for number in range(15)]
 
 
 def queue(*dequeues):
     return record(operations=operations("queue", [*ENQUEUES, *dequeues, ("dequeue", None, None)]))
-
-
-UNANSWERED = json.dumps({"process": 0, "type": "invoke", "f": "read", "value": None})
 
 
 def withheld(fault, is_unsupported=False):
@@ -97,30 +92,18 @@ def corrupted(members, rounds, **fields):
 # The exemption, a run that needs it, the nearest run that must fail, and how that fails.
 CASES = [
     (
-        "corrupt-only-copy",
+        "damaged-member",
         (REAL, corrupted(1, ["!"] * 5)),
         (REAL, corrupted(1, ["a"] * 5)),
         "lost-writes",
     ),
     (
-        "corrupt-only-copy",
+        "damaged-member",
         (REAL, corrupted(1, ["!"] * 5, stop=ERRORS, writes=None)),
         (REAL, corrupted(3, ["!"] * 5, stop=ERRORS, writes=None)),
         "recovery",
     ),
-    (
-        "full-volume",
-        (REAL, record(stop=ERRORS, disk_activity=DiskActivity(was_full=True))),
-        (REAL, record(stop=ERRORS, disk_activity=DiskActivity())),
-        "recovery",
-    ),
-    (
-        "full-volume",
-        (REAL, record(writes=reads(*["!"] * 5), disk_activity=DiskActivity(was_full=True))),
-        (REAL, record(writes=reads(*["a"] * 5), disk_activity=DiskActivity(was_full=True))),
-        "lost-writes",
-    ),
-    ("absent-file", (REAL, evolve(NO_FILE, group="corrupted file")), (REAL, NO_FILE), "error"),
+    ("missed-fault", (REAL, evolve(NO_FILE, group="corrupted file")), (REAL, NO_FILE), "error"),
     ("damaged-member", (REAL, refused(3, RIGHT)), (REAL, refused(3, ["ab a"] * 5)), "lost-writes"),
     (
         "damaged-member",
@@ -136,12 +119,39 @@ CASES = [
     ),
     (
         "damaged-member",
+        (REAL, evolve(refused(1, ["!"] * 5), injections=corrupted(1, RIGHT).injections)),
         (REAL, refused(1, ["!"] * 5)),
-        (REAL, refused(3, ["!"] * 5)),
-        "unchecked-writes",
+        "recovery",
     ),
     (
-        "changed-response",
+        "within-limit",
+        (evolve(PLAN, limits=Limits(outage_s=9)), OUTAGE),
+        (LIMITED, OUTAGE),
+        "max-outage",
+    ),
+    (
+        "within-limit",
+        (NO_ERRORS, record(traffic=down((), changes=Counter(["got status 429 for /"])))),
+        (
+            NO_ERRORS,
+            record(traffic=down((), changes=Counter(["got status 404 for /"]), lost_pages=1)),
+        ),
+        "max-errors",
+    ),
+    (
+        "standby",
+        (PLAN, evolve(run_with({"clusterIP": "None"}), silences=silent(1))),
+        (PLAN, evolve(run_with(), silences=silent(1))),
+        "reachable",
+    ),
+    (
+        "recovered-crash",
+        (PLAN, record(exits=(ended(-5),))),
+        (PLAN, record(exits=(ended(0.5),))),
+        "crash",
+    ),
+    (
+        "within-limit",
         (LIMITED, record(traffic=down((), changes=Counter(["got status 404 for /"])))),
         (LIMITED, OUTAGE),
         "max-outage",
@@ -152,52 +162,21 @@ CASES = [
         (LIMITED, OUTAGE),
         "max-outage",
     ),
-    ("no-limit", (PLAN, OUTAGE), (LIMITED, OUTAGE), "max-outage"),
     (
-        "no-limit",
-        (PLAN, record(silences=silent(0))),
-        (LIMITED, record(silences=silent(0))),
-        "max-outage",
-    ),
-    (
-        "small-cluster",
-        (PLAN, stuck_rollout("0/3 nodes are available: 3 Insufficient cpu")),
-        (PLAN, stuck_rollout("", "CrashLoopBackOff")),
-        "recovery",
-    ),
-    (
-        "small-cluster",
-        (PLAN, stuck_rollout(FULL)),
-        (PLAN, stuck_rollout(f"{FULL}, 2 node(s) had volume node affinity conflict")),
-        "recovery",
-    ),
-    (
-        "small-cluster",
-        (PLAN, stuck_rollout(NO_PORT)),
-        (PLAN, stuck_rollout(NO_PORT, name="daemonset/default/web")),
-        "recovery",
-    ),
-    (
-        "restart",
+        "no-spare",
         (LIMITED, RESTARTED),
         (PLAN, evolve(stuck_rollout("", "CrashLoopBackOff"), is_preparation=True)),
         "recovery",
     ),
-    ("restart", (LIMITED, RESTARTED), (LIMITED, evolve(RESTARTED, stop=STUCK)), "recovery"),
+    ("no-spare", (LIMITED, RESTARTED), (LIMITED, evolve(RESTARTED, stop=STUCK)), "recovery"),
     (
         "left-out",
         (LIMITED, record(notes=(Unloaded(WEB, "deployment/default/web"),))),
         (LIMITED, record(silences=silent(0), excluded=("service/default/other",))),
-        "max-outage",
+        "reachable",
     ),
     (
-        "silent-endpoint",
-        (LIMITED, record(silences=silent(1))),
-        (LIMITED, evolve(OUTAGE, silences=silent(1))),
-        "max-outage",
-    ),
-    (
-        "bare-pod",
+        "no-spare",
         (PLAN, DELETED),
         (LIMITED, evolve(DELETED, traffic=down(range(58, 60), is_cut_short=True))),
         "max-outage",
@@ -209,58 +188,34 @@ CASES = [
         "recovery",
     ),
     (
-        "lagging-replica",
+        "stale-read",
         (PLAN, record(writes=reads("ab a", "ab a", "ab ab", "ab ab"))),
         (PLAN, record(writes=reads(*["ab a"] * 5))),
         "lost-writes",
     ),
     (
-        "lagging-replica",
+        "stale-read",
         (PLAN, record(writes=reads("ab a", "ab ab", "ab", "ab"))),
         (PLAN, record(writes=reads("ab a", "ab a", "ab", "ab", "ab"))),
         "lost-writes",
     ),
     (
-        "lagging-replica",
-        (PLAN, record(writes=reads("aab", "ab", "ab", "ab"))),
-        (PLAN, record(writes=reads("ab", "aab", "ab", "ab", "aab"))),
-        "duplicate-writes",
-    ),
-    (
-        "lagging-replica",
+        "stale-read",
         (evolve(PLAN, limits=Limits(stale_s=20)), record(writes=reads("a", "a", *RIGHT))),
         (evolve(PLAN, limits=Limits(stale_s=2)), record(writes=reads("a", "a", *RIGHT))),
         "stale-reads",
     ),
     (
-        "failed-job",
-        (PLAN, record(objects={"jobs": [FAILED]})),
-        (PLAN, record(objects={"jobs": [FAILED]}, stop=STUCK)),
-        "recovery",
-    ),
-    (
-        "passing-duplicate",
-        (PLAN, record(writes=reads(*RIGHT, during="aab"))),
-        (PLAN, record(writes=reads(*["aab"] * 3, during="aab"))),
-        "duplicate-writes",
-    ),
-    (
-        "reads-failed",
+        "within-limit",
         (PLAN, record(writes=reads(*RIGHT, during="ab !"))),
         (PLAN, record(writes=reads(*["!"] * 3, during="ab !"))),
         "unchecked-writes",
     ),
     (
-        "standby-replica",
+        "standby",
         (PLAN, record(writes=reads(*STANDBY, before="! a"))),
         (PLAN, record(writes=reads(*STANDBY, before="a a"))),
         "unchecked-writes",
-    ),
-    (
-        "unacknowledged-write",
-        (PLAN, record(writes=reads(*["abxx"] * 3))),
-        (PLAN, record(writes=reads(*["abbx"] * 3))),
-        "duplicate-writes",
     ),
     (
         "stale-read",
@@ -275,7 +230,7 @@ CASES = [
         "lost-writes",
     ),
     (
-        "vanished-read",
+        "unknown-outcome",
         (PLAN, record(writes=reads(*RIGHT, during="abx"))),
         (evolve(PLAN, limits=Limits(stale_s=9)), record(writes=reads(*RIGHT, during="abx"))),
         "vanished-reads",
@@ -287,16 +242,10 @@ CASES = [
         "consistency",
     ),
     (
-        "unanswered-dequeue",
+        "unknown-outcome",
         (PLAN, queue(("dequeue", None), *DEQUEUES[1:])),
         (PLAN, queue(("dequeue", None), *DEQUEUES[2:])),
         "consistency",
-    ),
-    (
-        "undecided-history",
-        (PLAN, record(history=UNANSWERED)),
-        (evolve(PLAN, model="register"), record(history=UNANSWERED)),
-        "linearizability",
     ),
     (
         "missed-fault",
@@ -323,34 +272,13 @@ CASES = [
         "error",
     ),
     (
-        "missed-fault",
-        (
-            PLAN,
-            record(
-                injections=(
-                    injected(faults.Pause(POD)),
-                    injected(faults.PodKill(POD), refusal="no"),
-                )
-            ),
-        ),
-        (PLAN, record(injections=(injected(faults.PodKill(POD), refusal="no"),))),
-        "error",
-    ),
-    (
-        "unfinished-set-up",
+        "damaged-member",
         (PLAN, after_first_start(NotReady(2, 3, None))),
         (PLAN, after_first_start(NotReady(1, 2, None))),
         "start",
     ),
     (
-        "no-start-on-fuse",
-        (PLAN, evolve(UNSTARTED, group="disk-point", disk_activity=DiskActivity())),
-        (PLAN, evolve(UNSTARTED, group="disk-point")),
-        "start",
-    ),
-    ("limited-read", (PLAN, aged("a a", "a")), (PLAN, aged("ab ab", "a")), "lost-writes"),
-    (
-        "untested-upgrade",
+        "refused-upgrade",
         (PLAN, record(stop=REFUSED_UPGRADE)),
         (evolve(PLAN, faults=["upgrade"]), record(stop=REFUSED_UPGRADE)),
         "upgrade",
@@ -363,16 +291,111 @@ def test_an_exempted_false_alarm_passes_but_a_similar_real_bug_still_fails(
     name, harmless, bug, failure
 ):
     result = conclude(*harmless)
-    assert result.violation is None
+    assert (result.violation, result.verdict.untested) == (None, ())
     assert {each.exemption.name for each in exemptions_of([result])} == {name}
     assert outcome(*bug) == [failure]
 
 
-@pytest.mark.parametrize(("images", "failures"), [({"db": SCRIPTED_IMAGE}, []), ({}, ["upgrade"])])
-def test_a_hook_of_the_default_upgrade_may_need_a_scripted_pod(images, failures):
-    pod = {"metadata": {"name": "a"}, "spec": {"containers": []}, "status": {}}
-    stop = evolve(REFUSED_UPGRADE, problem=HookFails("pre-upgrade hooks failed", (pod,)))
-    assert outcome(evolve(PLAN, cluster={"images": images}), record(stop=stop)) == failures
+HOOK_POD = {"metadata": {"name": "a"}, "spec": {"containers": []}, "status": {}}
+BROKEN_HOOK = record(stop=evolve(REFUSED_UPGRADE, problem=HookFails("hooks failed", (HOOK_POD,))))
+REFUSAL = (injected(faults.Pause(POD)), injected(faults.PodKill(POD), refusal="no"))
+WAS_FULL = DiskActivity(was_full=True)
+FAILING_TEST = FailingTest("test_checkout", "500")
+# What the run lacks, a run that lacks it, the nearest run that must fail, and how that fails.
+LACKS = [
+    (
+        Lack.SPACE,
+        (REAL, record(stop=ERRORS, disk_activity=WAS_FULL)),
+        (REAL, record(stop=ERRORS, disk_activity=DiskActivity())),
+        "recovery",
+    ),
+    (
+        Lack.SPACE,
+        (REAL, record(writes=reads(*["!"] * 5), disk_activity=WAS_FULL)),
+        (REAL, record(writes=reads(*["a"] * 5), disk_activity=WAS_FULL)),
+        "lost-writes",
+    ),
+    (
+        Lack.ROOM,
+        (PLAN, stuck_rollout("0/3 nodes are available: 3 Insufficient cpu")),
+        (PLAN, stuck_rollout("", "CrashLoopBackOff")),
+        "recovery",
+    ),
+    (
+        Lack.ROOM,
+        (PLAN, stuck_rollout(FULL)),
+        (PLAN, stuck_rollout(f"{FULL}, 2 node(s) had volume node affinity conflict")),
+        "recovery",
+    ),
+    (
+        Lack.ROOM,
+        (PLAN, stuck_rollout(NO_PORT)),
+        (PLAN, stuck_rollout(NO_PORT, name="daemonset/default/web")),
+        "recovery",
+    ),
+    (
+        Lack.START_ON_FUSE,
+        (PLAN, evolve(UNSTARTED, group="disk-point", disk_activity=DiskActivity())),
+        (PLAN, evolve(UNSTARTED, group="disk-point")),
+        "start",
+    ),
+    (Lack.WHOLE_READ, (PLAN, aged("a a", "a")), (PLAN, aged("ab ab", "a")), "lost-writes"),
+    (
+        Lack.PROGRAM,
+        (evolve(PLAN, cluster={"images": {"db": SCRIPTED_IMAGE}}), BROKEN_HOOK),
+        (PLAN, BROKEN_HOOK),
+        "upgrade",
+    ),
+    (
+        Lack.FAULT,
+        (PLAN, record(injections=REFUSAL)),
+        (PLAN, record(injections=REFUSAL[1:])),
+        "error",
+    ),
+    (
+        Lack.REPEATABLE_TEST,
+        (PLAN, record(notes=(LeftOutTest(FAILING_TEST, has_passed=True),))),
+        (PLAN, record(notes=(LeftOutTest(FAILING_TEST, has_passed=False),))),
+        "suite",
+    ),
+    (
+        Lack.PAGE,
+        (PLAN, record(visits={WEB: Visit((Page("/", usual_statuses=frozenset({404})),))})),
+        (PLAN, record(visits={WEB: Visit(failure="got status 500 for /")})),
+        "reachable",
+    ),
+    (
+        Lack.ROLLBACK,
+        (LIMITED, record(rollback=record(stalls=((20, 39),)))),
+        (LIMITED, record(rollback=record(stop=STUCK))),
+        "rollback",
+    ),
+]
+
+
+@pytest.mark.parametrize(("lack", "untested", "bug", "failure"), LACKS)
+def test_a_run_that_tested_too_little_exits_with_2_but_a_similar_real_bug_with_1(
+    lack, untested, bug, failure
+):
+    result = conclude(*untested)
+    assert [each.lack for each in result.verdict.untested] == [lack]
+    assert verdict_of(Outcome([result], ending=Ending.COMPLETE), {}).exit_code == 2
+    assert outcome(*bug) == [failure]
+
+
+@pytest.mark.parametrize(
+    "writes",
+    [reads(*RIGHT, during="aab"), reads("aab", *RIGHT), reads(*["abxx"] * 3)],
+    ids=["during the faults", "after the faults", "not acknowledged"],
+)
+def test_a_value_that_any_read_has_twice_is_a_finding(writes):
+    assert outcome(PLAN, record(writes=writes)) == ["duplicate-writes"]
+
+
+def test_writes_that_a_rollback_loses_fail_the_run_of_its_upgrade():
+    run = record(writes=reads(*RIGHT), rollback=record(writes=reads(*["a"] * 5)))
+    violation = conclude(PLAN, run).violation
+    assert (violation.invariant, violation.text[:18]) == ("lost-writes", "in the rollback, 1")
 
 
 def test_every_exemption_has_a_test_case():
