@@ -12,8 +12,9 @@ done
 case $1 in
   web) exec gunicorn --bind :8000 --workers 2 --timeout 10 --preload 'orders:create_app()' ;;
   worker)
-    exec celery --quiet --app orders:queue worker --concurrency 3 --beat --schedule /tmp/beat \
-      --without-gossip --without-mingle --without-heartbeat
+    # The schedule stays in memory: an embedded beat can die as it opens its SQLite file.
+    exec celery --quiet --app orders:queue worker --concurrency 3 \
+      --beat --scheduler celery.beat:Scheduler --without-gossip --without-mingle --without-heartbeat
     ;;
   *) exec "$@" ;;
 esac
