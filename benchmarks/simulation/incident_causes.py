@@ -76,7 +76,7 @@ def is_named(incident: Incident, manifest: str, flags: Sequence[str]) -> bool | 
     path, label = incident.directory / f"{manifest}.yaml", f"{incident.directory.name}, {manifest}"
     command = [sys.executable, "-m", "kube_actors", "chaos", "run", "-f", str(path), "--json"]
     run = subprocess.run([*command, *flags], capture_output=True, encoding="utf-8", check=False)
-    if run.returncode not in (0, 1) or not run.stdout:
+    if not run.stdout:
         reason = f"exit code {run.returncode}: {run.stderr[-500:]}"
         print(f"{label}: not measured, {reason}", file=sys.stderr)
         return None
