@@ -77,20 +77,23 @@ def program(home, fuse_mode=""):
     return [*as_user(home, fuse_mode=fuse_mode), sys.executable, "-m", "kube_actors"]
 
 
-def run(command, home, words, **files):
-    """Return the JSON and the terminal's text of a command, which gets each file as an option."""
+def run(command, home, words, exit_code=0, **files):
+    """Return the JSON and the terminal's text of a command, which gets each file as an option.
+
+    ``exit_code`` is that which the command must have if it has no finding.
+    """
     for name, value in files.items():
         (home / name).write_text(json.dumps(value), encoding="utf-8")
     command = [*command, *shlex.split(words), *(f"--{name}={name}" for name in files)]
     env = os.environ | {"PYTHONDONTWRITEBYTECODE": "1", "TMPDIR": str(home)}
     done = subprocess.run(command, cwd=home, env=env, capture_output=True, text=True, check=False)
-    assert done.returncode in (0, 1), done.stderr
+    assert done.stdout, done.stderr
     result = json.loads(done.stdout)
-    assert done.returncode == bool(result["findings"])
+    assert done.returncode == (1 if result["findings"] else exit_code), done.stderr
     return result, done.stderr
 
 
-def run_server(command, home, mode, *faults, words="", source=SERVER):
+def run_server(command, home, mode, *faults, words="", source=SERVER, exit_code=0):
     container = PROBE | {
         "image": "python",
         "command": ["python3", "-c", source, mode],
@@ -100,7 +103,7 @@ def run_server(command, home, mode, *faults, words="", source=SERVER):
     files = {"filename": {"apiVersion": "v1", "kind": "List", "items": items}}
     if faults:
         files["schedule"] = {"format": 1, "faults": faults}
-    return run(command, home, f"{CHAOS} --nodes=1 {words}", requests=REQUESTS, **files)
+    return run(command, home, f"{CHAOS} --nodes=1 {words}", exit_code, requests=REQUESTS, **files)
 
 
 def failures(result):
@@ -125,7 +128,7 @@ def test_a_server_keeps_its_writes_through_a_power_cut_only_if_it_syncs_them(
 
 
 def test_without_fuse_a_power_cut_is_only_a_restart_and_is_reported_as_not_measured(home):
-    result, text = run_server(program(home, "600"), home, "buffered", POWER_CUT)
+    result, text = run_server(program(home, "600"), home, "buffered", POWER_CUT, exit_code=2)
     assert "sudo chmod 666 /dev/fuse" in text.partition("seed 0: ")[0]
     assert "could lose no data" in result["unmeasured_runs"]["seed 0"]
 

@@ -419,7 +419,7 @@ LOST_FOR_GOOD = "(stopping if not database_answers() and stopping.append(1) else
         (f"{INSTALLER} if {LOST_FOR_GOOD} else 200", 1, "were redirected in a loop"),
         (f"500 if {LOST_FOR_GOOD} and int(time.monotonic()) % 16 < 2 else 200", 1, "status 500"),
         ("200 if database_answers() else 404", 0, "web answered differently under the faults"),
-        (INSTALLER, 0, "web did not serve its pages even before the faults"),
+        (INSTALLER, 1, "FAILED reachable of web before any fault"),
         (response(301, "Location: https://web/"), 0, "web: no request failed"),
     ],
     ids=["missing", "installer", "loop", "pool", "passing", "always a loop", "to TLS"],
@@ -428,5 +428,6 @@ def test_a_site_has_recovered_only_if_its_page_works_again(status, exit_code, te
     fault = {"fault": "pod-failure", "targets": ["pod[app=db]"], "for_s": 8}
     manifests = [*real("db", DATABASE), *site("web", status)]
     code, output = chaos_run(tmp_path, manifests, fault, "--recover=40s")
-    assert (code, "FAILED recovery of web" in output) == (exit_code, exit_code == 1), output
+    has_not_recovered = exit_code == 1 and status != INSTALLER
+    assert (code, "FAILED recovery of web" in output) == (exit_code, has_not_recovered), output
     assert text in output, output

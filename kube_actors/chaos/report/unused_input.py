@@ -35,8 +35,7 @@ _GAPS: Final = {
     ),
 }
 _DATA_LACKS: Final = {
-    Lack.DISK: "{} keeps its unsynced writes in a power cut; use a claim on a disk volume, or "
-    "choose other faults than kill",
+    Lack.DISK: "a power cut could lose no data, because {} kept its unsynced writes",
     Lack.SPACE: "the test's own writes filled a volume of {}; request more storage in its claim",
     Lack.WHOLE_READ: "the reads of {} did not keep up with the ageing; let them return all values",
     Lack.START_ON_FUSE: "{} did not start on FUSE volumes; see the logs of that run",
