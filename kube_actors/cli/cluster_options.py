@@ -114,7 +114,6 @@ class ClusterOptions:
             controllers=self.controllers(),
             allow_host_ports=options["allow_host_ports"],
             dns=options["dns"],
-            check_references=options.get("check_references", False),
             timings=self.timings(),
             raft=parse_assignments("--raft", options["raft"]) or None,
             protocol=protocol_of(options),

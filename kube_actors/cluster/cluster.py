@@ -122,8 +122,6 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         admission_plugins: Plugins to enable that are off by default: "PodNodeSelector".
         scheduler: A KubeSchedulerConfiguration, as parsed by ``read_scheduler``, or False for no
             scheduler.
-        check_references: Keep a scripted pod from starting while a ConfigMap, Secret or key that
-            it needs is missing. Pods that run a program always wait for those.
         dns: Whether to serve cluster DNS.
         pod_network: "loopback" (the default), "namespaces" for separate network namespaces, or
             "auto" for namespaces where the machine and the nodes allow them. "private" is
@@ -202,7 +200,6 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         admission: Sequence[AdmissionFunction] = (),
         raft: RaftOptions | Mapping[str, Any] | None = None,
         event_ttl_s: float = EVENT_TTL_S,
-        check_references: bool = False,
         allow_host_ports: Sequence[int] = (),
         protocol: "type[Node] | Protocol | str | None" = None,
         local_images: bool | ImagePolicy | None = None,
@@ -232,7 +229,6 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             admission=admission,
             raft=raft,
             event_ttl_s=event_ttl_s,
-            check_references=check_references,
             schedules=scheduler is not False,
             allow_host_ports=allow_host_ports,
             local_images=local_images,

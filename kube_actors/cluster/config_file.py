@@ -107,9 +107,6 @@ class ClusterFile:
     admission_plugins: tuple[str, ...] | None = field(
         default=None, metadata=_about("Plugins that are off by default.")
     )
-    check_references: bool | None = field(
-        default=None, metadata=_about("Scripted pods wait for their ConfigMaps and Secrets.")
-    )
     controllers: tuple[str, ...] | None = field(
         default=None, metadata=_about("The controllers to run: '*', '-*', NAME or -NAME.")
     )

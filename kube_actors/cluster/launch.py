@@ -102,7 +102,6 @@ def _start_node(
     node = attrs.evolve(
         plan_node(spec, number, run.wiring, config.addresses("apiserver"), config.timings),
         lazy_leases=lazy_leases,
-        check_references=config.check_references,
         awaits_attachments=attaches,
         image_policy=config.image_policy,
     )

@@ -63,7 +63,6 @@ class NodePlan:
     dual_stack: bool = False
     programs: "ProgramWiring | None" = None
     lazy_leases: LazyLeases | None = None
-    check_references: bool = False
     awaits_attachments: bool = True
     hosts: Mapping[str, str] = attrs.field(factory=dict)
     image_policy: ImagePolicy | None = None
@@ -282,7 +281,6 @@ async def _run_kubelet(
         thresholds=spec.thresholds(),
         lease_duration_s=timings.node_lease_duration_s,
         lazy_leases=plan.lazy_leases,
-        check_references=plan.check_references,
         awaits_attachments=plan.awaits_attachments,
         follows_shutdown=machine.was_shut_down and not machine.kubelet_started,
         earlier_exits=machine.earlier_exits,

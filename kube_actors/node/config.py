@@ -69,8 +69,7 @@ class KubeletConfig:
     ``record_normal_events=False`` keeps only warnings. It is the default for simulated runtimes,
     where Pulled, Created and Started would be most of a large cluster's writes.
 
-    With ``check_references``, a simulated container needs its ConfigMaps and Secrets as a real one
-    does. ``awaits_attachments`` is false in a cluster where no controller attaches volumes.
+    ``awaits_attachments`` is false in a cluster where no controller attaches volumes.
     ``follows_shutdown`` is true if the node was stopped in good order, and has lost its containers
     for that reason. ``earlier_exits`` has the ``terminated`` states, by container ID, of the
     containers that had ended before that stop.
@@ -106,7 +105,6 @@ class KubeletConfig:
         default=Factory(lambda self: self.runtime.uses_files, takes_self=True)
     )
     lazy_leases: LazyLeases | None = None
-    check_references: bool = False
     awaits_attachments: bool = True
     follows_shutdown: bool = False
     earlier_exits: Mapping[str, Mapping[str, Any]] = field(factory=dict, kw_only=True)

@@ -43,6 +43,12 @@ def with_disk(name, **spec):
     return [*app(name, container=container, pod=pod, **spec), header | {"spec": claim}]
 
 
+def nightly(name, container):
+    pod = {"restartPolicy": "Never", "containers": [{"name": "main", "image": name, **container}]}
+    spec = {"schedule": "0 3 * * *", "jobTemplate": {"spec": {"template": {"spec": pod}}}}
+    return {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name}, "spec": spec}
+
+
 def warnings_of(result):
     rows = (row.weakness for row in chaos.worst_rows([result]))
     return {row.subject.split("/")[2]: row.cause for row in rows if row.kind == "warning"}
@@ -65,7 +71,7 @@ def test_a_rollout_warns_about_each_misconfigured_workload_and_about_no_correct_
         CLASS,
         *with_disk("rolling"),
         *with_disk("recreated", strategy={"type": "Recreate"}),
-        *app("secret", container={"envFrom": [{"secretRef": {"name": "key"}}]}),
+        nightly("secret", {"envFrom": [{"secretRef": {"name": "key"}}]}),
         *app("live", container=live | ready, annotations=SLOW),
         *exposed(app("local", container=SLEEP, pod=moving("local")), **LOCAL),
         *exposed(app("lingering", container=lingers, pod=moving("lingering")), **LOCAL),

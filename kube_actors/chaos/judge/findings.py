@@ -202,7 +202,7 @@ class Unstartable:
     """A container that the simulation does not support, or that the machine cannot run."""
 
     container: str
-    cause: Literal["unsupported", "not created", "not installed"]
+    cause: Literal["unsupported", "not created", "not installed", "not provided"]
     message: str
 
 

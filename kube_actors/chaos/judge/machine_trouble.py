@@ -27,6 +27,7 @@ from kube_actors.chaos.judge.findings import (
     WrongHistory,
     WrongWrites,
 )
+from kube_actors.chaos.judge.missing_objects import find_unprovided
 from kube_actors.chaos.plan import REQUEST_S, UPGRADE, Plan, name_of
 from kube_actors.chaos.record import Exit, HookFails, NoFirstResponse, Record, Stop
 from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
@@ -76,6 +77,8 @@ def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> 
     of_data = (Property, HistoryAudit, WrongHistory, WrongWrites, InventedValues, StaleReads)
     if any(isinstance(found.detail, of_data) for found in findings):
         return None
+    if unprovided := find_unprovided(plan, record):
+        return unprovided
     if record.stop and findings[0].invariant in ("start", "recovery", UPGRADE):
         return unstartable(record) or _starved_until(record.stop, record) or _lacking(record)
     causes = [_stall_at(found, record) or _starved_past(found, record) for found in findings]

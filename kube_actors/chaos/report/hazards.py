@@ -16,6 +16,7 @@ from kube_actors.api.storage import (
 from kube_actors.chaos.judge import find_dead_ends
 from kube_actors.chaos.plan import (
     HEALTH_CHECK_S,
+    HOOK,
     HOSTNAME,
     Application,
     Objects,
@@ -74,7 +75,13 @@ def _missing_objects(app: Application, objects: Objects) -> Iterator[Hazard]:
     for name, pod in pods.items():
         if missing := missing_references(pod, present):
             cause = f"Kubernetes would not start its pods: {'; '.join(missing)}"
-            yield Hazard(name, cause, "add the missing object, or mark the reference optional")
+            remedy = "add the missing object or key, or mark the reference optional"
+            if "pre-" in (pod["metadata"].get("annotations") or {}).get(HOOK, ""):
+                remedy = (
+                    "Helm runs this hook before it applies the chart's other objects: make what "
+                    "it needs a hook with a lower helm.sh/hook-weight"
+                )
+            yield Hazard(name, cause, remedy)
 
 
 def _refused(refusals: Sequence[Refusal], objects: Objects) -> Iterator[Hazard]:

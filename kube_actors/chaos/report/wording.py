@@ -384,6 +384,12 @@ def describe_trouble(trouble: Stall | Starvation | Unstartable) -> str:
         case Unstartable(name, "unsupported", message):
             advice = "pass --skip-idle to run the program as a real process instead"
             return f"{name} cannot run on virtual time: {message}; {advice}"
+        case Unstartable(name, "not provided", message):
+            return (
+                f"not tested: the pod {name} waits for what a hook or a controller may provide, "
+                f"which did not run: {message}; give that object in another -f, or run the real "
+                "images with --runtime oci"
+            )
         case Unstartable(name, "not created", message):
             return f"this machine cannot start {name}: {message}"
     return f"this machine lacks something that {trouble.container} needs: {trouble.message}"

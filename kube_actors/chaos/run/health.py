@@ -15,6 +15,7 @@ from kube_actors.chaos.plan import (
     state_of,
 )
 from kube_actors.chaos.record import CheckFails, NotReady, Problem
+from kube_actors.node.pods import missing_references
 
 _STABLE_S: Final = 10.0
 _RETRIES_S: Final = 900.0
@@ -82,6 +83,19 @@ def missing_replicas(
             others = [pod for pod in unready if pod.name not in excused_pods]
             if ready + len(unready) - len(others) < desired:
                 return Unhealthy(NotReady(ready, desired, others[0] if others else None), name)
+    return None
+
+
+def unstartable_job(objects: Objects) -> Unhealthy | None:
+    """Return the first Job with a pod that waits for a ConfigMap, a Secret or one of their keys."""
+    stored = [*objects.get("configmaps", ()), *objects.get("secrets", ())]
+    jobs = {job["metadata"]["uid"]: name_of(job) for job in objects.get("jobs", ())}
+    for pod in objects.get("pods", ()):
+        job = jobs.get((pod["metadata"].get("ownerReferences") or [pod["metadata"]])[0]["uid"])
+        is_pending = job and pod["status"].get("phase") == "Pending"
+        if job and is_pending and (missing := missing_references(pod, stored)):
+            state = state_of(pod)._replace(message=next(iter(missing)))
+            return Unhealthy(NotReady(0, 1, state), job)
     return None
 
 

@@ -40,6 +40,7 @@ from kube_actors.chaos.run.health import (
     await_job_retries,
     failed_check,
     missing_replicas,
+    unstartable_job,
 )
 from kube_actors.chaos.run.helm import HelmFailed
 from kube_actors.chaos.run.installation import Installation
@@ -178,12 +179,13 @@ def _follow_containers(installation: Installation, plurals: set[str]) -> None:
 
 
 async def _await_ready(installation: Installation) -> None:
-    """Wait until all workloads are ready, and the ``--always`` checks hold."""
+    """Wait until all workloads are ready, all Jobs can start, and the ``--always`` checks hold."""
     plan, objects = installation.plan, installation.objects
 
     async def diagnose() -> Unhealthy | None:
         current = objects()
-        return missing_replicas(current) or failed_check(plan.always, current)
+        unready = missing_replicas(current) or unstartable_job(current)
+        return unready or failed_check(plan.always, current)
 
     if misspelt := find_unknown_name((*plan.always, *plan.expect), objects()):
         raise ValueError(misspelt)

@@ -165,7 +165,6 @@ class ClusterConfig:
     )
     raft: RaftOptions | None = attrs.field(default=None, converter=_raft)
     event_ttl_s: float = attrs.field(default=EVENT_TTL_S, validator=_ttl)
-    check_references: bool = attrs.field(default=False, validator=is_a("True or False", bool))
     schedules: bool = True
     allow_host_ports: tuple[int, ...] = attrs.field(
         default=(),

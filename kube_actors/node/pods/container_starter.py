@@ -189,10 +189,10 @@ class ContainerStarter:
             real["oom_score_adj"] = oom_score_adj(pod, container, self._config.capacity)
             # Resolve the claims again: the kubelet may have restarted since mounting them.
             await self._volumes.find_claimed(entry, pod)
-        elif self._config.check_references:
-            objects = await self._referenced.objects(entry, references(container))
-            if missing := next(missing_in_environment(pod, container, objects), ""):
-                raise MissingReference(missing)
+        elif wanted := references(container):
+            objects = await self._referenced.objects(entry, wanted)
+            if missing := missing_in_environment(pod, container, objects):
+                raise MissingReference(next(iter(missing)))
         role = next(role for each, role in roles(pod["spec"]) if each is container)
         return ContainerConfig(
             pod_uid=entry.uid,

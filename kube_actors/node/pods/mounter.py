@@ -128,9 +128,10 @@ class VolumeMounter:
 
         Raises VolumeProblem or ReferencesUnavailable.
         """
-        objects = await self._referenced.objects(entry, volume_references(pod))
-        if missing := next(missing_in_volumes(pod, objects), ""):
-            raise VolumeProblem(missing)
+        if wanted := volume_references(pod):
+            objects = await self._referenced.objects(entry, wanted)
+            if missing := missing_in_volumes(pod, objects):
+                raise VolumeProblem(next(iter(missing)))
 
     async def _provide(self, programs: RunsPrograms, entry: PodEntry, pod: Object) -> None:
         files: dict[str, dict[str, tuple[bytes, int]]] = {}

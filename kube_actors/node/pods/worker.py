@@ -351,7 +351,7 @@ class PodWorker:
             if self._volumes.mounts_for(pod):
                 await self._volumes.write(entry, pod)
                 self._volumes.watch(entry, pod)
-            elif self._config.check_references:
+            else:
                 await self._volumes.require_sources(entry, pod)
             entry.sandbox_problem = None
         except NoAddress as error:

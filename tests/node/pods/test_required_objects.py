@@ -53,18 +53,19 @@ def test_what_a_pod_lacks_is_named(subject, missing):
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("is_checked", [True, False])
-async def test_the_option_holds_a_scripted_pod_until_its_secret_exists(is_checked):
-    async with Cluster(
-        1, 1, runtime="simulated", listen=None, controllers=only(), check_references=is_checked
-    ) as cluster:
+async def test_a_scripted_pod_waits_until_its_secret_exists_and_says_why():
+    async with Cluster(1, 1, runtime="simulated", listen=None, controllers=only()) as cluster:
         await cluster.client.create(pod("a", {"secret": {"secretName": "s"}}))
         await cluster.client.create(pod("b", env=variable("secretKeyRef", "s", "k")))
+        await cluster.client.create(pod("c", env=variable("secretKeyRef", "s", "k", optional=True)))
         await anyio.sleep(2)
-        phases = {each["status"]["phase"] for each in (await cluster.client.list("pods"))["items"]}
-        assert phases == {"Pending" if is_checked else "Running"}
-        if is_checked:
-            assert 'secret "s" not found' in (await events(cluster, "FailedMount"))[0]
-            await cluster.client.create({"apiVersion": "v1", **PRESENT[0]})
-            for name in "ab":
-                await cluster.wait_for(f"pod/{name}", "Ready", timeout_s=6)
+        statuses = [each["status"] for each in await cluster.client.items("pods")]
+        assert [each["phase"] for each in statuses] == ["Pending", "Pending", "Running"]
+        assert statuses[1]["containerStatuses"][0]["state"]["waiting"] == {
+            "reason": "CreateContainerConfigError",
+            "message": 'secret "s" not found',
+        }
+        assert 'secret "s" not found' in (await events(cluster, "FailedMount"))[0]
+        await cluster.client.create({"apiVersion": "v1", **PRESENT[0]})
+        for name in "ab":
+            await cluster.wait_for(f"pod/{name}", "Ready", timeout_s=6)
