@@ -97,6 +97,8 @@ ALLOWED = {
     "kube_actors/cluster/assembly.py": {"os.urandom"},
     "kube_actors/cluster/plan.py": {"os.urandom"},
     "kube_actors/client/remote/gateway.py": {"os.urandom"},
+    # The secret that guards a real port.
+    "kube_actors/host/http_child.py": {"secrets.token_hex", "secrets.compare_digest"},
     # A real disk's identity must not be derived from a seed.
     "kube_actors/store/disk/identity.py": {"os.urandom"},
     "kube_actors/cluster/processes/master.py": {"os.urandom"},

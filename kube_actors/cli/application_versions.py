@@ -115,9 +115,10 @@ def _are_versions(first: Chart, second: Chart, objects: Sequence[Object], namesp
     return shares_workload and (is_renumbered or old <= new)
 
 
-def with_upgrade(plan: Plan) -> Plan:
-    """Add what the charts' upgrade needs to a plan whose charts Helm installs."""
+def with_upgrade(plan: Plan, *, by_default: bool) -> Plan:
+    """Add what the charts' upgrade needs to a plan. ``by_default``, it is due without a request."""
     is_due = has_upgrade(plan.schedule) if plan.schedule else is_wanted(UPGRADE, plan.faults)
+    is_due &= by_default or asks_for_upgrade(plan)
     if not (is_due or asks_for_upgrade(plan) or any(c.upgrades_earlier for c in plan.charts)):
         return plan
     charts = (*plan.charts, *(plan.upgrade_from.charts if plan.upgrade_from else ()))

@@ -304,14 +304,15 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         pod_programs.check_scripts(objects, {u.image for u in usages if u.kind == "python"})
     elif "simulated" not in runtimes:
         pod_programs.check_scripts(objects, {usage.image for usage in usages})
-    if runtimes == {"simulated"} or choice.time == "virtual":
-        plan = _without_hooks(plan, choice)
+    if choice.time == "virtual":
+        plan = with_upgrade(plan, by_default=False)
+        _warn_of_idle_hooks(plan)
     elif plan.charts:
-        plan = with_upgrade(plan)
+        plan = with_upgrade(plan, by_default=runtimes != {"simulated"})
         objects += hooks
         usages = pod_programs.survey([*objects, *plan.upgrade_objects], images)
     if asks_for_upgrade(plan) and not (plan.upgrade_from or plan.upgrades_to_itself):
-        raise ValueError("the fault upgrade needs --upgrade-from, or a Helm chart and real pods")
+        raise ValueError("the fault upgrade needs --upgrade-from, or a Helm chart")
     paths = {"manifests": options["filename"], "catalogue": options["images"]}
     if options["no_jumps"] and choice.time == "skipped":
         choice = evolve(
@@ -376,22 +377,14 @@ def _warn_of_scripted_hooks(plan: "Plan", scripted_images: set[str]) -> None:
             )
 
 
-def _without_hooks(plan: "Plan", choice: "Choice") -> "Plan":
-    """Return the plan for simulated pods, and name the hooks that it leaves out."""
-    from attrs import evolve
-
+def _warn_of_idle_hooks(plan: "Plan") -> None:
+    """Name the install hooks that runs on virtual time leave out."""
     from kube_actors.campaign.charts import is_hook_workload
 
-    for hook in (hook for chart in plan.charts for hook in chart.hooks if is_hook_workload(hook)):
+    charts = () if plan.installed_charts else plan.charts
+    for hook in (hook for chart in charts for hook in chart.hooks if is_hook_workload(hook)):
         name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
         echo(f"warning: the Helm hook {name} does not run: it needs real pods", err=True)
-    if plan.charts and plan.upgrade_from:
-        echo("warning: the upgrade only applies the manifests: Helm needs real pods", err=True)
-    if choice.time == "virtual":  # Such a run may yet start again with real pods.
-        return plan
-    return evolve(
-        plan, charts=(), upgrade_from=plan.upgrade_from and evolve(plan.upgrade_from, charts=())
-    )
 
 
 def _runtimes(options: dict[str, Any], in_file: dict[str, Any]) -> set[str]:

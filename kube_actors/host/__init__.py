@@ -66,6 +66,7 @@ if TYPE_CHECKING:
         describe_exit,
         raising_helper_death,
     )
+    from kube_actors.host.http_child import ChildRequest, HttpChild
     from kube_actors.host.outside import Child, start_outside
     from kube_actors.host.redirect import redirect_this_thread
     from kube_actors.host.resolver import resolver_files
@@ -123,6 +124,7 @@ else:
                 "describe_exit",
                 "raising_helper_death",
             ],
+            "kube_actors.host.http_child": ["ChildRequest", "HttpChild"],
             "kube_actors.host.outside": ["Child", "start_outside"],
             "kube_actors.host.redirect": ["redirect_this_thread"],
             "kube_actors.host.resolver": ["resolver_files"],
@@ -214,6 +216,8 @@ __all__ = [
     "can_shift_now",
     "shifting_obstacle",
     "Child",
+    "ChildRequest",
+    "HttpChild",
     "as_namespace_root",
     "as_real_user",
     "enter_user_namespace",

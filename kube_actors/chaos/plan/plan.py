@@ -122,7 +122,7 @@ WriteCheck = Requests | ClientFile
 
 @frozen
 class Chart:
-    """A Helm chart of the application. Helm itself installs it only if the pods are real.
+    """A Helm chart of the application. On virtual time, Helm installs it only to upgrade it.
 
     Attributes:
         path: Its directory or archive, with all dependencies.
@@ -210,6 +210,7 @@ class Plan:
         upgrade_from: The version that is installed for a run with the fault ``upgrade``.
         upgrades_to_itself: Without ``upgrade_from``, that fault upgrades the charts to themselves.
         upgrade_objects: What Helm creates only in an upgrade or a rollback, such as hooks.
+        has_upgrade: The run has the fault ``upgrade``.
         installs_with_wait: Install the charts with ``helm install --wait``.
         suite: The programs of the user's tests, which must pass again after the faults.
         on_clock_held: Is called with each reason that keeps the clock from skipping idle time, as
@@ -248,6 +249,7 @@ class Plan:
     upgrade_from: Version | None = None
     upgrades_to_itself: bool = False
     upgrade_objects: Sequence[Object] = ()
+    has_upgrade: bool = False
     installs_with_wait: bool = False
     suite: Sequence[TestCase] = ()
     on_clock_held: Callable[[str], object] | None = None
@@ -255,8 +257,9 @@ class Plan:
 
     @property
     def installed_charts(self) -> Sequence[Chart]:
-        """The charts to install with Helm; none on virtual time, where Helm only renders them."""
-        return self.charts if self.real_time else ()
+        """The charts to install with Helm; on virtual time, only in a run that upgrades one."""
+        is_upgraded = self.has_upgrade or any(chart.upgrades_earlier for chart in self.charts)
+        return self.charts if self.real_time or is_upgraded else ()
 
     @property
     def scripts_real_pods(self) -> bool:

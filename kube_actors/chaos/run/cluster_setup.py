@@ -36,8 +36,9 @@ class ClusterSetup:
     """
 
     def __init__(self, plan: Plan, seed: int, schedule: Schedule | None = None) -> None:
-        self.upgraded, self.first_schedule = plan, schedule or Schedule()
-        self.plan = plan = before_upgrade(plan) if has_upgrade(schedule) else plan
+        self.upgraded = plan = evolve(plan, has_upgrade=has_upgrade(schedule))
+        self.plan = plan = before_upgrade(plan) if plan.has_upgrade else plan
+        self.first_schedule = schedule or Schedule()
         self.notes: list[Note] = []
         self.placement: Placement | None = None
         cluster = Cluster(**self._arguments()) if plan.real_time else None

@@ -3,7 +3,7 @@
 import json
 import re
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -13,19 +13,23 @@ import anyio
 from kube_actors.actor import ActorError
 from kube_actors.api import Object, StatusError
 from kube_actors.campaign import helm_environment
-from kube_actors.chaos.plan import HOOK, Chart, Objects, name_of
+from kube_actors.chaos.plan import HOOK, Chart, Objects, Plan, job_conditions, name_of
 from kube_actors.chaos.record import HookFails
-from kube_actors.cluster import Cluster
+from kube_actors.chaos.run.helm_relay import run_on_virtual_time
+from kube_actors.cluster import Cluster, Mirror
 from kube_actors.serialization import write_private
 
 _ERROR_PREFIX: Final = re.compile(r"(?m)^Error: (?:[A-Z]+ FAILED: )?")
+_OVERDUE: Final = "timed out waiting for the hook"
 _FAILED_HOOK: Final = re.compile(
-    r"(?:failed \w+-install|\w+-upgrade hooks failed): (?!warning: Hook|unable to build)"
+    rf"(?:failed \w+-install|\w+-upgrade hooks failed): (?!warning: Hook|unable to build)|{_OVERDUE}"
 )
 """Matches a failed hook in Helm 3 and 4, except a hook that the API rejects as invalid."""
 _DEFINED_EARLIER: Final = "exists and cannot be imported into the current release"
 _TAKE_OVER: Final = ("--take-ownership", "--force-conflicts")
 """Options that let a chart take over an object of an earlier source. Older Helms lack them."""
+_REAL_TIMEOUT_S: Final = 300.0
+"""Helm's own timeout on virtual time, where it only ends a Helm that hangs."""
 _LAG_S: Final = 1.0
 """The time to wait for the final state and the log of a hook's pod."""
 
@@ -41,12 +45,14 @@ class HelmFailed(Exception):
 class Helm:
     """Runs Helm against a run's cluster.
 
-    Helm uses the cluster's clock. If that clock jumps over idle time, the jumps count towards
-    ``timeout_s``.
+    With real pods, Helm uses the cluster's clock. If that clock jumps over idle time, the jumps
+    count towards the plan's ``recover_s``. On virtual time, Helm waits only for its hooks: with
+    ``--wait``, it would compare the times of the objects with the machine's clock.
     """
 
-    def __init__(self, cluster: Cluster, timeout_s: float, namespace: str) -> None:
-        self._cluster, self._timeout_s, self._namespace = cluster, timeout_s, namespace
+    def __init__(self, cluster: Cluster, mirror: Mirror, plan: Plan) -> None:
+        self._cluster, self._mirror, self._is_virtual = cluster, mirror, not plan.real_time
+        self._timeout_s, self._namespace = plan.recover_s, plan.namespace
         self._releases: set[str] = set()
         self._hooks: dict[str, Object] = {}
         self._earlier_hooks: set[str] = set()
@@ -105,22 +111,53 @@ class Helm:
         await self._raise_for(await self._error_of(words, waits=True), words)
 
     async def _take_over(self) -> list[str]:
-        usage = (await self._run(["helm", "install", "--help"])).stdout.decode(errors="replace")
-        return [flag for flag in _TAKE_OVER if flag in usage]
+        with helm_environment() as env:
+            usage = (await anyio.run_process(["helm", "install", "--help"], env=env)).stdout
+        return [flag for flag in _TAKE_OVER if flag.encode() in usage]
 
     async def _error_of(self, words: Sequence[str], *, waits: bool) -> str:
         """Run Helm, and return its error message, or "" if it has succeeded."""
         self._earlier_hooks |= self._hooks.keys()
         self._hooks, self._pods = {}, {}
+        with helm_environment() as env:
+            if not self._is_virtual:
+                code, errors = await self._run(words, env, waits=waits)
+            else:
+                command = ["helm", *words, f"--timeout={_REAL_TIMEOUT_S:f}s"]
+                try:
+                    code, errors = await run_on_virtual_time(
+                        self._cluster, command, env, self._awaited_hook, self._timeout_s
+                    )
+                except TimeoutError as hook:
+                    return f"{_OVERDUE} {hook} after {self._timeout_s:g} s"
+        error = _ERROR_PREFIX.split(errors.decode(errors="replace"))[-1]
+        return (" ".join(error.split()) or f"helm exited with code {code}") if code else ""
+
+    async def _run(
+        self, words: Sequence[str], env: Mapping[str, str], *, waits: bool
+    ) -> tuple[int, bytes]:
         command = ["helm", *words, f"--timeout={self._timeout_s:f}s", *(["--wait"] * waits)]
+        write_private(Path(env["KUBECONFIG"]), json.dumps(self._cluster.kubeconfig).encode())
         async with anyio.create_task_group() as tasks:
             if waits:
                 tasks.start_soon(self._address_load_balancers)
-            done = await self._run(command)
+            done = await anyio.run_process(
+                command, stdin=subprocess.DEVNULL, check=False, env=env, start_new_session=True
+            )
             tasks.cancel_scope.cancel()
-        error = _ERROR_PREFIX.split(done.stderr.decode(errors="replace"))[-1]
-        message = " ".join(error.split()) or f"helm exited with code {done.returncode}"
-        return message if done.returncode else ""
+        return done.returncode, done.stderr
+
+    async def _awaited_hook(self) -> str:
+        """Name a hook that the current command has started, or one that is being deleted."""
+        await self._mirror.catch_up()
+        for obj in (obj for some in self._mirror.objects().values() for obj in some):
+            metadata = obj["metadata"]
+            if HOOK not in (metadata.get("annotations") or ()) or metadata.get("ownerReferences"):
+                continue
+            is_running = metadata["uid"] in self._hooks and not _has_ended(obj)
+            if is_running or "deletionTimestamp" in metadata:
+                return name_of(obj)
+        return ""
 
     async def _address_load_balancers(self) -> None:
         """Give LoadBalancer Services the address for which Helm waits, as a cloud would."""
@@ -148,9 +185,8 @@ class Helm:
             subject, pods = name_of(hook), tuple(self._pods.get(uid, {}).values())
         raise HelmFailed(HookFails(message, pods, f"helm {words[0]}"), subject)
 
-    async def _run(self, command: list[str]) -> "subprocess.CompletedProcess[bytes]":
-        with helm_environment() as env:
-            write_private(Path(env["KUBECONFIG"]), json.dumps(self._cluster.kubeconfig).encode())
-            return await anyio.run_process(
-                command, stdin=subprocess.DEVNULL, check=False, env=env, start_new_session=True
-            )
+
+def _has_ended(hook: Object) -> bool:
+    if hook["kind"] == "Job":
+        return not job_conditions(hook).keys().isdisjoint(("Complete", "Failed"))
+    return hook["status"].get("phase") in ("Succeeded", "Failed")

@@ -56,7 +56,7 @@ class Installation:
         self.targets = Targets(self.dialer, lag_s, Random(f"{host.seed}/load"))
         self.containers = Containers(cluster.faults.machines, host.tasks, self.logs)
         self.survey = Survey(cluster, self.objects)
-        self.helm = Helm(cluster, self.plan.recover_s, self.plan.namespace)
+        self.helm = Helm(cluster, self.mirror, self.plan)
         self.suite = Suite(cluster, self.plan.suite, self.plan.namespace)
         self.client: DataClient | None = None
         has_points = bool(disk_points_of(setup.first_schedule))

@@ -11,7 +11,8 @@ from typing import Final
 
 import anyio
 
-from kube_actors.api import Object, StatusError, UnknownKind
+from kube_actors.api import Object, StatusError, UnknownKind, containers_of
+from kube_actors.apiserver import AdmissionContext, Mutating
 from kube_actors.campaign.runner import ClusterRun
 from kube_actors.chaos.plan import STARTING, Application, Plan, state_of
 from kube_actors.chaos.record import Misplaced
@@ -57,6 +58,13 @@ def _holds_up_successor(pod: Object) -> bool:
     return is_member and state_of(pod).state == STARTING
 
 
+def _drop_needs(pod: Object, request: AdmissionContext) -> None:
+    """Let a pod start without its Secrets and ConfigMaps, which only a real hook may create."""
+    for container in containers_of(pod["spec"]):
+        for field in ("env", "envFrom", "volumeMounts"):
+            container.pop(field, None)
+
+
 class Rehearsal(ClusterRun[Slots]):
     """A dry run on virtual time, to find where the pods are scheduled with a given seed.
 
@@ -77,7 +85,7 @@ class Rehearsal(ClusterRun[Slots]):
             NodeSpec("simulated", node.name, node.labels, node.cpu, node.memory, node.pods)
             for node in self._nodes
         ]
-        admission = self._storage.admission()
+        admission = [*self._storage.admission(), Mutating("pods", _drop_needs, operations="CREATE")]
         return Cluster(1, nodes, timings=Timings(lazy_leases=True), admission=admission)
 
     async def set_up(self) -> None:

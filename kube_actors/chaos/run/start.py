@@ -139,6 +139,11 @@ async def _install(installation: Installation, *, is_real: bool) -> None:
     await storage.prepare(client, [objects[n] for chart in charts for n in chart.span])
     if is_real:
         storage.provision(client, tasks)
+    has_programs = bool(plan.cluster.get("images"))
+    # A hook may need a volume. A program, which may be the provisioner, must be installed first.
+    simulates_first = charts and not (is_real or has_programs)
+    if simulates_first:
+        await storage.simulate(client, has_programs=False)
     helm = installation.helm
 
     async def unready() -> Unhealthy | None:
@@ -168,8 +173,8 @@ async def _install(installation: Installation, *, is_real: bool) -> None:
         await install(plan, client, install_chart)
     except HelmFailed as failure:
         raise RunStopped(failure.problem, failure.subject, installation.host.now_s) from None
-    if not is_real:
-        await storage.simulate(client, has_programs=bool(plan.cluster.get("images")))
+    if not (is_real or simulates_first):
+        await storage.simulate(client, has_programs=has_programs)
     await (mirror.catch_up() if charts else tasks.start(follow_objects))
 
 

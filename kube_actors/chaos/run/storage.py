@@ -132,14 +132,19 @@ class Storage:
             and SIMULATED_VOLUMES not in _annotations(found)
             and not _NEVER_RUNS.search(found["provisioner"])
         }
+        self._simulated: dict[str, str] = {}
         self._directory: Path | None = None
         self.notes: list[SimulatedClass] = []
         self.provisioner = LOCAL_PROVISIONER
 
     def admission(self) -> list[Mutating]:
         """Return the admission functions that replace cloud provisioners in StorageClasses."""
-        is_needed = self._foreign and self._pods != "simulated"
-        return [Mutating("storageclasses", self._admit)] if is_needed else []
+        admit = self._mark if self._pods == "simulated" else self._admit
+        return [Mutating("storageclasses", admit)] if self._foreign else []
+
+    def _mark(self, found: Object, request: AdmissionContext) -> None:
+        if kind := self._simulated.get(request.name):
+            found["metadata"]["annotations"] = {SIMULATED_VOLUMES: kind, **_annotations(found)}
 
     def _admit(self, found: Object, request: AdmissionContext) -> None:
         if not _is_foreign(found) or request.name in self._awaited:
@@ -198,9 +203,12 @@ class Storage:
             active = await _active_provisioners(client)
             classes = [found for found in classes if found["provisioner"] not in active]
         for found in classes:
-            patch = {"metadata": {"annotations": {SIMULATED_VOLUMES: volume_kind(found)}}}
-            await client.patch("storageclasses", found["metadata"]["name"], patch)
-            self._note(found, volume_kind(found))
+            name, kind = found["metadata"]["name"], volume_kind(found)
+            self._simulated[name] = kind
+            patch = {"metadata": {"annotations": {SIMULATED_VOLUMES: kind}}}
+            with suppress(StatusError):  # It is marked when Helm or an upgrade creates it.
+                await client.patch("storageclasses", name, patch)
+            self._note(found, kind)
 
     def provision(self, client: Client, tasks: TaskGroup) -> None:
         """For real pods, start the tasks that provide volumes for cloud StorageClasses.

@@ -1,6 +1,5 @@
 """Carries out the faults ``upgrade`` and ``rollback``, as the user would."""
 
-import re
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
@@ -41,8 +40,6 @@ from kube_actors.faults import (
 
 _HANDLE_ID: Final = 0
 """The cluster numbers its own faults from 1."""
-_FIRST_REVISION: Final = re.compile(r"(?<![0-9])1(?![0-9])")
-"""``helm template`` renders each version as revision 1, which may be a part of a Job's name."""
 
 
 class Upgrader:
@@ -74,7 +71,7 @@ class Upgrader:
         if self._handle or isinstance(fault, Rollback) != self._is_upgraded:
             raise UnsupportedFault("a run has at most one upgrade, which is rolled back by itself")
         if self._old is self._new and not self._new.upgrades_to_itself:
-            raise UnsupportedFault("upgrade needs --upgrade-from, or a Helm chart and real pods")
+            raise UnsupportedFault("upgrade needs --upgrade-from, or a Helm chart")
         installation = self._installation
         self._earlier_pods = {_uid(pod) for pod in installation.objects().get("pods", ())}
         self._run.on_change.append(self._objects_changed)
@@ -117,7 +114,8 @@ class Upgrader:
             if not self._has_aimed:
                 raise
             await self._deploy(self._new, self._upgrade_chart)  # A user tries again after a crash.
-        if fault.crash and not self._has_aimed and self._new.installed_charts:
+        has_waited = self._new.charts and self._new.real_time
+        if fault.crash and not self._has_aimed and has_waited:
             handle.warn(f"the crash affected nothing: no new pod's name begins with {fault.crash}")
         await installation.mirror.catch_up()
         after = installation.objects()
@@ -132,7 +130,7 @@ class Upgrader:
     async def _deploy(self, plan: Plan, helm: Callable[[Chart], Awaitable[None]]) -> None:
         client = self._installation.cluster.client
         try:
-            await _clear_the_way(plan, client)
+            await _drop_rolling_updates(plan, client)
             await install(plan, client, helm)
         except (StatusError, UnknownKind) as error:
             raise HelmFailed(HookFails(str(error), (), "kubectl apply"), "the manifests") from None
@@ -208,20 +206,17 @@ class Upgrader:
         return evolve(record, new_pods=new_pods, changed_secrets=self._changed_secrets)
 
 
-async def _clear_the_way(plan: Plan, client: Client) -> None:
-    """Remove what would make a server-side apply fail where kubectl or Helm would succeed."""
+async def _drop_rolling_updates(plan: Plan, client: Client) -> None:
+    """Switch plain manifests to ``Recreate``, which kubectl can do and a server-side apply not."""
     of_charts = {index for chart in plan.charts for index in chart.span}
+    patch = {"spec": {"strategy": {"type": "Recreate", "rollingUpdate": None}}}
     for index, obj in enumerate(objects_of(plan.manifests)):
         metadata, spec = obj.get("metadata") or {}, obj.get("spec") or {}
         name, namespace = metadata.get("name"), metadata.get("namespace") or plan.namespace
-        if not name or (index in of_charts and plan.installed_charts):
-            continue
-        with suppress(StatusError):  # The object may be new.
-            if obj["kind"] == "Deployment" and spec.get("strategy") == {"type": "Recreate"}:
-                strategy = {"type": "Recreate", "rollingUpdate": None}
-                await client.patch("deployments", name, {"spec": {"strategy": strategy}}, namespace)
-            elif obj["kind"] == "Job" and index in of_charts and _FIRST_REVISION.search(name):
-                await client.delete("jobs", name, namespace)
+        is_recreated = obj["kind"] == "Deployment" and spec.get("strategy") == {"type": "Recreate"}
+        if name and is_recreated and index not in of_charts:
+            with suppress(StatusError):  # The object may be new.
+                await client.patch("deployments", name, patch, namespace)
 
 
 def _uid(obj: Object) -> str:
