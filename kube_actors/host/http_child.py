@@ -14,7 +14,6 @@ from contextlib import ExitStack, suppress
 from tempfile import TemporaryFile
 from typing import Final, NamedTuple
 
-from kube_actors.host.children import LOST_STATUS
 from kube_actors.host.clocks import real_monotonic
 
 _POLL_S: Final = 0.01
@@ -77,9 +76,7 @@ class HttpChild(ExitStack):
         if (code := self._process.poll()) is None:
             return None
         self._errors.seek(0)
-        errors = self._errors.read().replace(self.url.encode(), b"")
-        # The status is lost, and reads as 0, if this process ignores SIGCHLD.
-        return code or LOST_STATUS * bool(re.search(rb"(?m)^Error: ", errors)), errors
+        return code, self._errors.read().replace(self.url.encode(), b"")
 
     def requests(self, timeout_s: float) -> list[ChildRequest]:
         """Wait for requests, and sort those sent together. None come after the program's end."""

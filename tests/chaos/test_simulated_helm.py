@@ -101,9 +101,8 @@ def test_hooks_take_virtual_time_and_a_replay_gives_the_same_run(upgrade):
     definition, custom = certificate("tls")
     Path("old/crds").mkdir(parents=True)
     Path("old/crds/certs.json").write_text(json.dumps(definition))
-    other = [each | {"metadata": {"name": "other"}} for each in web(1)]
     options = "--schedule faults.json --max-errors 0 --report"
-    old, new = [*web(1), again, custom, SETTINGS, other[1]], [*web(2), again, slow, other[1]]
+    old, new = [*web(1), again, custom, SETTINGS], [*web(2), again, slow]
     code, output = upgrade(old, new, f"{options} first")
     assert code == 0, output
     upgrade(None, None, f"{options} second")

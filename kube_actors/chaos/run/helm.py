@@ -22,7 +22,8 @@ from kube_actors.serialization import write_private
 _ERROR_PREFIX: Final = re.compile(r"(?m)^Error: (?:[A-Z]+ FAILED: )?")
 _OVERDUE: Final = "timed out waiting for the hook"
 _FAILED_HOOK: Final = re.compile(
-    rf"(?:failed \w+-install|\w+-upgrade hooks failed): (?!warning: Hook|unable to build)|{_OVERDUE}"
+    r"(?:failed \w+-install|\w+-upgrade hooks failed): (?!warning: Hook|unable to build)"
+    f"|{_OVERDUE}"
 )
 """Matches a failed hook in Helm 3 and 4, except a hook that the API rejects as invalid."""
 _DEFINED_EARLIER: Final = "exists and cannot be imported into the current release"
@@ -148,16 +149,12 @@ class Helm:
         return done.returncode, done.stderr
 
     async def _awaited_hook(self) -> str:
-        """Name a hook that the current command has started, or one that is being deleted."""
+        """Name the Job or Pod that runs as a hook of the current command, if there is one."""
         await self._mirror.catch_up()
-        for obj in (obj for some in self._mirror.objects().values() for obj in some):
-            metadata = obj["metadata"]
-            if HOOK not in (metadata.get("annotations") or ()) or metadata.get("ownerReferences"):
-                continue
-            is_running = metadata["uid"] in self._hooks and not _has_ended(obj)
-            if is_running or "deletionTimestamp" in metadata:
-                return name_of(obj)
-        return ""
+        objects = self._mirror.objects()
+        current = (*objects.get("jobs", ()), *objects.get("pods", ()))
+        hooks = (obj for obj in current if obj["metadata"]["uid"] in self._hooks)
+        return next((name_of(hook) for hook in hooks if not _has_ended(hook)), "")
 
     async def _address_load_balancers(self) -> None:
         """Give LoadBalancer Services the address for which Helm waits, as a cloud would."""

@@ -19,8 +19,8 @@ from kube_actors.cluster import Cluster
 from kube_actors.host import ChildRequest, HttpChild
 from kube_actors.serialization import write_private
 
-_SILENCE_S: Final = 2.0
-"""The real time without a request after which Helm may be waiting, and not working."""
+_SILENCE_S: Final = 1.5
+"""The real time without a request after which Helm may be waiting. Helm 3 polls every 2 s."""
 _WRITE_S: Final = 0.01
 """The virtual time in which the controllers react to a write, before Helm's next request."""
 _STEP_S: Final = 0.25
@@ -35,13 +35,13 @@ async def run_on_virtual_time(
 ) -> tuple[int, bytes]:
     """Run Helm, and return its exit code and its error output.
 
-    ``awaited`` names the object in the cluster for which Helm has to wait, or returns "".
+    ``awaited`` names the hook that is running, or returns "".
 
     Raises:
         TimeoutError: Helm has waited for ``timeout_s`` of virtual time. The message is that name.
         OSError: Helm cannot be started.
     """
-    overdue, is_watching = "", False
+    overdue, has_written, is_watching = "", False, False
     with HttpChild() as helm:
         config = cluster.kubeconfig
         config["clusters"][0]["cluster"] = {"server": helm.url}
@@ -58,29 +58,33 @@ async def run_on_virtual_time(
                         continue
                     await _forward(cluster, request)
                     if request.method != b"GET":
-                        is_watching = False
+                        has_written, is_watching = True, False
                         await anyio.sleep(_WRITE_S)
-                is_silent = not requests and helm.result() is None
+                hook = "" if overdue else await awaited()
                 # Helm must watch a hook before it ends, since a finished Job may vanish at once.
-                if not overdue and (is_watching or is_silent) and await awaited():
+                if hook and is_watching:
                     if overdue := await _outlast(awaited, timeout_s):
                         helm.terminate()  # Helm then marks the release as failed.
-                elif is_watching and is_silent:
-                    await anyio.sleep(1)  # Helm may be waiting for something else.
+                    await anyio.sleep(_WRITE_S)
+                elif has_written and not (hook or requests or helm.result()):
+                    await anyio.sleep(_SILENCE_S)  # Helm may be waiting for a deletion.
             watches.cancel_scope.cancel()
     # The number of Helm's watches varies, which must not shift the rest of the run.
     await anyio.sleep_until(math.floor(anyio.current_time()) + 1)
     if overdue:
         raise TimeoutError(overdue)
-    return result
+    code, errors = result
+    # The exit code is lost, and reads as 0, if this process ignores SIGCHLD.
+    return code or int(b"\nError: " in b"\n" + errors), errors
 
 
 async def _outlast(awaited: Callable[[], Awaitable[str]], timeout_s: float) -> str:
     """Let time pass until nothing is awaited. Returns what still is after ``timeout_s``, or ""."""
-    deadline_s = anyio.current_time() + timeout_s
-    while (name := await awaited()) and anyio.current_time() < deadline_s:
+    for _ in range(math.ceil(timeout_s / _STEP_S)):
+        if not await awaited():
+            break
         await anyio.sleep(_STEP_S)
-    return name
+    return await awaited()
 
 
 async def _forward(cluster: Cluster, request: ChildRequest) -> None:
