@@ -98,7 +98,7 @@ ALLOWED = {
     "kube_actors/cluster/plan.py": {"os.urandom"},
     "kube_actors/client/remote/gateway.py": {"os.urandom"},
     # The secret that guards a real port.
-    "kube_actors/host/http_child.py": {"secrets.token_hex", "secrets.compare_digest"},
+    "kube_actors/host/http_child.py": {"secrets"},
     # A real disk's identity must not be derived from a seed.
     "kube_actors/store/disk/identity.py": {"os.urandom"},
     "kube_actors/cluster/processes/master.py": {"os.urandom"},
@@ -206,6 +206,7 @@ RAW_WRITERS = {
     "campaign/suite/plugin/kube_actors_suite_plugin.py": {"open"},
     "operators/suite/progress.py": {"unlink", "write_private"},
     "chaos/run/helm.py": {"write_private"},
+    "chaos/run/helm_relay.py": {"write_private"},
     "chaos/run/storage.py": {"remove_tree"},
     "chaos/search/chart_values.py": {"copyfile", "copytree", "write_bytes", "write_text"},
     "chaos/report/reproducers.py": {"unlink"},

@@ -73,6 +73,7 @@ async def run_on_virtual_time(
     await anyio.sleep_until(math.floor(anyio.current_time()) + 1)
     if overdue:
         raise TimeoutError(overdue)
+    assert result is not None
     code, errors = result
     # The exit code is lost, and reads as 0, if this process ignores SIGCHLD.
     return code or int(b"\nError: " in b"\n" + errors), errors
