@@ -35,6 +35,12 @@ class ChildRequest(NamedTuple):
         with suppress(OSError):
             self.connection.sendall(data)
 
+    def await_hang_up(self, timeout_s: float) -> None:
+        """Wait until the program has closed the connection, or until the timeout."""
+        with selectors.DefaultSelector() as selector:
+            selector.register(self.connection, selectors.EVENT_READ)
+            selector.select(timeout_s)
+
     def close(self) -> None:
         """End the response."""
         self.connection.close()

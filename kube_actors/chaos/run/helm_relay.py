@@ -24,6 +24,9 @@ _SILENCE_S: Final = 1.5
 _WRITE_S: Final = 0.01
 """The virtual time in which the controllers react to a write, before Helm's next request."""
 _STEP_S: Final = 0.25
+_DELETION: Final = b'{"type":"DELETED"'
+_REACTION_S: Final = 5.0
+"""The real time that Helm gets to see that a hook has ended, before it learns of its deletion."""
 
 
 async def run_on_virtual_time(
@@ -53,10 +56,10 @@ async def run_on_virtual_time(
                 for request in requests:
                     if b"watch=true" in request.target:
                         is_watching = True
-                        watches.start_soon(_forward, cluster, request)
+                        watches.start_soon(_forward, cluster, request, awaited)
                         await anyio.sleep(_WRITE_S)
                         continue
-                    await _forward(cluster, request)
+                    await _forward(cluster, request, awaited)
                     if request.method != b"GET":
                         has_written, is_watching = True, False
                         await anyio.sleep(_WRITE_S)
@@ -88,13 +91,21 @@ async def _outlast(awaited: Callable[[], Awaitable[str]], timeout_s: float) -> s
     return await awaited()
 
 
-async def _forward(cluster: Cluster, request: ChildRequest) -> None:
+async def _forward(
+    cluster: Cluster, request: ChildRequest, awaited: Callable[[], Awaitable[str]]
+) -> None:
     """Pass on a request as the administrator, since Helm sends no credentials without TLS."""
-    head = b"%s %s HTTP/1.1\r\nConnection: close\r\n" % (request.method, request.target)
+    # With HTTP/1.0 the response has no chunks, so Helm can read any part of it at once.
+    head = b"%s %s HTTP/1.0\r\nConnection: close\r\n" % (request.method, request.target)
     head += f"Authorization: Bearer {cluster.keys.admin_token}\r\n".encode()
     with suppress(OSError, anyio.BrokenResourceError):  # Helm sees a connection that breaks.
         async with await anyio.connect_tcp("127.0.0.1", urlsplit(cluster.url).port or 0) as stream:
             await stream.send(head + request.rest)
             async for data in stream:
-                request.respond(data)
+                before, deletion, after = data.partition(_DELETION)
+                request.respond(before)
+                # Helm 4 fails a hook whose Job is deleted in the instant in which it completes.
+                if deletion and not await awaited():
+                    request.await_hang_up(_REACTION_S)
+                request.respond(deletion + after)
     request.close()
