@@ -40,6 +40,7 @@ from kube_actors.chaos.run.health import (
     await_job_retries,
     failed_check,
     missing_replicas,
+    unstartable_job,
 )
 from kube_actors.chaos.run.helm import HelmFailed
 from kube_actors.chaos.run.installation import Installation
@@ -138,6 +139,11 @@ async def _install(installation: Installation, *, is_real: bool) -> None:
     await storage.prepare(client, [objects[n] for chart in charts for n in chart.span])
     if is_real:
         storage.provision(client, tasks)
+    has_programs = bool(plan.cluster.get("images"))
+    # A hook may need a volume. A program, which may be the provisioner, must be installed first.
+    simulates_first = charts and not (is_real or has_programs)
+    if simulates_first:
+        await storage.simulate(client, has_programs=False)
     helm = installation.helm
 
     async def unready() -> Unhealthy | None:
@@ -167,8 +173,8 @@ async def _install(installation: Installation, *, is_real: bool) -> None:
         await install(plan, client, install_chart)
     except HelmFailed as failure:
         raise RunStopped(failure.problem, failure.subject, installation.host.now_s) from None
-    if not is_real:
-        await storage.simulate(client, has_programs=bool(plan.cluster.get("images")))
+    if not (is_real or simulates_first):
+        await storage.simulate(client, has_programs=has_programs)
     await (mirror.catch_up() if charts else tasks.start(follow_objects))
 
 
@@ -178,12 +184,13 @@ def _follow_containers(installation: Installation, plurals: set[str]) -> None:
 
 
 async def _await_ready(installation: Installation) -> None:
-    """Wait until all workloads are ready, and the ``--always`` checks hold."""
+    """Wait until all workloads are ready, all Jobs can start, and the ``--always`` checks hold."""
     plan, objects = installation.plan, installation.objects
 
     async def diagnose() -> Unhealthy | None:
         current = objects()
-        return missing_replicas(current) or failed_check(plan.always, current)
+        unready = missing_replicas(current) or unstartable_job(current)
+        return unready or failed_check(plan.always, current)
 
     if misspelt := find_unknown_name((*plan.always, *plan.expect), objects()):
         raise ValueError(misspelt)
