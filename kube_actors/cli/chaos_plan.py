@@ -306,7 +306,6 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         pod_programs.check_scripts(objects, {usage.image for usage in usages})
     if choice.time == "virtual":
         plan = with_upgrade(plan, by_default=False)
-        _warn_of_idle_hooks(plan)
     elif plan.charts:
         plan = with_upgrade(plan, by_default=runtimes != {"simulated"})
         objects += hooks
@@ -375,16 +374,6 @@ def _warn_of_scripted_hooks(plan: "Plan", scripted_images: set[str]) -> None:
                 f"warning: the Helm hook {name} is simulated and runs no program, so whatever it "
                 "would create is missing; --runtime oci runs its image"
             )
-
-
-def _warn_of_idle_hooks(plan: "Plan") -> None:
-    """Name the install hooks that runs on virtual time leave out."""
-    from kube_actors.campaign.charts import is_hook_workload
-
-    charts = () if plan.installed_charts else plan.charts
-    for hook in (hook for chart in charts for hook in chart.hooks if is_hook_workload(hook)):
-        name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
-        echo(f"warning: the Helm hook {name} does not run: it needs real pods", err=True)
 
 
 def _runtimes(options: dict[str, Any], in_file: dict[str, Any]) -> set[str]:

@@ -85,7 +85,11 @@ def test_a_rollout_warns_about_each_misconfigured_workload_and_about_no_correct_
     )
     result = chaos.run_once(plan_of(manifests, faults.RolloutRestart(targets)), 0)
     failures = [(each.invariant, each.object) for each in result.violations]
-    assert failures == [("recovery", "deployment/default/rolling")]
+    assert failures == [
+        ("recovery", "deployment/default/rolling"),
+        ("outage", "service/default/local"),
+        ("start", "cronjob/default/secret"),
+    ]
     expected = {
         "rolling": "claim rolling attaches to one node at a time",
         "secret": 'secret "key" not found',
@@ -147,7 +151,7 @@ def test_the_provisioner_of_a_storage_class_determines_the_kind_of_simulated_vol
     assert volume_kind({"provisioner": provisioner, "parameters": parameters}) == kind
 
 
-def test_a_service_whose_target_port_matches_no_container_port_gets_a_warning():
+def test_a_service_whose_target_port_matches_no_container_port_is_not_tested():
     other = [{"port": 80, "targetPort": 8000}]
     probe = {"livenessProbe": {"tcpSocket": {"port": 8000}}}
     manifests = [
@@ -157,8 +161,8 @@ def test_a_service_whose_target_port_matches_no_container_port_gets_a_warning():
         *exposed(app("undeclared", container={"ports": [], **probe})),
         *app("right"),
     ]
-    hazards = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=right]")), 0).hazards
-    assert sorted((subject.split("/")[2], cause) for subject, cause, _ in hazards) == [
-        ("undeclared", "its targetPort is 80, but its pods' containers declare only 8000"),
-        ("wrong", "its targetPort is 8000, but its pods' containers declare only 80"),
+    result = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=right]")), 0)
+    assert sorted(each.subject for each in result.verdict.untested) == [
+        "service/default/undeclared",
+        "service/default/wrong",
     ]

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from tests.chaos.test_hazards import nightly
 from tests.chaos.test_verdict import app, chaos_run
 
 
@@ -40,6 +41,7 @@ NO_SECRET = 'secret "tls" not found'
         ([*app("web", container=KEY), SETTINGS, role("configmaps", "create")], 1, "key mdoe"),
         ([*SITE, role("secrets", "get"), *certificate("other")], 1, NO_SECRET),
         ([*app("web"), JOB], 1, NO_SECRET),
+        ([*app("web"), nightly("backup", KEY)], 1, '"c" not found'),
         ([*SITE, role("secrets", "create")], 2, NO_SECRET),
         ([*SITE, *certificate("tls")], 2, NO_SECRET),
         ([*SITE, *app("api", container=KEY), role("secrets", "create")], 1, '"c" not found'),

@@ -89,6 +89,18 @@ def test_a_hook_gets_a_volume_of_a_class_that_the_chart_defines(upgrade):
     assert code == 0, output
 
 
+def test_a_broken_install_hook_fails_without_an_upgrade_too(upgrade):
+    broken = scripted(hook("m", "", "post-install"), exit_code="3")
+    code, output = upgrade(None, [*web(1), broken], "--fault pod-kill --sweep-only")
+    assert (code, "FAILED start of job/m" in output) == (1, True), output
+
+
+def test_a_chart_with_a_sound_install_hook_survives_the_sweep(upgrade):
+    objects = [*web(1), hook("m", "", "pre-install")]
+    code, output = upgrade(None, objects, "--fault pod-kill --fault drain --sweep-only")
+    assert code == 0, output
+
+
 def test_a_chart_is_upgraded_to_itself_on_request(upgrade):
     code, output = upgrade(None, [*web(1), FAILS], "--fault upgrade")
     assert (code, "FAILED upgrade of job/m" in output) == (1, True), output

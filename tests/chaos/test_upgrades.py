@@ -264,7 +264,7 @@ def test_pods_that_need_a_post_install_hook_would_deadlock_under_wait(tmp_path, 
     migration = hook("migrate", "touch /host/done", "post-install", volumes=volumes)
     write_chart(tmp_path / "chart", [worker, migration])
     code, output = run_command(tmp_path, "-f", "chart", "--fault", "upgrade")
-    assert (code, "`helm install --wait` deadlocks" in output) == (0, waits), output
+    assert (code, "`helm install --wait` deadlocks" in output) == (waits, waits), output
 
 
 @pytest.mark.system("helm")

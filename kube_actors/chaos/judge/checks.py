@@ -6,7 +6,8 @@ from typing import Final
 CHECKS: Final[Mapping[str, str]] = {
     "start": (
         "Within `--recover`, all workloads other than Jobs are ready, the API accepts writes, and "
-        "requests succeed. All this must hold for 10 s. No Job fails for good without a fault."
+        "requests succeed. All this must hold for 10 s. No Job fails for good without a fault, "
+        "and no CronJob lacks a ConfigMap or a Secret. With real pods, `helm install --wait` ends."
     ),
     "reachable": (
         "Before any fault, each Service answers at every endpoint and serves some page, each "

@@ -70,6 +70,21 @@ class LostClaim:
 
 
 @frozen
+class MissingObject:
+    """The pods of a CronJob would wait for a ConfigMap or a Secret, as ``message`` says."""
+
+    message: str
+
+
+@frozen
+class HookDeadlock:
+    """Under ``helm install --wait``, a workload waited in vain for post-install ``hooks``."""
+
+    hooks: tuple[str, ...]
+    waited_s: float
+
+
+@frozen
 class DeadEnd:
     """A route on which no request reaches a pod. ``reason`` completes the sentence "requests …".
 
@@ -204,6 +219,8 @@ Detail = (
     | FailedJob
     | LostClaim
     | DeadEnd
+    | MissingObject
+    | HookDeadlock
     | RepeatedValues
     | Exit
     | FailingTest
@@ -232,6 +249,8 @@ class Lack(Enum):
     """A rollout's new pod fits on no node."""
     PAGE = auto()
     """A Service gave only status 400 or 404."""
+    PORT = auto()
+    """The scripted pods of a Service listen on any port, but declare only others."""
     PROGRAM = auto()
     """A Job or a hook failed, perhaps only because some image did not run."""
     PROBED_PROGRAM = auto()

@@ -1,11 +1,11 @@
-"""Finds a missing Secret or ConfigMap that software which did not run may have provided. Pure."""
+"""Decides whether the manifests are to blame for a missing Secret or ConfigMap. Pure."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from kube_actors.api import BUILTIN, Object
-from kube_actors.chaos.judge.findings import Unstartable
-from kube_actors.chaos.plan import Plan, input_objects
+from kube_actors.chaos.judge.findings import MissingObject, RunFinding, Unstartable
+from kube_actors.chaos.plan import Plan, input_objects, name_of
 from kube_actors.chaos.record import HookFails, Record
 from kube_actors.node.env import Reference
 from kube_actors.node.pods import missing_references
@@ -19,7 +19,7 @@ def find_unprovided(plan: Plan, record: Record) -> Unstartable | None:
     They are not if they permit a simulated hook or controller to write such an object, or if one of
     their custom resources names it, as a Certificate does.
     """
-    stored = [*record.objects.get("configmaps", ()), *record.objects.get("secrets", ())]
+    stored = _stored(record)
     problem = record.stop and record.stop.problem
     of_hook = problem.pods if isinstance(problem, HookFails) else ()
     waits = [
@@ -30,22 +30,37 @@ def find_unprovided(plan: Plan, record: Record) -> Unstartable | None:
     ]
     if not waits:
         return None
-    inputs = input_objects(plan)
-    has_idle_hooks = not plan.real_time and any(chart.hooks for chart in plan.charts)
-    is_simulated = bool(record.scripted) or plan.scripts_real_pods or has_idle_hooks
-
-    def may_be_provided(reference: Reference) -> bool:
-        exists = _is_among(reference, stored)
-        if not exists and _is_among(reference, inputs):
-            return False  # The manifests create it too late, or delete it.
-        verbs = {"*", "update", "patch"} if exists else {"*", "create"}
-        if any(_permits(obj, verbs, f"{reference.kind.lower()}s") for obj in inputs):
-            return is_simulated
-        return not exists and any(_names(obj, reference.name) for obj in filter(_is_custom, inputs))
-
-    if not all(may_be_provided(reference) for _, _, reference in waits):
+    if not all(_may_be_provided(reference, plan, record) for _, _, reference in waits):
         return None
     return Unstartable(waits[0][0], "not provided", waits[0][1])
+
+
+def judge_cron_jobs(plan: Plan, record: Record) -> Iterator[RunFinding]:
+    """Yield a finding for each CronJob whose pods would wait for an object that nothing creates."""
+    for job in record.objects.get("cronjobs", ()):
+        if job["apiVersion"] != "batch/v1" or job["spec"].get("suspend"):
+            continue
+        spec = job["spec"]["jobTemplate"]["spec"]["template"]["spec"]
+        missing = missing_references({"metadata": job["metadata"], "spec": spec}, _stored(record))
+        for message, reference in missing.items():
+            if not _may_be_provided(reference, plan, record):
+                yield RunFinding("start", name_of(job), 0, MissingObject(message))
+                break
+
+
+def _stored(record: Record) -> list[Object]:
+    return [*record.objects.get("configmaps", ()), *record.objects.get("secrets", ())]
+
+
+def _may_be_provided(reference: Reference, plan: Plan, record: Record) -> bool:
+    inputs, exists = input_objects(plan), _is_among(reference, _stored(record))
+    if not exists and _is_among(reference, inputs):
+        return False  # The manifests create it too late, or delete it.
+    verbs = {"*", "update", "patch"} if exists else {"*", "create"}
+    if any(_permits(obj, verbs, f"{reference.kind.lower()}s") for obj in inputs):
+        has_idle_hooks = not plan.real_time and any(chart.hooks for chart in plan.charts)
+        return bool(record.scripted) or plan.scripts_real_pods or has_idle_hooks
+    return not exists and any(_names(obj, reference.name) for obj in filter(_is_custom, inputs))
 
 
 def _is_among(reference: Reference, objects: Sequence[Object]) -> bool:

@@ -7,16 +7,18 @@ are judged by their manifests.
 from collections.abc import Iterator
 from typing import Final
 
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.exemptions import STANDBY
 from kube_actors.chaos.judge.findings import DeadEnd, Lack, Observations, RunFinding, Untested
 from kube_actors.chaos.plan import Visit, ingress_routes, is_for_metrics, main_port
 from kube_actors.chaos.record import Record, Silence
+from kube_actors.node.runtimes import ProbeKind
 from kube_actors.proxy.policies import Policies, peer_of
 
 REACHABLE: Final = "reachable"
 _NETWORKING: Final = "networking.k8s.io/v1"
+_PROBES_WITH_PORT: Final = {"httpGet", "tcpSocket", "grpc"}
 _NO_PAGE: Final = {400, 404}
 
 
@@ -42,7 +44,28 @@ def judge_reachability(record: Record) -> Observations:
         statuses = {status for page in pages for status in page.usual_statuses}
         if statuses and statuses <= _NO_PAGE and name not in unserved:
             found.append(Untested(Lack.PAGE, name))
-    return found
+    loaded = (name for name in record.traffic if name in record.application.services)
+    return [*found, *(Untested(Lack.PORT, n) for n in loaded if _has_undeclared_port(n, record))]
+
+
+def _has_undeclared_port(service: str, record: Record) -> bool:
+    """Check whether a Service's targetPorts match no port that its scripted pods name."""
+    app = record.application
+    targets = {
+        port.get("targetPort", port["port"]) for port in app.spec_of(service).get("ports", ())
+    }
+    if not (targets and all(isinstance(target, int) for target in targets)):
+        return False
+    for pod in (pod for name in app.services[service] for pod in app.workloads[name].pods):
+        containers = list(containers_of(pod["spec"]))
+        declared = {port["containerPort"] for c in containers for port in c.get("ports", ())}
+        probes = (c.get(f"{kind.value}Probe", {}) for c in containers for kind in ProbeKind)
+        probed = {p[way]["port"] for p in probes for way in p.keys() & _PROBES_WITH_PORT}
+        known = {port for port in declared | probed if isinstance(port, int)}
+        is_scripted = any(record.is_scripted(pod, each["image"]) for each in containers)
+        if is_scripted and known and targets.isdisjoint(known):
+            return True
+    return False
 
 
 def _unproven_visits(record: Record) -> dict[str, Visit]:

@@ -25,6 +25,7 @@ from kube_actors.chaos.judge.findings import (
     Lack,
     LongOutage,
     ManyErrors,
+    MissingObject,
     Observation,
     Observations,
     RunFinding,
@@ -37,6 +38,7 @@ from kube_actors.chaos.judge.histories import INVALID_HISTORY, judge_operations,
 from kube_actors.chaos.judge.identity import ids_of
 from kube_actors.chaos.judge.jobs import judge_jobs
 from kube_actors.chaos.judge.machine_trouble import find_starvation, find_trouble
+from kube_actors.chaos.judge.missing_objects import judge_cron_jobs
 from kube_actors.chaos.judge.outages import OUTAGE
 from kube_actors.chaos.judge.reachability import judge_reachability
 from kube_actors.chaos.judge.rollouts import judge_rollouts
@@ -100,6 +102,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     ]
     if not record.stop:
         seen += (Exempted(NO_SPARE, pod) for pod in record.lost_pods)
+        seen += judge_cron_jobs(plan, record)
         seen += _crashes(plan, record, crashes, of_rollouts)
     excused = [excuse_corrupt_only_copy(record, excuse_at_points(record, each)) for each in seen]
     untested = [each for each in excused if isinstance(each, Untested)]
@@ -204,7 +207,12 @@ def is_damaged(record: Record, verdict: RunVerdict) -> bool:
     other copy of some data.
     """
     passing: tuple[type, ...] = (LongOutage, ManyErrors, FewRequests, Holdup, StaleReads)
-    passing += (Silence, DeadEnd, FailingTest)  # A new installation would have these too.
+    passing += (
+        Silence,
+        DeadEnd,
+        FailingTest,
+        MissingObject,
+    )  # A new installation would have these too.
     details = [finding.detail for finding in (*verdict.findings, *verdict.accepted)]
     has_lasting = any(
         each.right if isinstance(each, WrongWrites) else not isinstance(each, passing)

@@ -122,7 +122,7 @@ WriteCheck = Requests | ClientFile
 
 @frozen
 class Chart:
-    """A Helm chart of the application. On virtual time, Helm installs it only to upgrade it.
+    """A Helm chart of the application. On virtual time, only hooks and upgrades need Helm.
 
     Attributes:
         path: Its directory or archive, with all dependencies.
@@ -259,9 +259,9 @@ class Plan:
 
     @property
     def installed_charts(self) -> Sequence[Chart]:
-        """The charts to install with Helm; on virtual time, only in a run that upgrades one."""
-        is_upgraded = self.has_upgrade or any(chart.upgrades_earlier for chart in self.charts)
-        return self.charts if self.real_time or is_upgraded else ()
+        """The charts to install with Helm; on virtual time, only for an upgrade or for hooks."""
+        needs_helm = any(chart.upgrades_earlier or chart.hooks for chart in self.charts)
+        return self.charts if self.real_time or self.has_upgrade or needs_helm else ()
 
     @property
     def scripts_real_pods(self) -> bool:

@@ -33,7 +33,6 @@ from kube_actors.node.probes import liveness_sees_start, probe_of
 from kube_actors.node.runtimes import ProbeKind, Script
 from kube_actors.node.runtimes.simulated import annotated
 
-_PROBES_WITH_PORT = {"httpGet", "tcpSocket", "grpc"}
 _Scripted = Callable[[Object, str], bool]
 
 
@@ -59,7 +58,6 @@ def find_hazards(record: Record) -> list[Hazard]:
         if names := app.services.get(name_of(service)):
             workloads = [app.workloads[name] for name in names]
             found += _routing(service, workloads, len(app.zones))
-            found += _undeclared_ports(service, workloads, is_scripted)
     ends = (end for end in find_dead_ends(record) if not end.is_certain)
     found += (Hazard(end.subject, f"requests {end.reason}", end.remedy) for end in ends)
     return list(dict.fromkeys(found))
@@ -189,33 +187,6 @@ def _routing(service: Object, workloads: Sequence[Workload], nodes: int) -> Iter
             if spec.get(field) == "Local":
                 cause = f"with {field}: Local, nodes without a pod of this Service drop requests"
                 yield Hazard(name, cause, f"{field}: Cluster, or a DaemonSet")
-
-
-def _undeclared_ports(
-    service: Object, workloads: Sequence[Workload], is_scripted: _Scripted
-) -> Iterator[Hazard]:
-    """Find a Service whose targetPorts match no port that its scripted pods declare or probe.
-
-    Scripted pods are simulated, and run no program.
-    """
-    targets = {port.get("targetPort", port["port"]) for port in service["spec"].get("ports", ())}
-    for workload in workloads:
-        pod = workload.pods[0]
-        containers = list(containers_of(pod["spec"]))
-        declared = {port["containerPort"] for c in containers for port in c.get("ports", ())}
-        probes = (c.get(f"{kind.value}Probe", {}) for c in containers for kind in ProbeKind)
-        probed = {p[way]["port"] for p in probes for way in p.keys() & _PROBES_WITH_PORT}
-        known = {port for port in declared | probed if isinstance(port, int)}
-        is_numeric = bool(targets) and all(isinstance(target, int) for target in targets)
-        is_apart = known and is_numeric and targets.isdisjoint(known)
-        if is_apart and any(is_scripted(pod, c["image"]) for c in containers):
-            wanted, others = (", ".join(map(str, sorted(each))) for each in (targets, known))
-            cause = f"its targetPort is {wanted}, but its pods' containers declare only {others}"
-            yield Hazard(
-                name_of(service),
-                cause,
-                "correct the Service's targetPort, or declare that port in the container",
-            )
 
 
 def _stop_s(workload: Workload) -> float:

@@ -47,6 +47,8 @@ _LACKS: Final = {
     "--nodes, or give larger nodes in --config",
     Lack.PAGE: "{}, which gave only status 400 or 404; name a page that works with --probe, or "
     "use --exclude",
+    Lack.PORT: "{}, whose scripted pods declare only other ports than its targetPort; correct "
+    "that, or declare the port in the container",
     Lack.PROGRAM: "{}, which failed, perhaps only because an image did not run; use --images or "
     "--runtime oci",
     Lack.PROBED_PROGRAM: "--probe {}, whose pods are scripted; use --images or --runtime oci",

@@ -13,12 +13,14 @@ from kube_actors.chaos.judge import (
     FailedJob,
     FewRequests,
     HistoryAudit,
+    HookDeadlock,
     InRollback,
     InventedValues,
     Limited,
     LongOutage,
     LostClaim,
     ManyErrors,
+    MissingObject,
     RepeatedValues,
     RunFinding,
     RunVerdict,
@@ -174,6 +176,14 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
         case LostClaim(is_deleted):
             fate = "was deleted, with its data" if is_deleted else "has no pod any more"
             return f"the claim {fate}; keep its name, or move its data to the new claim"
+        case MissingObject(message):
+            return f"its pods could not start: {message}; add that, or mark the reference optional"
+        case HookDeadlock(hooks, waited_s):
+            return (
+                f"`helm install --wait` deadlocks: it is not ready after {waited_s:g} s without "
+                f"the post-install hook {', '.join(hooks)}, which Helm runs only when all pods are "
+                "ready; do that work in an init container, or in a Job that is no hook"
+            )
         case DeadEnd(reason=reason, remedy=remedy):
             return f"requests {reason}; {remedy}"
         case Exit():

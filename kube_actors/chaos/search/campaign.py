@@ -8,7 +8,14 @@ from typing import Protocol
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Budget, Ending
-from kube_actors.chaos.judge import Gap, crash_finding, has_measured, is_accepted, unchecked_limit
+from kube_actors.chaos.judge import (
+    Gap,
+    RunFinding,
+    crash_finding,
+    has_measured,
+    is_accepted,
+    unchecked_limit,
+)
 from kube_actors.chaos.plan import (
     DISK_POINT,
     SWEEP_ONLY_FAULTS,
@@ -17,6 +24,7 @@ from kube_actors.chaos.plan import (
     Plan,
     PointQueue,
     asks_for_upgrade,
+    has_upgrade,
 )
 from kube_actors.chaos.report import (
     Outcome,
@@ -35,7 +43,7 @@ from kube_actors.chaos.search.crash_points import has_points, run_points
 from kube_actors.chaos.search.remedies import try_remedies
 from kube_actors.chaos.search.seeds import Interrupted, confirm
 from kube_actors.chaos.search.sweep import run_seeds, run_sweep
-from kube_actors.chaos.search.upgrades import deadlock_warnings
+from kube_actors.chaos.search.upgrades import find_deadlock
 
 
 @frozen(kw_only=True)
@@ -133,12 +141,10 @@ class Search:
             outcome.cut_stage = Stage.POINTS if Stage.POINTS in outcome.planned else Stage.SWEEP
         elif not (options.sweep_only or is_baseline_broken or _has_no_random_fault(plan)):
             self._try_seeds()
-        if any(result.group == UPGRADE for result in self._results) and not options.expired():
-            outcome.warnings += deadlock_warnings(plan, options.seeds[0])
         if plan.skip_idle:
             self._confirm()
         if not (options.expired() or options.interrupted()):
-            self._check_crashes()
+            self._make_control_runs()
         if not (is_baseline_broken or options.interrupted()):
             outcome.untested += self._untested()
         outcome.rows = worst_rows(self._results)
@@ -238,22 +244,33 @@ class Search:
         if first and first.series and not first.repeats and plan.repeats is None and expired():
             self._progress.confirmed(first)
 
-    def _check_crashes(self) -> None:
-        """Fail the first run whose server also crashes without faults, unless a run has failed."""
+    def _make_control_runs(self) -> None:
+        """Look for bugs that need no fault, but a longer run or ``helm install --wait``."""
         plan, results = self._plan, self._results
+        upgrades = (number for number, run in enumerate(results) if has_upgrade(run.schedule))
+        if (upgrade := next(upgrades, None)) is not None:
+            self._add_findings(upgrade, find_deadlock(plan, self._options.seeds[0]))
         mark_unprovoked(plan, results)
-        if not all(run.verdict.passed for run in results):
-            return
         for number, run in enumerate(results):
             keys = set(map(crash_key, run.crashes))
-            for finding in (crash_finding(e) for e in run.unprovoked if crash_key(e) in keys):
-                if is_accepted(finding, plan, run.record):
-                    verdict = evolve(run.verdict, accepted=(*run.verdict.accepted, finding))
-                    results[number] = evolve(run, verdict=verdict)
-                else:
-                    results[number] = evolve(run, verdict=evolve(run.verdict, findings=(finding,)))
-                    self._progress.failed_later(results[number])
-                    return
+            crashes = [each for each in run.unprovoked if crash_key(each) in keys]
+            if crashes and all(each.verdict.passed for each in results):
+                self._add_findings(number, [crash_finding(each) for each in crashes])
+
+    def _add_findings(self, number: int, findings: Sequence[RunFinding]) -> None:
+        """Give a finished run the findings of a control run, which its replay repeats."""
+        run = self._results[number]
+        accepted = [each for each in findings if is_accepted(each, self._plan, run.record)]
+        new = [each for each in findings if each not in accepted]
+        if findings:
+            verdict = evolve(
+                run.verdict,
+                findings=(*run.verdict.findings, *new),
+                accepted=(*run.verdict.accepted, *accepted),
+            )
+            self._results[number] = evolve(run, verdict=verdict)
+        if new:
+            self._progress.failed_later(self._results[number])
 
     def _untested(self) -> list[str]:
         """Say what the user asked for, and no run has tested."""

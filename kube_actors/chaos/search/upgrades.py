@@ -6,6 +6,7 @@ from typing import Final
 from attrs import evolve
 
 from kube_actors.campaign.charts import is_post_install_workload
+from kube_actors.chaos.judge import HookDeadlock, RunFinding
 from kube_actors.chaos.plan import UPGRADE, Experiment, Plan, crashed_upgrade, replica_counts
 from kube_actors.chaos.record import HookFails
 from kube_actors.chaos.report import Result
@@ -26,13 +27,13 @@ def crashed_upgrades(results: Sequence[Result]) -> list[Experiment]:
     return [crashed_upgrade(longest.prefix, longest.busy_s)]
 
 
-def deadlock_warnings(plan: Plan, seed: int) -> list[str]:
-    """Try ``helm install --wait`` on charts that install without it, and warn if it cannot end.
+def find_deadlock(plan: Plan, seed: int) -> list[RunFinding]:
+    """Try ``helm install --wait`` on charts that install without it, and see whether it ends.
 
     With ``--wait``, Helm runs the post-install hooks only when all pods are ready.
     """
     hooks = [h for c in plan.installed_charts for h in c.hooks if is_post_install_workload(h)]
-    if not hooks:
+    if not (hooks and plan.real_time):  # On virtual time, Helm cannot wait for pods.
         return []
     waiting = evolve(plan, installs_with_wait=True, client=None, requests=None, suite=())
     waiting = evolve(waiting, recover_s=min(plan.recover_s, _HELM_TIMEOUT_S), schedule=Schedule())
@@ -41,9 +42,5 @@ def deadlock_warnings(plan: Plan, seed: int) -> list[str]:
     unready = [name for name, (ready, desired) in counts if ready < desired]
     if not (record.stop and isinstance(record.stop.problem, HookFails) and unready):
         return []
-    names = ", ".join(f"{hook['kind'].lower()}/{hook['metadata'].get('name')}" for hook in hooks)
-    return [
-        f"`helm install --wait` deadlocks: {unready[0]} is not ready after {waiting.recover_s:g} s "
-        f"without the post-install hook {names}, which Helm runs only when all pods are ready; "
-        "do that work in an init container, or in a Job that is no hook"
-    ]
+    names = tuple(f"{hook['kind'].lower()}/{hook['metadata'].get('name')}" for hook in hooks)
+    return [RunFinding("start", unready[0], 0, HookDeadlock(names, waiting.recover_s))]
