@@ -54,7 +54,7 @@ from kube_actors.host import (
 from kube_actors.network import ClusterNetwork
 
 if TYPE_CHECKING:
-    from kube_actors.cluster.stand_ins import Tool
+    from kube_actors.cluster.stand_ins import Envtest, Kind
 
 
 def run_command(
@@ -100,7 +100,7 @@ class _Run:
         self._command, self._options = command, options
         self._forward: Callable[[int], object] | None = None
         self._hiding = Hiding()
-        self._tool: Tool | None = None
+        self._tool: Envtest | Kind | None = None
         if options["tool"]:
             from kube_actors.cli.stand_ins import tool_of
 
@@ -132,13 +132,14 @@ class _Run:
                 with suppress(OSError):  # The command has just exited.
                     self._forward(number)
 
-    async def _run_with_stand_ins(self, tool: "Tool", kubeconfig: Path) -> None:
+    async def _run_with_stand_ins(self, tool: "Envtest | Kind", kubeconfig: Path) -> None:
         from kube_actors.cluster.stand_ins import serving
 
         async with serving(tool, kubeconfig, _say, self._hiding) as environment:
             await self._execute(environment, None)
-        for note in tool.closing_notes():
-            _say(note)
+        if tool.unused:
+            _say(f"not tested: {tool.unused}")
+            self.exit_code = self.exit_code or 2
 
     async def _run_in_cluster(self, cluster: Cluster, kubeconfig: Path) -> None:
         options = self._options

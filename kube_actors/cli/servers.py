@@ -203,6 +203,7 @@ def run(**options: Any) -> None:
     COMMAND finds the cluster through $KUBECONFIG. When it exits, the cluster and every process
     that it left running are ended.
 
+    With --as, exit with 2 if COMMAND succeeded without starting a cluster through the stand-ins.
     With --protocol, exit with 1 if the store has lost an object or broken another invariant.
     """
     import_uncollected("kube_actors.cli.run").run_command(**options)

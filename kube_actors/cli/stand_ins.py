@@ -15,7 +15,7 @@ from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import is_given
 from kube_actors.cluster import Cluster, InvalidConfig
 from kube_actors.cluster.kind_replacement import describe_cluster, wait_for_defaults
-from kube_actors.cluster.stand_ins import Envtest, Kind, Tool
+from kube_actors.cluster.stand_ins import Envtest, Kind
 
 _OF_EVERY_TOOL: Final = ("tool", "command", "skip_idle", "backend", "log_level", "log_format")
 _OF_KIND: Final = (
@@ -27,7 +27,7 @@ _OF_KIND: Final = (
 """The options that can apply to each of several clusters, which start after the command."""
 
 
-def tool_of(options: ClusterOptions) -> Tool:
+def tool_of(options: ClusterOptions) -> Envtest | Kind:
     """Return the tool that ``--as`` names. Raises UsageError for an option that it cannot use."""
     if options["tool"] == "kind":
         with as_usage_error(InvalidConfig):

@@ -78,7 +78,12 @@ class Envtest:
         self._on_start = on_start
         self._controllers = ClusterConfig(controllers=tuple(controllers or ["-*"])).controllers
         self._etcd_by_url: dict[str, _Etcd] = {}
-        self._was_used = False
+        self.unused = (
+            "the command started no control plane of kube_actors. Either it ran no envtest suite "
+            "(pass -count=1 if Go has cached the result), or the suite sets UseExistingCluster or "
+            "DownloadBinaryAssets, or the Path of its API server"
+        )
+        """Why nothing has been tested on a stand-in; empty once a control plane has served."""
 
     @property
     def programs(self) -> Mapping[str, Program]:
@@ -105,16 +110,6 @@ class Envtest:
             "USE_EXISTING_CLUSTER": None,
         }
 
-    def closing_notes(self) -> list[str]:
-        """Return a warning if the command never started the stand-in for kube-apiserver."""
-        if self._was_used:
-            return []
-        return [
-            "warning: the command started no control plane of kube_actors. Either it ran no "
-            "envtest suite, or the suite sets UseExistingCluster or DownloadBinaryAssets, or the "
-            "Path of its API server"
-        ]
-
     async def _run_etcd(self, invocation: Invocation) -> int:
         flags, _ = split_flags(invocation.arguments)
         if flags.keys() & {"help", "h", "version"}:
@@ -140,7 +135,6 @@ class Envtest:
         if {"--help", "-h", "--version"} & {*invocation.arguments}:
             await invocation.print(_HELP)
             return 0
-        self._was_used = True
         flags = read_apiserver_flags(invocation.arguments, invocation.directory)
         if switch := re.search(r"api/(all|alpha|beta)(?!=[f0])", " ".join(invocation.arguments)):
             invocation.report(
@@ -163,6 +157,7 @@ class Envtest:
                     _serving(_events_first(cluster.app), flags.listen, tls),
                     anyio.create_task_group() as tasks,
                 ):
+                    self.unused = ""
                     tasks.start_soon(_stop_store_with, etcd, cluster)
                     await invocation.stop_requested.wait()
                     tasks.cancel_scope.cancel()

@@ -113,9 +113,6 @@ class Tool(Protocol):
     def environment(self, scripts: Path) -> dict[str, str | None]:
         """Return the variables that lead a command to ``scripts``; None unsets a variable."""
 
-    def closing_notes(self) -> list[str]:
-        """Return what the user should know after the command has ended."""
-
 
 @asynccontextmanager
 async def serving(

@@ -388,9 +388,10 @@ async def test_stand_ins_work_below_a_long_path_with_spaces_and_quotes(tmp_path)
         assert sorted(os.listdir(assets)) == ["etcd", "kube-apiserver", "kubectl"]
 
 
-async def test_a_command_that_starts_no_control_plane_gets_a_warning(tmp_path):
+async def test_only_a_control_plane_that_serves_counts_as_a_use(tmp_path):
     async with stand_ins(tmp_path, tool := Envtest()) as served:
         await served.run_apiserver("--help")
-        assert "started no control plane" in tool.closing_notes()[0]
+        await served.run_apiserver("--no-such-flag")
+        assert "started no control plane" in tool.unused
         async with served.environment().running():
-            assert tool.closing_notes() == []
+            assert not tool.unused

@@ -97,6 +97,11 @@ class Kind:
     def __init__(self, start: StartCluster, nodes: Sequence[NodeSpec]) -> None:
         self._start, self._nodes = start, nodes
         self._entries: dict[str, _Entry] = {}
+        self.unused = (
+            "the command created no cluster of kube_actors. It must run `kind create cluster` with "
+            "the kind in its $PATH, and not a copy of its own, such as bin/kind"
+        )
+        """Why nothing has been tested on a stand-in; empty once a cluster has been created."""
 
     @property
     def programs(self) -> Mapping[str, Program]:
@@ -110,10 +115,6 @@ class Kind:
         # Makefiles use the name KIND for switches and targets too, so only a path is replaced.
         names_real_kind = os.path.basename(os.environ.get("KIND", "")) == "kind"
         return {"PATH": search_path, **({"KIND": "kind"} if names_real_kind else {})}
-
-    def closing_notes(self) -> list[str]:
-        """Return nothing: a command that starts the real kind is refused at once."""
-        return []
 
     async def _run(self, invocation: Invocation) -> int:
         line = read_command_line(invocation.arguments)
@@ -208,6 +209,7 @@ class Kind:
         if entry.scope.cancel_called or entry.stopped.is_set():
             await entry.stopped.wait()
             raise Failed(f'failed to create cluster "{name}": {entry.problem}')
+        self.unused = ""
         await call.log(f'Set kubectl context to "kind-{name}"')
 
     async def _run_cluster(

@@ -253,8 +253,18 @@ def test_a_rejected_manifest_fails_the_creation_and_not_the_command(tmp_path):
     (tmp_path / "bad.yaml").write_text("{apiVersion: x/v1, kind: Nope, metadata: {name: a}}")
     script = "kind create cluster || echo went on"
     done = run_as_kind("--runtime=simulated", "-f", "bad.yaml", "sh", "-c", script, cwd=tmp_path)
-    assert (done.returncode, done.stdout) == (0, "went on\n")
+    assert (done.returncode, done.stdout) == (2, "went on\n")
     assert "Nope" in done.stderr
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("script", "code"),
+    [("kind version", 2), ("exit 7", 7), ("kind create cluster && kind delete cluster", 0)],
+)
+def test_a_command_passes_only_if_it_has_created_a_cluster(script, code):
+    done = run_as_kind("--runtime=simulated", "sh", "-c", script)
+    assert (done.returncode, "not tested" in done.stderr) == (code, bool(code)), done.stderr
 
 
 @pytest.mark.system("dockerd", "runc", "busybox", "kubectl")
