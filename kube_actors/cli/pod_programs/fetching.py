@@ -38,12 +38,12 @@ def fetch_images(objects: Sequence[Object], entries: Mapping[str, object]) -> Im
     they lose their names. Raises ValueError.
     """
     store, secrets = ImageStore(), _pull_secrets(objects)
-    fetched, doubts = [], []
+    fetched = []
     with ExitStack() as held:
         held.callback(_collect, store)
         for name, policies in _policies(objects, entries).items():
             try:
-                image, origin, doubt = _fetch(store, name, logins_for(name, secrets), policies)
+                image, origin = _fetch(store, name, logins_for(name, secrets), policies)
                 held.enter_context(closing(image))
                 if has_subordinate_ids():
                     owned_root(image)
@@ -54,13 +54,10 @@ def fetch_images(objects: Sequence[Object], entries: Mapping[str, object]) -> Im
                 ) from None
             fetched.append((name, image.id))
             origin += f" ({_known_id(store, name, image).removeprefix('sha256:')[:12]})"
-            if doubt:
-                doubts.append((name, doubt))
-                origin += f"; it may be outdated: {doubt}"
             echo(f"image {name}: {origin}", err=True)
         if context := click.get_current_context(silent=True):
             context.with_resource(held.pop_all())
-    return ImagePolicy(True, tuple(fetched), entries_win=True, doubts=tuple(doubts))
+    return ImagePolicy(True, tuple(fetched), entries_win=True)
 
 
 def _known_id(store: ImageStore, name: str, image: StoredImage) -> str:
@@ -97,8 +94,8 @@ def _policies(objects: Sequence[Object], entries: Mapping[str, object]) -> dict[
 
 def _fetch(
     store: ImageStore, name: str, logins: Sequence[str], policies: set[str]
-) -> tuple[StoredImage, str, str]:
-    """Return an open image, where it came from, and why an engine may have a newer one."""
+) -> tuple[StoredImage, str]:
+    """Return an open image, and where it came from."""
     with ProgressBar(0, f"MB of {name}") as bar:
 
         def meter(done: int, total: int) -> None:
@@ -114,9 +111,7 @@ def _fetch(
         origin = fetch.from_anywhere(policy, logins)
     if (image := store.open(name)) is None:
         raise BadImage("another command removed the image from the image store meanwhile")
-    if fetch.copy_failure and fetch.copy_failure not in fetch.doubt:
-        echo(f"image {name}: {fetch.copy_failure}; its registry has the same image", err=True)
-    return image, origin, fetch.doubt
+    return image, origin
 
 
 def _advice(error: str, policies: set[str]) -> str:

@@ -58,8 +58,8 @@ def find_local(
 ) -> LocalImage | None:
     """Find an image in Docker and Podman; if both have the name, return the newer image.
 
-    ``report`` is called with each engine error, and if the two engines' images differ.
-    ``engines_max`` limits how many of the installed engines are asked, Docker first.
+    ``report`` is called with each engine error. ``engines_max`` limits how many of the installed
+    engines are asked, Docker first.
     """
     found = []
     for engine in installed_engines()[:engines_max]:
@@ -68,13 +68,13 @@ def find_local(
         except ToolFailed as error:
             report(str(error))
     newest = max(found, key=lambda image: image.changed_s, default=None)
-    # Report a difference, because dates are unreliable: Podman records none for a new tag, and
-    # reproducible builds have fixed dates.
+    # Dates cannot settle a difference: Podman records none for a new tag, and reproducible builds
+    # have fixed dates.
     for other in found:
         if newest and other.content != newest.content:
-            report(
-                f"{other.engine} has another image named {name}, but the newer image in "
-                f"{newest.engine} is used; remove the image that you do not want"
+            return newest._replace(
+                conflict=f"{other.engine} has another image named {name} than {newest.engine}; "
+                "remove the image that you do not want"
             )
     return newest
 
@@ -103,15 +103,14 @@ def _find_in(engine: str, name: str, report: Callable[[str], None]) -> list[Loca
     }
     if len({image.id for image in found.values()}) < 2:
         return list(found.values())[:1]
-    # Take the image that the engine would run, and report any different local build of that name.
+    # Take the image that the engine would run, and name any different local build of that name.
     meant = [_id_in(description) for description in _inspect(engine, [name], wrapper).values()]
     builds = {each: image for each, image in found.items() if each.startswith("localhost/")}
     chosen = max((*builds.values(), *found.values()), key=lambda image: image.id in meant)
     for reference, image in builds.items():
         if image.id != chosen.id:
-            report(
-                f"{engine} has a different image named {reference}; use that full name to run it"
-            )
+            text = f"{engine} has a different image named {reference}"
+            return [chosen._replace(conflict=f"{text}; use that full name, or remove that image")]
     return [chosen]
 
 

@@ -17,13 +17,10 @@ class ImagePolicy:
         fetched: The names that were fetched before the start, each with the ID that it keeps.
         entries_win: A catalogue entry replaces its image even if the image is stored, or a
             container has a command.
-        doubts: The names in ``fetched`` for which Docker or Podman may have a newer image, each
-            with the reason.
         store: The directory of an image store that the nodes use in place of the machine's.
     """
 
     is_local: bool = False
     fetched: tuple[tuple[str, str], ...] = ()
     entries_win: bool = False
-    doubts: tuple[tuple[str, str], ...] = ()
     store: Path | None = None

@@ -38,7 +38,8 @@ class LocalImage(NamedTuple):
     """An image of a container engine. ``changed_s`` is when it was built or got its tag.
 
     ``wrapper`` is the command prefix that the engine needed in order to run, if any. ``content`` is
-    equal for the same image in two engines, whose IDs may differ.
+    equal for the same image in two engines, whose IDs may differ. ``conflict`` says which other
+    local image the name may mean, if any, and what to do.
     """
 
     engine: str
@@ -47,6 +48,7 @@ class LocalImage(NamedTuple):
     size_bytes: int
     wrapper: Sequence[str] = ()
     content: object = None
+    conflict: str = ""
 
 
 class Step(Enum):

@@ -29,38 +29,42 @@ class Fetch:
         self._store, self._name, self._meter = store, name, meter
         self._given_up = given_up or threading.Event()
         self.problems: list[str] = []
-        """Messages about engines that failed, or that have a different image of this name."""
-        self.copy_failure = ""
-        """Why an engine's image could not be copied, or "". It is among the problems too."""
-        self._uncopied_id = ""
+        """Messages about engines that failed, or that have the image only for another platform."""
+        self._copy_failure = self._uncopied_id = ""
 
-    @property
-    def doubt(self) -> str:
-        """Why Docker or Podman may have a newer image than the fetched image, or ""."""
-        is_harmless = bool(self.copy_failure) and self._has_stored(self._uncopied_id)
-        harmless = [self.copy_failure] if is_harmless else []
-        return "; ".join(problem for problem in self.problems if problem not in harmless)
-
-    def _has_stored(self, engine_id: str) -> bool:
-        """Check whether the stored image is the same as the engine's image with this ID."""
+    def _require_engines_image(self) -> None:
+        """Raise BadImage if an engine could not export its image, and another one is stored."""
         stored = self._store.lookup(self._name)
-        digests = self._store.manifest_digests(self._name)
-        return stored is not None and engine_id in (stored.image_id, *digests)
+        if not (stored and self._copy_failure):
+            return
+        if self._uncopied_id not in (stored.image_id, *self._store.manifest_digests(self._name)):
+            raise BadImage(
+                f"{self._copy_failure}; the image from elsewhere is another version, so build or "
+                "pull the image again in that engine, or remove it there"
+            )
 
     def without_registry(self, policy: str = "Never") -> str:
         """Bring the store up to date with Docker and Podman. Raises BadImage.
 
         Returns the image's origin, or "" if there is none or ``policy`` asks for a pull. An image
-        that its engine cannot export counts as missing from that engine.
+        that its engine cannot export may come from elsewhere, if that is the same image.
         """
         store, name = self._store, self._name
-        local = None if self.copy_failure else find_local(name, self._report)
+        local = None if self._copy_failure else find_local(name, self._report)
         while True:
             stored = store.lookup(name)
             step = resolve(stored, local, policy, is_sure=not self.problems)
             if stored is None or step is not Step.FORGET:
                 break
             store.amend(stored, None)
+        is_loaded = stored and stored.origin.source == "load" and step is Step.KEEP
+        if local and local.conflict and not is_loaded:
+            raise BadImage(local.conflict)
+        if stored and self._may_be_rebuilt(stored, local, step):
+            raise BadImage(
+                f"the image was copied from Docker or Podman, and may have been rebuilt since: "
+                f"{'; '.join(self.problems)}; start that engine"
+            )
         if local and step is Step.COPY:
             if self._copy(local):
                 return f"copied from {local.engine}"
@@ -69,15 +73,20 @@ class Fetch:
             return self.without_registry(policy)
         if stored is None or step is not Step.KEEP:
             return ""
-        if local is None and stored.origin.source == "engine":
-            raise BadImage(
-                f"the image was copied from Docker or Podman, and may have been rebuilt since: "
-                f"{'; '.join(self.problems)}; start that engine"
-            )
+        self._require_engines_image()
         if stored.origin.source == "load":
             self._note_overridden(stored, local)
             return "from `images load`"
         return f"from {local.engine}, unchanged" if local else "from the image store"
+
+    def _may_be_rebuilt(self, stored: Named, local: LocalImage | None, step: Step) -> bool:
+        """Check whether a stored image is a copy from an engine that does not answer now.
+
+        If another engine answers with a different image, only a later build replaces the copy.
+        """
+        if stored.origin.source != "engine" or not self.problems:
+            return False
+        return not local or (step is Step.COPY and local.changed_s * 1e9 < stored.named_ns)
 
     def _copy(self, local: LocalImage) -> bool:
         """Copy an engine's image into the store, or record why the copy failed."""
@@ -86,10 +95,10 @@ class Fetch:
         except BadImage as error:
             if self._given_up.is_set() or is_disk_full(str(error)):
                 raise  # A pull would fail too.
-            self.copy_failure = f"the copy from {local.engine} failed: {error}"
+            self._copy_failure = f"the copy from {local.engine} failed: {error}"
             self._uncopied_id = local.id
-            self._report(self.copy_failure)
-        return not self.copy_failure
+            self._report(self._copy_failure)
+        return not self._copy_failure
 
     def _report(self, problem: str) -> None:
         if problem not in self.problems:
@@ -127,6 +136,7 @@ class Fetch:
             pull(store, name, [*logins, *own], self._given_up, self._meter, is_private=bool(own))
         except BadImage as error:
             raise BadImage("; ".join((str(error), *self.problems, *problems))) from None
+        self._require_engines_image()
         host = repository_of(name)[0]
         is_same = before == store.manifest_digests(name)
         return f"from {host}, unchanged" if is_same else f"pulled from {host}"
@@ -149,4 +159,5 @@ class Fetch:
         except BadImage as error:
             if self._store.lookup(self._name) is None:
                 raise
-            return f"taken from the local image store, although that copy may be outdated: {error}"
+            self._require_engines_image()
+            return f"from the image store, since the pull failed: {error}"

@@ -147,7 +147,7 @@ def test_an_index_of_which_docker_has_only_another_platform_is_pulled(engine, st
 
 
 @only_containerd
-def test_an_image_that_docker_cannot_export_is_pulled_with_a_notice(engine, store, capsys):
+def test_an_image_that_docker_cannot_export_is_pulled_if_it_is_the_same(engine, store, capsys):
     build(engine, name := f"{REGISTRY}/damaged:1", "damaged")
     engine.docker("push", name)
     manifest = engine.docker("buildx", "imagetools", "inspect", "--raw", name)
@@ -156,10 +156,7 @@ def test_an_image_that_docker_cannot_export_is_pulled_with_a_notice(engine, stor
     (blob,) = engine.directory.glob(f"data/containerd/*/*content/blobs/*/{layer['digest'][7:]}")
     blob.write_bytes(bytes(layer["size"]))
     fetch_images([{"kind": "Pod", "spec": {"containers": [{"name": "a", "image": name}]}}], {})
-    notice = capsys.readouterr().err
-    assert f"image {name}: pulled from {REGISTRY}" in notice
-    assert "the copy from docker failed: " in notice
-    assert "outdated" not in notice  # The registry has the very image that Docker has.
+    assert f"image {name}: pulled from {REGISTRY}" in capsys.readouterr().err
     engine.docker("image", "rm", name)
 
 
@@ -177,14 +174,14 @@ def test_the_output_of_docker_save_is_loaded(engine, store, tmp_path):
     assert fetched(store, "saved:1") == ("from `images load`", "1")
 
 
-def test_one_image_in_docker_and_podman_is_no_doubt_but_two_are(engine, podman, store):
+def test_one_image_in_docker_and_podman_is_used_but_two_are_refused(engine, podman, store):
     build(engine, name := f"{REGISTRY}/both:1", "1")
     engine.docker("push", name)
     podman("pull", "--quiet", "--tls-verify=false", name)
     assert fetched(store, name)[1] == "1"
     build(engine, name, "1", "--build-arg", "MODE=same-layers")
-    (fetch := Fetch(store, name)).without_registry()
-    assert f"has another image named {name}" in fetch.doubt
+    with pytest.raises(BadImage, match=f"has another image named {name}"):
+        fetched(store, name)
     engine.docker("image", "rm", name)
     store.remove(name)
     assert fetched(store, name) == ("copied from podman", "1")

@@ -84,13 +84,6 @@ def test_an_image_is_copied_again_only_when_it_has_changed(store, home):
     assert (home / "docker.calls").read_text().split().count("save") == 2
 
 
-@pytest.mark.parametrize(("year", "engine"), [(2019, "docker"), (2021, "podman")])
-def test_of_two_engines_the_one_with_the_newer_image_wins(store, home, year, engine):
-    build(home, "docker", b"docker")
-    build(home, "podman", b"podman", "localhost/shop:dev", year)
-    assert fetched(store) == (f"copied from {engine}", engine.encode())
-
-
 @pytest.mark.parametrize(
     ("said", "problems"),
     [
@@ -132,7 +125,7 @@ def test_a_pull_has_the_users_login_and_only_a_moving_tag_is_asked_for_again(sto
     assert fetched(store, name) == ("from the image store", b"1")
     assert fetched(store, name, is_moving=True) == (f"pulled from {server.host}", b"2")
     server.handler = lambda request: (404, {}, b"")
-    assert "may be outdated" in fetched(store, name, is_moving=True)[0]
+    assert "since the pull failed" in fetched(store, name, is_moving=True)[0]
 
 
 def configure(home, path=".docker/config.json", **config):
@@ -297,7 +290,7 @@ def test_podman_gets_a_namespace_where_it_cannot_make_one(store, home, monkeypat
 
 @pytest.fixture(params=["loaded", "in the other engine"])
 def unanswered(request, store, home):
-    """The image shop:dev, of which a Podman that fails may have a newer one."""
+    """The image shop:dev, which did not come from the Podman that fails."""
     if request.param == "loaded":
         load(store, saved(home / "file", layout("shop:dev", tar(("a", b"loaded")))))
     else:
@@ -306,36 +299,45 @@ def unanswered(request, store, home):
     program(home / "podman", "#!/bin/sh\necho broken >&2; exit 1")
 
 
-def test_the_copy_of_an_image_is_not_used_while_its_engine_does_not_answer(store, home):
+@pytest.mark.parametrize("policy", ["IfNotPresent", "Always"])
+@pytest.mark.parametrize("has_older", [False, True])
+def test_the_copy_of_an_image_is_not_used_while_its_engine_does_not_answer(
+    store, home, policy, has_older
+):
     build(home, "docker", b"1")
     fetched(store)
     program(home / "docker", "#!/bin/sh\necho broken >&2; exit 1")
+    if has_older:
+        build(home, "podman", b"older", year=2019)
     with pytest.raises(BadImage, match="may have been rebuilt since: docker failed: broken"):
-        Fetch(store, "shop:dev").from_anywhere("IfNotPresent")
+        Fetch(store, "shop:dev").from_anywhere(policy)
+
+
+async def looked_up(home):
+    """Return the status of shop:dev on a node, after the node has asked the engines."""
+    pulls, done = Pulls(Catalogue(), ImagePolicy(is_local=True), by_default=True), anyio.Event()
+    status = SimpleNamespace(state=SandboxState.READY)
+    pod = ProcessPod(SimpleNamespace(pod_uid="1"), status, None, "runc", home)
+    with ExitStack() as stack:
+        stack.callback(pod.release)
+        assert pulls.status(pod, ImageSpec("shop:dev")).state is ImageState.PULLING
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(pulls.run, lambda uid: done.set(), float)
+            await done.wait()
+            tasks.cancel_scope.cancel()
+        return pulls.status(pod, ImageSpec("shop:dev"))
 
 
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.usefixtures("unanswered")
-async def test_a_node_warns_of_an_image_whose_engine_does_not_answer(home):
-    pulls, done = Pulls(Catalogue(), ImagePolicy(is_local=True), by_default=True), anyio.Event()
-    status = SimpleNamespace(state=SandboxState.READY)
-    pod = ProcessPod(SimpleNamespace(pod_uid="1"), status, None, "runc", home)
-    pulls.status(pod, ImageSpec("shop:dev"))
-    async with anyio.create_task_group() as tasks:
-        tasks.start_soon(pulls.run, lambda uid: done.set(), float)
-        with pytest.warns(RuntimeWarning, match="shop:dev may be outdated: podman failed: broken"):
-            await done.wait()
-        tasks.cancel_scope.cancel()
-    assert pulls.status(pod, ImageSpec("shop:dev")).message == "podman failed: broken"
-    pod.release()
-
-
-@pytest.mark.usefixtures("unanswered")
-def test_a_command_hands_its_doubts_to_the_nodes(capsys):
-    pod = {"kind": "Pod", "spec": {"containers": [{"name": "main", "image": "shop:dev"}]}}
-    assert fetch_images([pod], {}).doubts == (("shop:dev", "podman failed: broken"),)
-    assert "may be outdated" in capsys.readouterr().err
+async def test_an_engine_that_fails_does_not_matter_to_an_image_from_elsewhere(
+    store, home, recwarn
+):
+    status = await looked_up(home)
+    assert (status.state, status.message, recwarn.list) == (ImageState.PRESENT, "", [])
+    build(home, "docker", b"rebuilt", year=2200)
+    assert fetched(store)[1] == b"rebuilt"
 
 
 @pytest.mark.parametrize(
@@ -395,9 +397,7 @@ def test_a_copy_goes_with_the_engines_image(store, home, serve):
 
 
 @pytest.mark.parametrize("archive", [b"", b"Error", tar(("manifest.json", b'[{"Config": "c"}]'))])
-def test_a_failed_copy_leads_to_the_registry_and_never_to_an_earlier_build(
-    store, home, serve, archive
-):
+def test_a_failed_copy_never_leads_to_another_version(store, home, serve, archive):
     (content := Content()).image(b"published")
     server = serve(content.respond)
     name = f"{server.host}/app:1"
@@ -408,25 +408,22 @@ def test_a_failed_copy_leads_to_the_registry_and_never_to_an_earlier_build(
     with pytest.raises(BadImage, match="pull policy is Never; the copy from docker failed"):
         Fetch(store, name).from_anywhere("Never")
     assert server.requests == []
-    assert fetched(store, name) == (f"pulled from {server.host}", b"published")
+    for policy in ("IfNotPresent", "IfNotPresent", "Always"):
+        with pytest.raises(BadImage, match=r"the copy from docker failed.*another version"):
+            Fetch(store, name).from_anywhere(policy)
+    build(home, "docker", b"published", name, Id=next(iter(store.manifest_digests(name))))
+    (home / "docker.tar").write_bytes(archive)
+    assert fetched(store, name)[1] == b"published"
 
 
 @pytest.mark.anyio
 @pytest.mark.real_time
-async def test_a_node_warns_of_a_failed_copy_and_leaves_the_image_to_the_pull_policy(store, home):
-    build(home, "docker", b"1")
+async def test_after_a_failed_copy_a_node_may_pull_but_runs_no_other_version(store, home):
+    build(home, "docker", b"1", year=2200)
     (home / "docker.tar").unlink()
-    pulls, done = Pulls(Catalogue(), ImagePolicy(is_local=True), by_default=True), anyio.Event()
-    status = SimpleNamespace(state=SandboxState.READY)
-    pod = ProcessPod(SimpleNamespace(pod_uid="1"), status, None, "runc", home)
-    pulls.status(pod, ImageSpec("shop:dev"))
-    async with anyio.create_task_group() as tasks:
-        tasks.start_soon(pulls.run, lambda uid: done.set(), float)
-        with pytest.warns(RuntimeWarning, match="only its registry .* the copy from docker failed"):
-            await done.wait()
-        tasks.cancel_scope.cancel()
-    assert pulls.status(pod, ImageSpec("shop:dev")).state is ImageState.ABSENT
-    pod.release()
+    assert (await looked_up(home)).state is ImageState.ABSENT
+    loaded(store, home, "shop:dev", b"earlier")
+    assert "another version" in (await looked_up(home)).message
 
 
 def test_a_cancelled_copy_does_not_lead_to_the_registry(store, home):
@@ -471,31 +468,10 @@ async def test_a_node_does_not_run_a_copy_of_what_no_engine_has(store, home, gon
     build(home, "docker", b"1")
     fetched(store)
     (home / gone).unlink()
-    pulls, done = Pulls(Catalogue(), ImagePolicy(is_local=True), by_default=True), anyio.Event()
-    status = SimpleNamespace(state=SandboxState.READY)
-    pod = ProcessPod(SimpleNamespace(pod_uid="1"), status, None, "runc", home)
-    with ExitStack() as stack:
-        stack.callback(pod.release)
-        assert pulls.status(pod, ImageSpec("shop:dev")).state is ImageState.PULLING
-        async with anyio.create_task_group() as tasks:
-            tasks.start_soon(pulls.run, lambda uid: done.set(), float)
-            await done.wait()
-            tasks.cancel_scope.cancel()
-        assert pulls.status(pod, ImageSpec("shop:dev")).state is ImageState.ABSENT
+    assert (await looked_up(home)).state is ImageState.ABSENT
 
 
-@pytest.mark.parametrize(
-    ("name", "text", "doubt"),
-    [
-        ("shop:dev", b"tagged", ""),
-        (
-            "docker.io/library/shop:dev",
-            b"pulled",
-            "podman has a different image named localhost/shop:dev; use that full name to run it",
-        ),
-    ],
-)
-def test_of_two_spellings_the_one_that_podman_would_run_wins(store, home, name, text, doubt):
+def test_a_name_that_podman_resolves_past_a_local_build_is_refused(store, home):
     build(home, "pulled", b"pulled", "docker.io/library/shop:dev", 2021)
     build(home, "tagged", b"tagged", "localhost/shop:dev", 2020)
     program(
@@ -508,17 +484,18 @@ def test_of_two_spellings_the_one_that_podman_would_run_wins(store, home, name, 
         exec {home}/tagged "$@"
         """,
     )
-    assert fetched(store, name)[1] == text
-    (fetch := Fetch(store, name)).without_registry()
-    assert fetch.doubt == doubt
+    assert fetched(store)[1] == b"tagged"
+    with pytest.raises(BadImage, match="different image named localhost/shop:dev; use that full"):
+        fetched(store, "docker.io/library/shop:dev")
 
 
-def test_engines_that_disagree_are_a_doubt(store, home):
+def test_an_image_on_which_two_engines_disagree_is_refused(store, home):
     build(home, "docker", b"1", year=2021)
     build(home, "podman", b"2", "localhost/shop:dev")
-    ((name, doubt),) = fetch_images([pod_with("shop:dev")], {}).doubts
-    assert name == "shop:dev"
-    assert doubt.startswith("podman has another image named shop:dev, but the newer")
+    with pytest.raises(ValueError, match="podman has another image named shop:dev than docker"):
+        fetch_images([pod_with("shop:dev")], {})
+    loaded(store, home, "shop:dev", b"loaded")
+    assert fetched(store)[1] == b"loaded"
 
 
 @pytest.mark.parametrize("others", [[], ["Always"], ["IfNotPresent"]])

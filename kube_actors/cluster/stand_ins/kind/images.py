@@ -42,8 +42,8 @@ async def load_from_engine(name: str, directory: Path, invocation: Invocation) -
     if not (image := await run_in_thread(find, abandon_on_cancel=True)):
         problem = f'image: "{name}" not present locally: build or pull it, and give its name'
         raise Failed("; ".join((problem, *problems)))
-    if problems:
-        invocation.report(f"warning: the image {name} may be outdated: {'; '.join(problems)}")
+    if image.conflict:
+        raise Failed(image.conflict)
 
     def copy() -> None:
         images.copy_local(store, name, image, lambda done, total: None, as_loaded=True)

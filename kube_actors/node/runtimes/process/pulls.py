@@ -1,8 +1,6 @@
 """Image status and serialized image pulls for the process runtime."""
 
-import sys
 import threading
-import warnings
 from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -22,7 +20,6 @@ from kube_actors.node.images import (
     pull,
 )
 from kube_actors.node.runtimes.process.pod import ProcessPod
-from kube_actors.node.runtimes.process.sandbox import warn_once
 from kube_actors.node.runtimes.protocol import ImageSpec, ImageState, ImageStatus, SandboxState
 
 _NO_IMAGES = (
@@ -46,8 +43,6 @@ class Pulls:
         self._policy, self._fetched = policy, dict(policy.fetched)
         self._waiting: deque[tuple[ProcessPod, str, Sequence[str] | None]] = deque()
         """Each pod, image and logins. Without logins, only the local engines are asked."""
-        self._doubts = dict(policy.doubts)
-        """By an image's name, why an engine may have a newer one."""
         self._pull_queued = anyio.Event()
         self._pulling: anyio.CancelScope | None = None
 
@@ -64,8 +59,7 @@ class Pulls:
         """Return whether an image is present, absent, being pulled or has failed, for this pod.
 
         If the pod runs host programs instead of OCI images, the image counts as present when it is
-        in the catalogue or the container gives a command. The ``message`` of a present image
-        says why it may be outdated.
+        in the catalogue or the container gives a command.
         """
         name = spec.image
         if pod and self._must_look(pod, spec):
@@ -82,7 +76,7 @@ class Pulls:
         if pod is None or name in pod.pulls:
             return pod.pulls[name] if pod else ImageStatus(ImageState.ABSENT)
         if real and (stored := pod.stored(name)):
-            return ImageStatus(ImageState.PRESENT, stored.id, message=self._doubts.get(name, ""))
+            return ImageStatus(ImageState.PRESENT, stored.id)
         return ImageStatus(ImageState.ABSENT)
 
     def _open(self, name: str) -> StoredImage | None:
@@ -153,8 +147,6 @@ class Pulls:
             given_up.set()
         if pod.status.state is SandboxState.READY and (found := self._open(name)):
             pod.hold(name, found)
-            if name in self._doubts and name not in self._fetched:
-                _warn(f"the image {name} may be outdated: {self._doubts[name]}")
         pod.pulls.pop(name, None)
 
     def _fetch(
@@ -169,22 +161,9 @@ class Pulls:
             return
         fetch = Fetch(self._store, name, given_up)
         if logins is None:
-            if not fetch.without_registry() and fetch.copy_failure:
-                _warn(f"only its registry can supply the image {name}: {fetch.copy_failure}")
+            fetch.without_registry()
         elif not fetch.without_registry("Always"):
             fetch.from_registry(logins)
-        if fetch.doubt:
-            self._doubts[name] = fetch.doubt
-        else:
-            self._doubts.pop(name, None)
-
-
-def _warn(text: str) -> None:
-    if "_pytest" in sys.modules:
-        # pytest hides the stderr of a test that passes. No filter can turn this into an error.
-        warnings.showwarning(RuntimeWarning(text), RuntimeWarning, "kube-actors", 0)
-    else:
-        warn_once(text)
 
 
 def _failed(text: str, now: float) -> ImageStatus:

@@ -19,7 +19,6 @@ from kube_actors.node.runtimes.process.sandbox.image_pod import pod_command
 from kube_actors.node.runtimes.process.sandbox.isolation import (
     Isolation,
     namespaces_unavailable,
-    warn_once,
 )
 from kube_actors.node.runtimes.process.sandbox.launching import Launcher
 from kube_actors.node.runtimes.process.sandbox.linked import LinkedSandbox
@@ -46,5 +45,4 @@ __all__ = [
     "namespaces_unavailable",
     "oci_program",
     "oci_version",
-    "warn_once",
 ]

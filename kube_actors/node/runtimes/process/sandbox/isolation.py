@@ -1,8 +1,6 @@
 """Detects once whether Linux namespaces are available, and which pod fields they enforce."""
 
-import sys
 from collections.abc import Sequence
-from functools import cache
 from pathlib import Path
 
 from kube_actors.actor.loop import run_in_thread
@@ -42,14 +40,6 @@ def namespaces_unavailable() -> str | None:
     from kube_actors.host.features import NAMESPACES
 
     return NAMESPACES.obstacle() or None
-
-
-@cache
-def warn_once(text: str) -> None:
-    """Print a warning on stderr, unless this process already has."""
-    # Not a Python warning: a filter that turns those into errors would crash the kubelet.
-    if sys.stderr is not None:
-        sys.stderr.write(f"kube-actors: warning: {text}.\n")
 
 
 class Isolation:
