@@ -3,12 +3,20 @@
 This module imports nothing else of the package, so every layer can report a ``Violation``.
 """
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from kube_actors._base.frozen import frozen
 
 __all__ = ["Invariant", "InvariantViolation", "Livelock", "Violation", "Violations"]
+
+
+def without_values(text: str) -> str:
+    """Return the plain words of a violation's first line, which other runs of its bug share."""
+    line = re.sub(r"""\[.*\]|\{.*\}|\(.*\)|(?<!\w)(['"]).*?\1""", " ", text.partition("\n")[0])
+    words = (word.strip(".,:;") for word in line.split())
+    return " ".join(each for each in words if each.isalpha() and each != "None")
 
 
 @frozen

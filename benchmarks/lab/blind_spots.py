@@ -37,7 +37,7 @@ from benchmarks.lab.generated import change
 Changed = change({protocol!r}, {name!r})
 """
 FINDING = re.compile(
-    r"violates [\w-]+|[\w-]+ is violated|(seeds, but|failed:) no .*|no request ever completed"
+    r"violates [\w-]+|[\w-]+ is violated|not tested: no .*"
     r"|did not return within|cause each other without end"
 )
 
@@ -65,7 +65,9 @@ def search(command: str, protocol: str, name: str) -> tuple[str, float]:
                     break
             _, status, usage = os.wait4(process.pid, 0)
             process.returncode = os.waitstatus_to_exitcode(status)
-    passed = (0, -signal.SIGKILL) if command == BRIEF_RUN else (0, 3)  # 3: `explore` is undecided.
+    passed = (0, -signal.SIGKILL) if command == BRIEF_RUN else (0,)
+    if any("not tested: " in line for line in lines):  # As when `explore` is undecided.
+        passed = (*passed, 2)
     if not finding and process.returncode not in passed:
         raise SystemExit(f"{protocol}: {name}: lab {command} failed:\n{''.join(lines)}")
     return finding[0] if finding else "", usage.ru_utime + usage.ru_stime

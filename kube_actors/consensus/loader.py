@@ -38,6 +38,7 @@ SHIPPED: Final = {
 """The built-in protocols; a name with a slash is a mutant."""
 USER_ERRORS: Final = (Exception, SystemExit)
 """The exceptions caught from a user's code. Its ``sys.exit()`` must not pass a search."""
+_PROPERTIES: Final = ("invariants", "sometimes", "eventually")
 _DIRECTORIES: Final["WeakKeyDictionary[type, str]"] = WeakKeyDictionary()
 """The directory of the file from which a class was loaded."""
 _LIBRARIES: Final = (
@@ -90,12 +91,22 @@ def _check_spelling(node: type[Node]) -> None:
     own = {name for base in node.__mro__ if base not in Node.__mro__ for name in vars(base)}
     unset = {name for name in dir(Node) if not name.startswith("_")} - own
     unset -= {"recovers", "validate"}  # Many protocols have their own `recover` or `validates`.
-    for name in sorted(own.difference(dir(Node))):
-        if not name.startswith("_") and (meant := get_close_matches(name, unset, 1, 0.9)):
-            raise LabError(
-                f"{node.__name__}.{name} means nothing to the lab; did you mean {meant[0]}? "
-                f"If not, rename it, as to _{name}"
-            )
+    for base in (base for base in node.__mro__ if base not in Node.__mro__):
+        for name in {*vars(base).get("__static_attributes__", ())} & {*_PROPERTIES}:
+            raise LabError(f"{base.__name__} sets self.{name}, but the lab reads it from the class")
+        for name in sorted(vars(base).keys() - dir(Node)):
+            # A subclass may misspell the properties that it means to replace.
+            is_list = isinstance(vars(base)[name], list | tuple)
+            inherited = (each for each in _PROPERTIES if is_list or not getattr(node, each, ()))
+            candidates = unset.union(inherited) - vars(base).keys()
+            # INVARIANTS is a mistake only if no list has the right name.
+            is_unset = name.lower() in _PROPERTIES and not getattr(node, name.lower(), ())
+            meant = get_close_matches(name.lower() if is_unset else name, candidates, 1, 0.9)
+            if meant and not name.startswith("_"):
+                raise LabError(
+                    f"{node.__name__}.{name} means nothing to the lab; did you mean {meant[0]}? "
+                    f"If not, rename it, as to _{name}"
+                )
 
 
 def describe_error(error: BaseException) -> str:
@@ -138,7 +149,7 @@ def load_protocol(source: str | type[Node], options: Mapping[str, Any] | None = 
                 f"{node.__name__}.{name} would never run: write it with `def`, without await or "
                 "yield, and put what it does into `out`"
             )
-    for name in ("invariants", "sometimes", "eventually", "functions", "excluded_faults"):
+    for name in (*_PROPERTIES, "functions", "excluded_faults"):
         if isinstance(getattr(node, name, ()), Iterator):
             raise LabError(f"{node.__name__}.{name} can be read only once: make it a list")
     _check_spelling(node)

@@ -9,7 +9,7 @@ import signal
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import closing, contextmanager
 from functools import partial
 from hashlib import sha256
@@ -17,10 +17,11 @@ from importlib import import_module
 from random import Random
 from typing import Final
 
-from attrs import Factory, define, frozen
+from attrs import Factory, define, evolve, frozen
 
-from kube_actors.campaign import Budget, Finding, Round, WorkerPool, run_rounds
+from kube_actors.campaign import Budget, Finding, Round, WorkerPool, finding_id, run_rounds
 from kube_actors.faults import Evidence, Schedule
+from kube_actors.invariants import without_values
 from kube_actors.selftest.rarity import ROUND_RUNS, Rarity
 from kube_actors.selftest.scenario import Run, failures_as_findings
 from kube_actors.selftest.shrink import Shrunk, shrink_schedule
@@ -48,6 +49,8 @@ class Campaign:
 
     ``found`` holds the runs with findings, ``sound`` the (scenario, seed, steps, simulated seconds)
     of the others. ``events`` counts each coverage point over all runs, including those at 0.
+    ``accepted`` has the first finding with each accepted id, and ``undecided`` the runs whose
+    history was too hard to check.
     """
 
     seeds: int = 0
@@ -61,6 +64,8 @@ class Campaign:
     events: Counter[str] = Factory(Counter)
     runs: Counter[str] = Factory(Counter)
     evidence: Evidence = Factory(Evidence)
+    accepted: dict[str, Finding] = Factory(dict)
+    undecided: list[tuple[str, int]] = Factory(list)
 
     @property
     def never(self) -> list[str]:
@@ -71,6 +76,18 @@ class Campaign:
     def digest(self) -> str:
         """Sixteen hexadecimal digits that are equal for the same runs in any order."""
         return f"{self.total:016x}"
+
+    def identify(self, run: Run, accepted: Collection[str]) -> Run:
+        """Return the run with ids on its findings, and keep the ``accepted`` findings apart."""
+        findings = []
+        for each in run.findings:
+            name = finding_id(each.property, without_values(each.text))
+            finding = evolve(each, ids=(name,))
+            if name in accepted:
+                self.accepted.setdefault(name, finding)
+            else:
+                findings.append(finding)
+        return evolve(run, findings=tuple(findings))
 
     def record(self, run: Run) -> None:
         """Add a run: whole if it has findings, else as a summary (up to ``SOUND_MAX`` of those)."""
@@ -83,6 +100,8 @@ class Campaign:
         self.simulated_s += run.simulated_s
         text = f"{run.scenario}/{run.seed}/{run.digest}"
         self.total ^= int(sha256(text.encode()).hexdigest()[:16], 16)
+        if run.is_undecided:
+            self.undecided.append((run.scenario, run.seed))
         if run.findings:
             self.found.append(run)
             self.found.sort(key=lambda failed_run: (failed_run.scenario, failed_run.seed))
@@ -107,6 +126,7 @@ def run_campaign(
     mutant: str = "",
     expired: Callable[[], bool] = lambda: False,
     protocol: str = "",
+    accepted: Collection[str] = (),
 ) -> Campaign:
     """Run every seed of every scenario; then shrink the first finding of each invariant.
 
@@ -114,6 +134,7 @@ def run_campaign(
     scenarios. With ``seek_rare``, the same number of runs favours scenarios that reach rare
     coverage points (``Rarity``); each takes seeds from the first on, even beyond the last.
     ``faults``, ``mutant`` and ``protocol`` go to ``Variant.find``. No run starts once ``expired``.
+    A finding whose id is ``accepted`` does not count.
     Raises UnknownScenario, DependencyError, and ValueError if there is nothing to run. Raises
     HelperDied if a worker died, unless its seed kills a second worker too, which is a finding.
     """
@@ -145,8 +166,9 @@ def run_campaign(
             keeps_started=True,
         )
         with closing(pool):
-            for _, run in run_rounds(pool, rounds, budget, on_lost=_crashed_run):
-                assert isinstance(run, Run)
+            for _, result in run_rounds(pool, rounds, budget, on_lost=_crashed_run):
+                assert isinstance(result, Run)
+                run = campaign.identify(result, accepted)
                 campaign.record(run)
                 rarity.record(run)
                 on_run(campaign, run)

@@ -29,7 +29,8 @@ class Run:
     """The outcome of one seed. ``digest`` is a hash of everything that happened, in order.
 
     ``withheld`` lists the faults that were skipped, because they had no target or no correct code
-    could survive them. ``events`` has (name, count) for every coverage point.
+    could survive them. ``events`` has (name, count) for every coverage point. ``is_undecided``
+    means that the clients' history was too hard to check.
     """
 
     scenario: str
@@ -42,6 +43,7 @@ class Run:
     withheld: tuple[str, ...] = ()
     events: tuple[tuple[str, int], ...] = ()
     evidence: Evidence = field(eq=False, repr=False)
+    is_undecided: bool = False
 
     @evidence.default
     def _from_schedule(self) -> Evidence:

@@ -75,7 +75,7 @@ class Variant:
         for seed in range(_SAMPLED_SEEDS):
             for schedule in self._schedules(seed):
                 for entry in schedule.all_entries:
-                    names |= _name_and_group(entry.fault.name)
+                    names |= name_and_group(entry.fault.name)
         return names
 
     def _schedules(self, seed: int) -> Iterator[Schedule]:
@@ -89,7 +89,7 @@ class Variant:
         """
         for schedule in self._schedules(seed):
             names = {entry.fault.name for entry in schedule.all_entries}
-            if chosen := {name for name in names if _name_and_group(name) & {*self.faults}}:
+            if chosen := {name for name in names if name_and_group(name) & {*self.faults}}:
                 chosen.add(OPERATIONS)
                 return Schedule(e for e in schedule.all_entries if e.fault.name in chosen)
         return Schedule()  # For example, this seed's group has one member and so no link.
@@ -117,7 +117,8 @@ def generating(variants: Collection[Variant]) -> list[Variant]:
     ]
 
 
-def _name_and_group(name: str) -> set[str]:
+def name_and_group(name: str) -> set[str]:
+    """Return the words of ``--fault`` that choose the fault with this name."""
     if name == OPERATIONS:
         return set()
     return {name, CATALOGUE[name].group} if name in CATALOGUE else {name}

@@ -152,21 +152,6 @@ class MixesKeys(Server):
         return None
 
 
-@pytest.mark.parametrize(
-    ("node", "words"),
-    [
-        (SplitAtFive, ("linearizability", "--nodes 5")),
-        (RaisesAtFive, ("IndexError", "--nodes 5")),
-        (MixesKeys, ("linearizability", "--keys 3")),
-        (OnlyThree, None),
-        (Server, None),
-    ],
-)
-def test_a_warning_names_each_group_size_that_was_not_tested_and_the_reason(node, words):
-    sentences = seeded(node, seeds=1).unchecked
-    assert [all(word in each for word in words) for each in sentences] == [True] * bool(words)
-
-
 class Majority(Server):
     """The first node replies once a quorum has seen the request."""
 
@@ -218,17 +203,6 @@ class AlwaysTwo(Majority):
         return 2
 
 
-class AlwaysTwoAndSplitAtFive(Majority):
-    def serves(self):
-        return self.id % 4 == 1
-
-    def on_message(self, out, source, message):
-        if message[0] == "see":
-            out.send(source, ("seen", *message[1:]))
-        elif source != self.id:
-            out.reply(*message[1:])
-
-
 class RaisesWithoutAMajorityOfFive(Majority):
     def on_durable(self, out, token):
         super().on_durable(out, token)
@@ -242,43 +216,34 @@ class RaisesWithoutAMajorityOfFive(Majority):
         (HalfOfFour, "exception", 4),
         (TwoServersOfFive, "linearizability", 5),
         (RaisesWithoutAMajorityOfFive, "exception", 5),
+        (SplitAtFive, "linearizability", 5),
+        (RaisesAtFive, "exception", 5),
+        (AlwaysTwo, "exception", 5),
     ],
 )
 def test_a_bug_that_appears_only_with_four_or_five_nodes_fails_the_run(node, invariant, nodes):
     summary = seeded(node, seeds=1)
     finding = summary.finding
     assert (finding.violation.invariant, finding.trace.subject.nodes) == (invariant, nodes)
-    assert "`validate`" in summary.unchecked[0]
-    assert summary.unchecked[0] in summary.warnings
+    assert "`validate`" in finding.advice
     assert simulate(load_protocol(node), finding.seed, finding.schedule, Setup()).violation
 
 
-@pytest.mark.parametrize(
-    "node", [Majority, OnlyOddSizes, AlwaysTwo, AlwaysTwoAndSplitAtFive, SplitAtFive, RaisesAtFive]
-)
-def test_a_protocol_is_not_failed_for_group_sizes_that_it_does_not_support(node):
-    assert seeded(node, seeds=1).finding is None
+@pytest.mark.parametrize("node", [Server, Majority, OnlyOddSizes, OnlyThree])
+def test_a_protocol_is_not_failed_for_group_sizes_that_it_rejects(node):
+    assert seeded(node, seeds=1).passed
 
 
-def test_an_exception_in_calibration_is_a_finding_only_if_the_triggering_fault_is_enabled():
+def test_an_exception_in_calibration_is_a_finding_unless_the_protocol_excludes_its_fault():
     class RaisesAtRestart(load_protocol("multi-paxos").node):
         def on_start(self, out, records):
             super().on_start(out, records)
             assert not records
 
-    summary = seeded(RaisesAtRestart, seeds=1)
-    assert (summary.seeds, summary.finding.violation.invariant) == (0, "exception")
-    summary = seeded(RaisesAtRestart, seeds=1, faults="none")
-    assert (summary.finding, "measured the protocol" in summary.unchecked[0]) == (None, True)
-
-
-def test_every_output_format_reports_a_violation_seen_during_calibration(tmp_path):
-    words = ["lab", "run", f"{__file__}:MixesKeys", "--runs=1", "--json", f"--report={tmp_path}"]
-    result = CliRunner().invoke(main, words)
-    (warning,) = json.loads(result.stdout)["warnings"]
-    files = [(tmp_path / name).read_text("utf-8") for name in ("report.html", "junit.xml")]
-    for text in (warning, result.stderr, *files):
-        assert "a run with 3 saw a violation of linearizability" in text
+    finding = seeded(RaisesAtRestart, seeds=1, faults="none").finding
+    assert (finding.violation.invariant, "excluded_faults" in finding.advice) == ("exception", True)
+    RaisesAtRestart.excluded_faults = ("process",)
+    assert seeded(RaisesAtRestart, seeds=1, faults="none").passed
 
 
 class Silent(Node):
@@ -289,8 +254,8 @@ class Silent(Node):
 
 
 def test_a_search_in_which_no_request_gets_a_reply_does_not_pass():
-    assert seeded(Silent, seeds=2).finding.violation.invariant == "no-reply"
-    assert seeded(Silent, seeds=2, setup=Setup(clients=0)).finding is None
+    assert seeded(Silent, seeds=2).untested == ("no request got a reply",)
+    assert "nothing to check" in seeded(Silent, seeds=2, setup=Setup(clients=0)).untested[0]
     assert not explore(Silent, bounds=Bounds(requests=1)).passed
     assert explore(Silent, bounds=Bounds(requests=0)).passed
 
@@ -442,19 +407,6 @@ def test_some_runs_of_a_leaderless_protocol_use_only_delayed_messages_and_mostly
     assert [(mix.background[0].name, mix.overrides.reads) for mix in mixes] == [
         ("straggler", 0.7)
     ] * 3
-
-
-def test_run_warns_of_a_scheduled_fault_that_never_finds_its_target(tmp_path):
-    schedule = tmp_path / "kill.json"
-    fault = {"at_s": 0.5, "fault": "kill", "targets": ["leader"]}
-    schedule.write_text(json.dumps({"format": 1, "faults": [fault]}))
-
-    def output(protocol):
-        words = ["lab", "run", protocol, "--runs=1", "--duration=2", f"--schedule={schedule}"]
-        return CliRunner().invoke(main, words).output
-
-    assert "warning: scheduled faults were withheld" in output("abd")
-    assert "withheld" not in output("raft")
 
 
 class Alarm(Enum):

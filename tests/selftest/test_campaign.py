@@ -9,11 +9,13 @@ import time
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 from click.testing import CliRunner, Result
 
 from kube_actors.campaign import parse_seeds
 from kube_actors.cli.command import main
-from kube_actors.selftest import Campaign, run_campaign
+from kube_actors.faults import Evidence
+from kube_actors.selftest import Campaign, Variant, run_campaign
 
 BROKEN = "tests.selftest.broken_scenarios"
 ROOT = Path(__file__).parents[2]
@@ -204,3 +206,34 @@ def test_replay_and_shrink_report_an_exception_as_a_crash_finding(verb: str) -> 
 def test_a_scenario_named_twice_is_run_once() -> None:
     result = command("run", "--seed=0", "--scenario=raft-3", "--scenario=raft-3")
     assert "1 of 1 seeds" in result.stdout
+
+
+@pytest.mark.system
+@pytest.mark.real_time
+def test_seeds_that_the_time_limit_left_out_were_not_tested() -> None:
+    result = command("run", "--runs=50", "--scenario=raft-3", "--time=1ms", "--json")
+    assert (result.exit_code, "of 50 seeds" in json.loads(result.stdout)["untested"][0]) == (
+        2,
+        True,
+    )
+
+
+@pytest.mark.parametrize("change", [{"is_undecided": True}, {"evidence": Evidence()}])
+def test_an_undecided_history_or_a_fault_that_was_not_injected_is_no_pass(
+    change: dict[str, object], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (done := Campaign()).record(evolve(Variant.find("raft-3", ["pause"]).run(0), **change))
+    monkeypatch.setattr("kube_actors.selftest.run_campaign", lambda *_, **__: done)
+    result = command("run", "--seed=0", "--scenario=raft-3", "--fault=pause")
+    assert (result.exit_code, result.stdout.count("not tested: ")) == (2, 1)
+
+
+@pytest.mark.system
+@pytest.mark.real_time
+def test_the_search_goes_on_past_an_accepted_finding_to_another(tmp_path: Path) -> None:
+    words = ["run", "--scenario=broken", f"--import={BROKEN}", "--shrink-time=0", "--json"]
+    words += ["--findings-max=1", f"--accepted={tmp_path / 'known'}"]
+    assert command(*words, "--seed=3", "--update-accepted").exit_code == 1
+    assert command(*words, "--seeds=3..4").exit_code == 0
+    data = json.loads(command(*words, "--seeds=3..5").stdout)
+    assert [data[key][0]["seed"] for key in ("accepted", "findings")] == [3, 5]

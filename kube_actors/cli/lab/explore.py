@@ -16,7 +16,6 @@ from kube_actors.cli.parameters import Duration, UserPath, is_given, parse_assig
 if TYPE_CHECKING:
     from kube_actors.lab import Bounds, Exploration, Progress
 
-INCOMPLETE: Final = 3
 _FAIR_CPU_SHARE: Final = 0.8
 _COUNTS: Final = ("timeouts", "requests", "crashes", "losses", "duplicates", "terms", "clients")
 
@@ -106,7 +105,8 @@ def explore(protocol: str, trace: Path | None, **given: Any) -> None:
     If no bound is given, widen the bounds and take random walks, for a minute or --time.
     Otherwise the other bounds have the defaults below.
 
-    Exit with 0 if the search is complete, 1 at a violation, and 3 if a limit ends it.
+    Exit with 1 at a violation, and with 2 if a limit ends a search within given bounds, no request
+    completes, or the protocol reads clocks that stayed at 0.
     """
     from kube_actors import lab
 
@@ -150,7 +150,7 @@ def explore(protocol: str, trace: Path | None, **given: Any) -> None:
         echo_report(result.violation.text)
         echo(*(f"note: {caveat}" for caveat in result.caveats))
         offer_trace(result.counterexample, trace)
-        raise SystemExit(1)
+        raise SystemExit(result.verdict.exit_code)
     _print_coverage(result, deepen)
     _print_properties(result)
     elapsed_s, cpu_s = time.monotonic() - began_s, time.process_time() - cpu_before_s
@@ -159,8 +159,9 @@ def explore(protocol: str, trace: Path | None, **given: Any) -> None:
             f"note: the machine was busy, so the search had only {cpu_s:.0f} s of CPU time in "
             f"{elapsed_s:.0f} s; a longer --time makes up for that"
         )
-    if not result.passed:
-        raise SystemExit(1 if result.unanswered or result.unreachable else INCOMPLETE)
+    for text in result.verdict.untested:
+        echo(f"not tested: {text}")
+    raise SystemExit(result.verdict.exit_code)
 
 
 def _describe(bounds: "Bounds") -> str:
@@ -186,13 +187,9 @@ def _print_coverage(result: "Exploration", deepen: bool) -> None:
     elif not result.incomplete:
         echo(f"complete: {found}")
     elif result.states or not result.passed:
-        echo(f"incomplete, because {result.incomplete}: {found} so far")
+        echo(f"incomplete: {found} so far")
     if result.walks:
         echo(f"{result.walks:,} random walks, {result.walk_steps:,} steps, no violation")
-    if result.unanswered:
-        echo(f"failed: no {' and no '.join(result.unanswered)} ever got a reply")
-    elif not result.has_replies:
-        echo("not passed: no request ever completed; allow more --timeouts, or give --requests 0")
     if result.bounds and result.bounds.requests == 1 and not deepen:
         echo(
             "note: a stale read needs two requests to show, but only one was allowed; "

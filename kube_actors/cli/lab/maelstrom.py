@@ -15,10 +15,12 @@ from kube_actors.cli.output_paths import make_report_directory
 from kube_actors.cli.parameters import InputPath, Number
 
 if TYPE_CHECKING:
+    from kube_actors.campaign import CampaignVerdict
+    from kube_actors.faults import Schedule
     from kube_actors.lab import Outcome
 
 _ATTEMPTS_MIN = 20
-"""A kind of request that was sent this often and never completed fails the run."""
+"""A kind of request that was sent this often and never completed counts as not tested."""
 
 
 @click.command(context_settings={"allow_interspersed_args": False})
@@ -71,7 +73,11 @@ _ATTEMPTS_MIN = 20
     help="A directory for the report, the schedule and each node's stderr.",
 )
 def maelstrom(command: tuple[str, ...], report: Path | None, **given: Any) -> None:
-    """Run COMMAND as each node of a Maelstrom workload; exit with 1 at a violation."""
+    """Run COMMAND as each node of a Maelstrom workload; exit with 1 at a violation.
+
+    Exit with 2 if a kind of request never completed, or a fault was never injected.
+    """
+    from kube_actors.campaign.report import Code, Report, closing
     from kube_actors.faults import Schedule
     from kube_actors.lab import Setup
     from kube_actors.lab.maelstrom import maelstrom_schedule, maelstrom_workload, run_maelstrom
@@ -109,36 +115,32 @@ def maelstrom(command: tuple[str, ...], report: Path | None, **given: Any) -> No
                 command, given["seed"], schedule, setup, logs, first_node=given["first_node"]
             )
         for warning in caught:
-            echo(f"warning: {warning.message}", err=True)
-        passed, verdict = _verdict(outcome)
-        echo_report(verdict)
-        echo(*outcome.evidence.lines())
+            echo(f"note: {warning.message}", err=True)
+        title = f"lab maelstrom {given['workload']}"
+        verdict = _verdict(title, outcome, schedule)
+        details = outcome.violation.text.partition("\n")[2] if outcome.violation else ""
+        echo_report(f"{closing.summary(verdict)}\n{details}".rstrip())
+        echo(*closing.last_lines(verdict), *outcome.evidence.lines())
         if report is not None:
-            title = f"lab maelstrom {given['workload']}"
-            echo(f"Report: {_save_report(report, title, outcome)}")
-    raise SystemExit(0 if passed else 1)
+            echo(f"Report: {Report(title, verdict, [Code(details)]).write(report)}")
+    raise SystemExit(verdict.exit_code)
 
 
-def _verdict(outcome: "Outcome") -> tuple[bool, str]:
+def _verdict(title: str, outcome: "Outcome", schedule: "Schedule") -> "CampaignVerdict":
+    from kube_actors.campaign import CampaignVerdict, RunSummary
+    from kube_actors.lab.randomized import describe_gaps, missed_faults
+
     counts = f"{outcome.completed:,} of {len(outcome.operations):,} requests completed"
+    evidence = outcome.evidence
     if found := outcome.violation:
         name = "not linearizable" if found.invariant == "linearizability" else found.invariant
-        return False, f"{counts}; {name}: {found.text}"
-    if not outcome.completed:
-        return False, f"{counts}, so nothing was checked"
+        headline = f"{counts}; {name}: {found.text.partition('\n')[0]}"
+        return CampaignVerdict(headline, [RunSummary(title, headline)], evidence=evidence)
     sent = Counter(operation.request.function for operation in outcome.operations)
     done = {op.request.function for op in outcome.operations if op.outcome == "ok"}
-    if stuck := [name for name in sorted(sent.keys() - done) if sent[name] >= _ATTEMPTS_MIN]:
-        return False, f"{counts}, but no {' and no '.join(stuck)}"
-    return True, f"{counts}, no violation"
-
-
-def _save_report(directory: Path, title: str, outcome: "Outcome") -> Path:
-    from kube_actors.campaign import CampaignVerdict, RunSummary
-    from kube_actors.campaign.report import Code, Report
-
-    passed, text = _verdict(outcome)
-    headline, _, details = text.partition("\n")
-    runs = [RunSummary(title, "" if passed else headline)]
-    verdict = CampaignVerdict(headline, runs, evidence=outcome.evidence)
-    return Report(title, verdict, [Code(details)]).write(directory)
+    stuck = [name for name in sorted(sent.keys() - done) if sent[name] >= _ATTEMPTS_MIN]
+    untested = [f"no {name} completed" for name in (stuck if done else ["request"])]
+    untested += describe_gaps(missed_faults(schedule, evidence), evidence)
+    return CampaignVerdict(
+        f"{counts}, no violation", [RunSummary(title)], evidence=evidence, untested=untested
+    )

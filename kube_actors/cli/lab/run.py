@@ -1,7 +1,6 @@
 """``kube-actors lab run``: simulate a protocol with many seeds, and save any violation's trace."""
 
 import shlex
-from collections.abc import Iterator
 from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -24,8 +23,6 @@ _SIZES = {"nodes": "nodes", "clients": "clients", "keys": "keys", "duration": "d
 _DEFAULT_CPU_S = 50.0
 _LINES_MAX = 20
 _LOSSES_MAX = 4
-_NO_REPLY = "no-reply"
-"""The finding that requests got no reply, which only a whole campaign can show."""
 _CLOCK_ADVICE = {
     "clock-skew": 'If your clocks never jump, add "clock-skew" to `excluded_faults`.',
     "clock-drift": "If this depends on the drift, leave a margin for it. If your clocks all run at "
@@ -37,7 +34,7 @@ _CLOCK_ADVICE = {
 @click.argument("protocol")
 @campaign_options(
     runs=1000,
-    without=("accepted",),
+    without=(),
     fault="Inject only these faults or groups of faults; `none` injects no faults.",
     mutant="Inject this built-in bug into the protocol, or into Raft's rules (see `sim mutants`).",
 )
@@ -87,7 +84,9 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
     """Simulate PROTOCOL, a name or file.py:Class; exit with 1 at the first violation.
 
     Unless seeds or --time are given, it stops after 1,000 seeds or 50 s of CPU time.
+    Exit with 2 if something that was asked for was not tested, such as a named fault.
     """
+    from kube_actors.campaign.report import closing
     from kube_actors.lab.untimed import find_mutant, with_mutant
 
     given["faults"] = ",".join(filter(None, [given["faults"], *campaign.faults]))
@@ -96,23 +95,20 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
         protocol, given["mutant"] = with_mutant(protocol, campaign.mutant or "")
         with find_mutant(given["mutant"])() if given["mutant"] else nullcontext():
             summary = _campaign(protocol, campaign, given)
-        problem = _print_summary(summary, given["clients"])
-        is_default = not (campaign.seeds_given or campaign.time_s or campaign.interrupted)
-        if is_default and not problem and summary.seeds < len(campaign.seeds):
-            echo(
-                f"note: the search stopped at {_DEFAULT_CPU_S:g} s of CPU time, in which a faster "
-                f"machine runs more seeds; --runs {len(campaign.seeds)} always runs all seeds"
-            )
-        if summary.finding is not None and summary.finding.violation.invariant != _NO_REPLY:
-            _print_finding(summary.finding)
-            command = _save_finding(summary.finding, protocol, given, campaign.report)
-            findings.append(summary.finding.to_finding(protocol, command))
-        warnings = list(_warnings(summary, given["clients"]))
-        verdict = _verdict(summary, findings, problem, warnings, campaign)
+        if finding := summary.finding:
+            _print_finding(finding)
+            command = _save_finding(finding, protocol, given, campaign)
+            findings.append(finding.to_finding(protocol, command))
+        verdict = _verdict(summary, findings, campaign)
+        if finding:
+            echo(f"id: {', '.join(finding.ids)}", *closing.accepted_lines(verdict))
+        else:
+            notes = (f"note: {note}" for note in verdict.notes)
+            echo(closing.summary(verdict), *notes, *closing.last_lines(verdict))
         if campaign.report is not None:
-            _save_report(protocol, summary, verdict, warnings, campaign.report)
+            _save_report(protocol, summary, verdict, campaign.report)
     echo(*summary.evidence.lines())
-    campaign.finish(verdict, runs=summary.seeds, variants=summary.variants, warnings=warnings)
+    campaign.finish(verdict, runs=summary.seeds, variants=summary.variants)
     raise SystemExit(verdict.exit_code)
 
 
@@ -159,50 +155,16 @@ def _campaign(protocol: str, campaign: CampaignOptions, given: dict[str, Any]) -
             seek_new=not given["no_variants"],
             on_violation=on_violation,
             shrink_s=given["shrink_time"],
+            accepted=campaign.accepted,
         )
     return latest
-
-
-def _print_summary(summary: "Summary", clients: int | None) -> str | None:
-    """Print the verdict, and return it if it is a failure."""
-    if (finding := summary.finding) is not None and finding.violation.invariant != _NO_REPLY:
-        violation = finding.violation
-        problem = f"seed {finding.seed} violates {violation.invariant} at {violation.time_s:.3f} s"
-        echo_report(f"The smallest run found fails at {violation.time_s:.3f} s: {violation.text}")
-        return problem
-    if clients != 0 and not summary.completed:
-        problem = f"{summary.seeds} seeds, but no request got a reply, so nothing was checked"
-        echo(problem)
-        return problem
-    if summary.unanswered:
-        problem = f"{summary.seeds} seeds, but no {' or '.join(summary.unanswered)} got a reply"
-        echo(problem)
-        return problem
-    noun = "seed" if summary.seeds == 1 else "seeds"
-    echo(f"{summary.seeds} {noun}, {summary.completed:,} completed requests, no violation")
-    if summary.variants:
-        echo(
-            f"with {summary.variants:,} variants (runs branched from earlier runs), the "
-            f"seeds reached {summary.states:,} abstract states"
-        )
-    for warning in _warnings(summary, clients):
-        echo(f"warning: {warning}")
-    return None
-
-
-def _warnings(summary: "Summary", clients: int | None) -> Iterator[str]:
-    """Yield the warnings that weaken a pass. Every output format must include them."""
-    if clients == 0 and summary.evidence.checked <= {"exception"}:
-        yield (
-            "the protocol has no clients, invariants or log, "
-            "so the runs checked only that it raises no exception"
-        )
-    yield from summary.warnings
 
 
 def _print_finding(finding: "Counterexample") -> None:
     from kube_actors.lab.randomized import faults_of
 
+    violation = finding.violation
+    echo_report(f"The smallest run found fails at {violation.time_s:.3f} s: {violation.text}")
     entries = faults_of(finding.schedule)
     before = len(faults_of(finding.original))
     count = f"The run's faults, shrunk from {before} to {len(entries)}:"
@@ -220,10 +182,12 @@ def _print_finding(finding: "Counterexample") -> None:
     echo("")
     if finding.is_variant:
         echo(
-            f"This run is a variant of seed {finding.seed} with other faults, so "
+            f"This run is a variant of seed {finding.seed} with other faults or settings, so "
             "replaying it needs its schedule file."
         )
-    if len(finding.replay.outcome.statuses) == 4:
+    if finding.advice:
+        echo(finding.advice)
+    elif len(finding.replay.outcome.statuses) == 4:
         echo("If the protocol needs an odd number of nodes, reject even numbers in its `validate`.")
     if finding.violation.invariant == "catch-up":
         echo("If a replica may stay behind, set `catches_up = False` on the protocol's class.")
@@ -264,7 +228,7 @@ def _print_losses(finding: "Counterexample") -> None:
 
 
 def _save_finding(
-    finding: "Counterexample", protocol: str, given: dict[str, Any], report: Path | None
+    finding: "Counterexample", protocol: str, given: dict[str, Any], campaign: CampaignOptions
 ) -> str:
     from attrs import evolve
 
@@ -277,14 +241,18 @@ def _save_finding(
     ]
     words += [f"--option={option}" for option in given["option"]]
     words += ["--mutant", given["mutant"]] if given["mutant"] else []
+    report, has_accepted = campaign.report, bool(finding.replay.outcome.accepted)
+    words += [f"--accepted={campaign.accepted_path}"] if has_accepted else []
     subject = evolve(finding.trace.subject, source=protocol, mutant=given["mutant"])
     trace = evolve(finding.trace, subject=subject)
-    if given["is_register"]:  # The stepper has no other requests.
+    # The stepper has no other requests, and would stop at an accepted violation.
+    if given["is_register"] and not has_accepted:
         offer_trace(
             trace, report and report / f"seed-{finding.seed}.trace.json", given["shrink_time"]
         )
     if report is None:
-        if finding.is_variant:
+        # One seed need not inject all of several named faults, so its replay could never pass.
+        if finding.is_variant or "," in given["faults"]:
             saved = write_temporary("lab-schedule-", ".json", finding.schedule.to_text())
             given = given | {"faults": "", "schedule": saved}
         words += [f"--{name}={given[name]}" for name in ("faults", "schedule") if given[name]]
@@ -303,11 +271,7 @@ def _save_finding(
 
 
 def _verdict(
-    summary: "Summary",
-    findings: "list[Finding]",
-    problem: str | None,
-    warnings: list[str],
-    campaign: CampaignOptions,
+    summary: "Summary", findings: "list[Finding]", campaign: CampaignOptions
 ) -> "CampaignVerdict":
     from kube_actors.campaign import CampaignVerdict, RunSummary
 
@@ -316,19 +280,41 @@ def _verdict(
     name = f"{seeds[0]}..{seeds[-1]}" if is_range else ", ".join(map(str, seeds))
     if not campaign.seeds_given:
         name = "from 0"
-    details = [f"warning: {warning}" for warning in warnings]
-    runs = [RunSummary(f"seeds {name}", problem or "", details=details)]
+    noun = "seed" if summary.seeds == 1 else "seeds"
+    outcome = "no other violation" if summary.accepted else "no violation"
+    headline = f"{summary.seeds} {noun}, {summary.completed:,} completed requests, {outcome}"
+    failure, untested, notes = "", [*summary.untested], [*summary.notes]
+    if summary.variants:
+        notes.append(
+            f"with {summary.variants:,} variants (runs branched from earlier runs), the "
+            f"seeds reached {summary.states:,} abstract states"
+        )
+    if findings:
+        found = findings[0]
+        headline = failure = f"seed {found.seed} violates {found.property} at {found.time_s:.3f} s"
+    elif summary.seeds < len(seeds) and not campaign.interrupted:
+        if campaign.seeds_given:
+            untested.append(f"--time ended the search after {summary.seeds} of {len(seeds)} seeds")
+        elif not campaign.time_s:
+            notes.append(
+                f"the search stopped at {_DEFAULT_CPU_S:g} s of CPU time, in which a faster "
+                f"machine runs more seeds; --runs {len(seeds)} always runs all seeds"
+            )
+    details = findings[0].lines() if findings else [f"note: {note}" for note in notes]
     return CampaignVerdict(
-        problem or "no violation", runs, findings, evidence=summary.evidence, ending=campaign.ending
+        headline,
+        [RunSummary(f"seeds {name}", failure, details=details)],
+        findings,
+        evidence=summary.evidence,
+        notes=notes,
+        ending=campaign.ending,
+        accepted=[*summary.accepted.values()],
+        untested=untested,
     )
 
 
 def _save_report(
-    protocol: str,
-    summary: "Summary",
-    verdict: "CampaignVerdict",
-    warnings: list[str],
-    directory: Path,
+    protocol: str, summary: "Summary", verdict: "CampaignVerdict", directory: Path
 ) -> None:
     from kube_actors.campaign.report import Report, Section, Text
 
@@ -336,7 +322,5 @@ def _save_report(
         Section(f"Seed {f.seed}", [f, Text("Interactive timeline", href=f"seed-{f.seed}.html")])
         for f in verdict.findings
     ]
-    if warnings:
-        blocks.append(Section("Warnings", warnings, tone="warning"))
     facts = {"seeds run": f"{summary.seeds:,}", "completed requests": f"{summary.completed:,}"}
     Report(f"lab run {protocol}", verdict, blocks, facts=facts).write(directory)

@@ -97,7 +97,7 @@ def _shrink(trace: "Trace", limit_s: float) -> "Trace":
     try:
         shorter = shrink_trace(trace, _SHRINK_STEPS, lambda: time.monotonic() > deadline_s)
     except LabError as error:
-        echo(f"warning: cannot shrink the steps: {error}", err=True)
+        echo(f"note: cannot shrink the steps: {error}", err=True)
         return trace
     except KeyboardInterrupt:  # The caller must still report the finding.
         echo("Shrinking the steps was interrupted; `lab step --shrink` starts it again.")

@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.campaign.verdict import EXIT_NO_RESULT
 from kube_actors.cli.errors import as_usage_error
-from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.output import echo_report
 from kube_actors.cli.parameters import Duration, InputPath, Limit
 from kube_actors.host import peak_memory_bytes
 
@@ -20,7 +21,6 @@ if TYPE_CHECKING:
 
     Checker = Callable[[Sequence[consistency.Call]], consistency.Anomaly | None]
 
-UNDECIDED_EXIT = 3
 _POLL_S, _GRACE_S = 0.05, 1.0
 _NOTHING_COMPLETED = "no operation completed with :ok, so there is nothing to check"
 _NO_READ = (
@@ -113,8 +113,8 @@ def check(
     Transactions (:txn) over several keys need --model list-append. A HISTORY of - is standard
     input.
 
-    Exit codes: 0 valid, 1 a violation, 2 an invalid history or nothing to check, 3 unknown (out of
-    time or memory, or a queue that was not drained).
+    Exit codes: 0 valid, 1 a violation, 2 an invalid history, nothing to check, or an unknown result
+    (out of time or memory, or a queue that was not drained).
     """
     expired = _budget(timeout_s, memory_mib)
     specification = _specification(model, initial, strict_cas=strict_cas)
@@ -127,9 +127,7 @@ def check(
         raise work.error
     exit_code, report = work.result
     if not exit_code and work.read_types is not None and "ok" not in work.read_types:
-        if work.read_types:
-            raise click.UsageError(f"{history}: {_NO_READ}")
-        echo("warning: the history has no read, so a lost write would not show", err=True)
+        raise click.UsageError(f"{history}: {_NO_READ}")
     echo_report(report)
     if exit_code:
         sys.exit(exit_code)
@@ -157,7 +155,7 @@ class _Check(threading.Thread):
         self._history, self._model, self._expired = history, model, expired
         self._name, self._form, self._keyed = name, form, keyed
         self.result = (
-            UNDECIDED_EXIT,
+            EXIT_NO_RESULT,
             "unknown: the --timeout or --memory limit was reached while reading the file",
         )
         self.error: Exception | None = None
@@ -221,7 +219,7 @@ class _Check(threading.Thread):
         from kube_actors.serialization import InputError
 
         self.result = (
-            UNDECIDED_EXIT,
+            EXIT_NO_RESULT,
             "unknown: the --timeout or --memory limit was reached during the check",
         )
         calls = consistency.pair_events(events)
@@ -241,7 +239,7 @@ class _Check(threading.Thread):
     def _note(self, model: "linearizability.Model", judgement: "linearizability.Judgement") -> None:
         from kube_actors.checkers.linearizability import Verdict, explain
 
-        codes = {Verdict.LINEARIZABLE: 0, Verdict.NOT: 1, Verdict.UNDECIDED: UNDECIDED_EXIT}
+        codes = {Verdict.LINEARIZABLE: 0, Verdict.NOT: 1, Verdict.UNDECIDED: EXIT_NO_RESULT}
         self.result = codes[judgement.verdict], explain(judgement, model)
 
 
@@ -265,7 +263,7 @@ def _queue_result(audit: "consistency.QueueAudit", counts: str) -> tuple[int, st
     if audit.is_drained:
         return 0, "valid for queue: " + "\n".join(lines)
     lines.append("no final dequeue or drain found the queue empty, so elements may have been lost")
-    return UNDECIDED_EXIT, "unknown: " + "\n".join(lines)
+    return EXIT_NO_RESULT, "unknown: " + "\n".join(lines)
 
 
 def _specification(

@@ -39,6 +39,8 @@ def print_findings(run: "selftest.Run") -> None:
         )
         if finding.faults:
             echo(f"  active faults: {'; '.join(finding.faults)}")
+        if finding.ids:
+            echo(f"  id: {', '.join(finding.ids)}")
 
 
 def print_coverage(campaign: "selftest.Campaign") -> None:

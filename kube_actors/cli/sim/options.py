@@ -1,7 +1,7 @@
 """Shared options and input checks of the ``sim`` commands; usage errors are one line.
 
-Exit codes: 0 nothing found, 1 violation found, 2 usage error, 130 interrupted. The simulator is
-imported by the first command that uses it, not by ``--help``.
+Exit codes: 0 nothing found, 1 violation found, 2 usage error or not tested, 130 interrupted. The
+simulator is imported by the first command that uses it, not by ``--help``.
 """
 
 import sys
@@ -135,5 +135,5 @@ def read_schedule(path: Path | None, scenario: "selftest.Scenario") -> Schedule 
         )
     if not schedule.all_entries:
         # Not an error: `sim shrink` writes this for a seed that fails without any fault.
-        echo(f"warning: {path} has no faults, so none are injected", err=True)
+        echo(f"note: {path} has no faults, so none are injected", err=True)
     return schedule

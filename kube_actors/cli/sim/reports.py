@@ -1,6 +1,6 @@
 """HTML reports of a campaign: a summary, and a report, trace and schedule per finding."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -22,12 +22,13 @@ def _findings_of(
         details: tuple[str, ...] = ()
         if smaller := campaign.shrunk.get((run.scenario, run.seed)):
             details = (f"shrunk to {smaller.describe()}:", *map(str, smaller.after.faults))
-        findings.append(evolve(run.findings[0], replay=replay(run), details=details))
+        ids = tuple(dict.fromkeys(name for each in run.findings for name in each.ids))
+        findings.append(evolve(run.findings[0], replay=replay(run), details=details, ids=ids))
     return findings
 
 
 def verdict_of(
-    campaign: "selftest.Campaign", replay: Callable[..., str], error: str
+    campaign: "selftest.Campaign", replay: Callable[..., str], error: str, untested: Sequence[str]
 ) -> "CampaignVerdict":
     """Return the verdict on all seeds. ``replay`` gives the command that repeats a run."""
     from kube_actors.campaign import CampaignVerdict, Ending, RunSummary
@@ -46,6 +47,8 @@ def verdict_of(
         evidence=campaign.evidence,
         ending=Ending.INTERRUPTED if campaign.interrupted and not error else Ending.COMPLETE,
         error=error,
+        accepted=[*campaign.accepted.values()],
+        untested=untested,
     )
 
 

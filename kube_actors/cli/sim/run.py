@@ -3,6 +3,7 @@
 import shlex
 import sys
 import time
+from collections.abc import Iterator, Sequence
 from functools import partial
 
 import click
@@ -24,7 +25,7 @@ from kube_actors.cli.sim.reports import verdict_of, write_pages
 @click.command()
 @campaign_options(
     runs=100,
-    without=("accepted",),
+    without=(),
     fault="Inject only these faults or groups of faults; see `chaos list`.",
     mutant=(
         "Inject this known bug (see `sim mutants`); "
@@ -81,7 +82,9 @@ def run(
     """Run many seeds, and report invariant violations and coverage counts.
 
     A run depends only on its scenario and seed, even when --seek-rare chose it.
+    Exit with 1 at a violation, and with 2 if a named fault, scenario or seed was not tested.
     """
+    from kube_actors.campaign.report import closing
     from kube_actors.host import HelperDied
 
     import_modules(modules)
@@ -111,6 +114,7 @@ def run(
             mutant=mutant,
             expired=campaign.expired,
             protocol=protocol,
+            accepted=campaign.accepted,
         )
     except HelperDied as error:
         if progress.latest is None:
@@ -119,7 +123,11 @@ def run(
     campaign.interrupted = campaign.interrupted or done.interrupted
     done.interrupted = campaign.interrupted or death is not None
     progress.end(done)
-    verdict = verdict_of(done, replay, str(death or ""))
+    has_ended_early = done.found or done.interrupted
+    untested = [] if has_ended_early else [*_untested(done, campaign, scenarios, progress.total)]
+    verdict = verdict_of(done, replay, str(death or ""), untested)
+    for line in (*(f"not tested: {text}" for text in untested), *closing.accepted_lines(verdict)):
+        echo(line)
     if campaign.report is not None:
         command = "kube-actors " + shlex.join(sys.argv[1:])
         write_pages(campaign.report, done, verdict, command, variants, replay)
@@ -129,3 +137,21 @@ def run(
         raise death
     if not verdict.passed:
         sys.exit(verdict.exit_code)
+
+
+def _untested(
+    done: "selftest.Campaign", options: CampaignOptions, scenarios: Sequence[str], total: int
+) -> Iterator[str]:
+    """Yield a sentence for each thing that the user asked for, and that no run has tested."""
+    from kube_actors.selftest.variant import name_and_group
+
+    if options.seeds_given and done.seeds < total:
+        yield f"--time ended the search after {done.seeds} of {total} seeds"
+    elif idle := [name for name in scenarios if not done.runs[name]]:
+        yield f"no seed of {', '.join(idle)} was run"
+    injected = {word for name in done.evidence.injected for word in name_and_group(name)}
+    for word in options.faults:
+        if word not in injected:
+            yield f"the fault {word} was never injected; run more seeds"
+    for scenario, seed in sorted(done.undecided):
+        yield f"the history of {scenario} seed {seed} was too hard to check"

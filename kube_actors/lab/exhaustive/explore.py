@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from attrs import Factory, evolve, frozen
 
+from kube_actors.campaign import CampaignVerdict, Ending, RunSummary
 from kube_actors.consensus import DRIFT_RATES, USER_ERRORS, LabError, Node, describe_error
 from kube_actors.invariants import Violation
 from kube_actors.lab.exhaustive.breadth_first import Limits, Progress
@@ -26,6 +27,7 @@ _TIMED_SEARCH_SHARE: Final = 1 / 3
 _CONCLUSIVE_WALKS: Final = 100
 _CONFIRMING_WALKS: Final = 300
 _STALE_READ_STATES: Final = 20_000
+_INTERRUPTED: Final = "it was interrupted"
 _SAMPLED: Final = "random walks visit only some of the states"
 
 
@@ -54,6 +56,7 @@ class Exploration:
         eventually: The names of the liveness (``eventually``) properties that were checked.
         has_replies: False if clients sent requests, and no request ever completed.
         found_by_walk: A random walk found the violation, so a shorter counterexample may exist.
+        still_clocks: Why the clocks stayed at 0, if the protocol reads its clock and they did.
     """
 
     states: int
@@ -74,12 +77,33 @@ class Exploration:
     eventually: tuple[str, ...] = ()
     has_replies: bool = True
     found_by_walk: bool = False
+    still_clocks: str = ""
 
     @property
     def passed(self) -> bool:
         """True if the search or the walks ended as planned, and found nothing wrong or missing."""
-        has_failed = self.violation or self.unreachable or self.unanswered or not self.has_replies
-        return not has_failed and self.incomplete in ("", _SAMPLED)
+        return self.verdict.passed
+
+    @property
+    def verdict(self) -> CampaignVerdict:
+        """What was violated, and what was not tested. It decides the command's exit code."""
+        if self.violation:
+            return CampaignVerdict("", [RunSummary(self.violation.invariant, self.violation.text)])
+        untested = []
+        if self.incomplete not in ("", _SAMPLED):
+            untested.append(f"the search is incomplete, because {self.incomplete}")
+        if self.unanswered:
+            untested.append(f"no {' and no '.join(self.unanswered)} ever got a reply")
+        elif not self.has_replies:
+            untested.append(
+                "no request ever completed; allow more --timeouts, or give --requests 0"
+            )
+        return CampaignVerdict(
+            "",
+            [RunSummary(name, "never reached") for name in self.unreachable],
+            ending=Ending.INTERRUPTED if self.incomplete == _INTERRUPTED else Ending.COMPLETE,
+            untested=[*untested, *filter(None, [self.still_clocks])],
+        )
 
     @property
     def complete(self) -> bool:
@@ -172,6 +196,7 @@ def explore(
     if result.passed:
         return evolve(result, incomplete=incomplete)
     any_order = _result(untimed, incomplete, deepen, checks_replies)
+    any_order = evolve(any_order, still_clocks=result.still_clocks)
     return any_order if any_order.passed else result
 
 
@@ -263,7 +288,7 @@ def _search(
         return "" if searcher.served else limit
     if walks:
         searcher.walk([bounds] if bounds or is_model else wide, walks, seed)
-        return _SAMPLED if searcher.walks else searcher.stopped
+        return _SAMPLED if searcher.walks == walks else searcher.stopped
     if bounds or is_model:
         return searcher.search(bounds)
     reason = searcher.search(Bounds())
@@ -285,7 +310,7 @@ def _run(start: Stepper, search: Callable[[], str]) -> str:
     try:
         return search()
     except KeyboardInterrupt:
-        return "it was interrupted"
+        return _INTERRUPTED
     except MemoryError:
         return "the machine ran out of memory"
     except UndecidedError as error:
@@ -340,6 +365,7 @@ def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: b
         eventually=tuple(searcher.eventually),
         has_replies=searcher.has_replies,
         found_by_walk=searcher.found_by_walk,
+        still_clocks=_still_clocks(searcher),
     )
 
 
@@ -379,8 +405,6 @@ def _caveats(start: Stepper) -> tuple[str, ...]:
             f"the protocol reads out.now_s, so timers expire in order, on clocks that {rates}; "
             "only some timings were tried, with the shortest random durations and no clock skew"
         )
-    elif driver.read_clock:
-        caveats.append("the protocol reads out.now_s, which stays 0 in a search")
     if driver.draws.chose and not issubclass(driver.node_class, RaftTimers):
         caveats.append("the protocol draws from out.random, and only one outcome was tried")
     return tuple(caveats)
@@ -388,18 +412,26 @@ def _caveats(start: Stepper) -> tuple[str, ...]:
 
 def _time_caveat(searcher: Searcher) -> tuple[str, ...]:
     """Return a note for the user if the clocks may never have advanced to a lease's expiry."""
-    if searcher.violation or not searcher.start.subject.is_timed:
-        return ()
-    if searcher.has_distant_goal:
-        return (
-            f"time never advanced across more than {EXPIRIES_MAX:,} timer expiries, so a long "
-            "lease may not have ended; shorten it by an option, or use lab run",
-        )
-    if searcher.has_advanced or searcher.walks:
+    if searcher.violation or not searcher.has_distant_goal:
         return ()
     return (
+        f"time never advanced across more than {EXPIRIES_MAX:,} timer expiries, so a long "
+        "lease may not have ended; shorten it by an option, or use lab run",
+    )
+
+
+def _still_clocks(searcher: Searcher) -> str:
+    """Say why the clocks stayed at 0 although the protocol reads them, or return ""."""
+    has_waited = any(bounds and bounds.timeouts for bounds in searcher.walked_bounds)
+    if searcher.violation or searcher.has_advanced:
+        return ""
+    if searcher.ignores_clock:
+        return "the protocol reads out.now_s, which stays 0 in a search of Raft; use lab run"
+    if not searcher.start.subject.is_timed or has_waited:
+        return ""
+    return (
         "the clocks stayed at 0, so no lease ended: time advances only to a timer or a stored "
-        "expiry time, and only with --timeouts; --walks also waits for random durations",
+        "expiry time, and only with --timeouts; --walks also waits for random durations"
     )
 
 

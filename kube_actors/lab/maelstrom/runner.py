@@ -49,9 +49,14 @@ def maelstrom_schedule(seed: int, setup: Setup, faults: Collection[str] = ()) ->
     """Generate a seed's faults like ``random_schedule``, but ten times slower.
 
     The faults are drawn for a run a tenth as long, and their start times and durations are then
-    multiplied by ten.
+    multiplied by ten. Each of ``faults``, or of the default faults, occurs at least once.
     """
     short = evolve(setup, duration_s=setup.duration_s / _SLOWDOWN)
+    words = faults or DEFAULT_FAULTS
+    entries = [*random_schedule(seed, short, words).entries]
+    for number, word in enumerate(words, 1):
+        if not any(word in (each.fault.name, each.fault.spec.group) for each in entries):
+            entries.append(random_schedule(seed + (number << 64), short, [word]).entries[0])
     return Schedule(
         [
             evolve(
@@ -59,7 +64,7 @@ def maelstrom_schedule(seed: int, setup: Setup, faults: Collection[str] = ()) ->
                 at_s=round(entry.at_s * _SLOWDOWN, 3),
                 for_s=None if entry.for_s is None else round(entry.for_s * _SLOWDOWN, 3),
             )
-            for entry in random_schedule(seed, short, faults or DEFAULT_FAULTS).entries
+            for entry in entries
         ]
     )
 

@@ -14,7 +14,7 @@ from kube_actors.lab.randomized.schedules import GENERATED, random_schedule
 from kube_actors.lab.randomized.setup import ROUTES, Setup
 from kube_actors.lab.randomized.shrinker import shrink
 from kube_actors.lab.randomized.simulator import Outcome, Simulation, check_fault, simulate
-from kube_actors.lab.randomized.summary import Counterexample, Summary
+from kube_actors.lab.randomized.summary import Counterexample, Summary, describe_gaps, missed_faults
 from kube_actors.simulation.protocol import Packet, Watcher
 
 __all__ = [
@@ -31,7 +31,9 @@ __all__ = [
     "Watcher",
     "check_determinism",
     "check_fault",
+    "describe_gaps",
     "faults_of",
+    "missed_faults",
     "random_schedule",
     "replay",
     "run_seeds",

@@ -11,17 +11,16 @@ from kube_actors.consensus import Effects, Protocol, Request, Status
 from kube_actors.faults import Crash, Entry, Partition, RunSetup, Schedule
 from kube_actors.lab.randomized.audit import check_determinism
 from kube_actors.lab.randomized.clients import takes_extra_requests
-from kube_actors.lab.randomized.lease_probe import longest_wait_s
+from kube_actors.lab.randomized.lease_probe import LeaseProbe, probe_leases
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Simulation, simulate
-from kube_actors.lab.randomized.sizes import PROBE_SEED, Sizes, summarize
+from kube_actors.lab.randomized.sizes import INSTANT_S, PROBE_SEED, FailedProbe, Sizes, summarize
 from kube_actors.simulation.protocol import Watcher, message_kind
 
 _TIMERLESS_S: Final = 0.1
 _REPLIES: Final = 8
 _FAILOVERS: Final = 3
 _KINDS_MAX: Final = 24
-_INSTANT_S: Final = 1e-9
 _LONG_LEASE_TIMEOUTS: Final = 3
 
 
@@ -39,8 +38,7 @@ class Profile:
         takes_five: The protocol also works with five nodes.
         takes_keys: The protocol also works with several keys.
         takes_four: The protocol also works with four nodes.
-        left_out: A sentence for each number of nodes or keys that a calibration run ruled out, and
-            for each violation that such a run saw.
+        left_out: A sentence for each number of nodes or keys that a calibration run ruled out.
         announcements: In a leaderless protocol, the kinds of message that often go out with a reply
             to a client, such as a commit. While such messages are late, other nodes must reach the
             same decision anew.
@@ -51,8 +49,8 @@ class Profile:
         has_timers: The protocol sets timers.
         long_lease_s: For how long an isolated node's lease makes writes wait, if that is several
             times ``timeout_s``; otherwise 0.
-        failures: The fault schedules of the calibration runs whose violations are reported as bugs.
-            They reproduce with the seed ``PROBE_SEED``.
+        failures: The calibration runs that had a violation.
+        errors: A sentence for each calibration run that failed, but gives no finding to replay.
     """
 
     timeout_s: float
@@ -66,11 +64,12 @@ class Profile:
     left_out: tuple[str, ...] = ()
     announcements: tuple[str, ...] = ()
     writes: bool = False
-    failures: tuple[Schedule, ...] = ()
+    failures: tuple[FailedProbe, ...] = ()
     reads_clock: bool = False
     has_fast_reads: bool = False
     has_timers: bool = False
     long_lease_s: float = 0.0
+    errors: tuple[str, ...] = ()
 
 
 def calibrate(
@@ -80,12 +79,12 @@ def calibrate(
 
     If ``vary`` includes ``nodes`` or ``keys``, larger values of that setting are probed too.
 
-    A violation in a probe is reported as a bug only if the probe used no faults other than
-    ``faults``, the kinds that the user has enabled. Raises LabError.
+    A violation in a probe is a failure, unless the probe used other faults than ``faults``, the
+    kinds that the protocol must survive. Raises LabError.
     """
     check_determinism(protocol, 0, Schedule(), evolve(setup, duration_s=0.3, check=False))
-    timer_s = _Probe(protocol, setup, _TIMERLESS_S, steps_max=300).timer_s
-    probe = _Probe(protocol, setup, timer_s, steps_max=3000)
+    first = _Probe(protocol, setup, _TIMERLESS_S, steps_max=300)
+    probe = _Probe(protocol, setup, first.timer_s, steps_max=3000)
     timeout_s = max(probe.timer_s, probe.first_reply_s / 2)
     if probe.failovers_s:
         timeout_s = max(median(probe.failovers_s), min(probe.timers_s, default=timeout_s))
@@ -96,18 +95,24 @@ def calibrate(
     sizes = Sizes(protocol, setup, light_load, faults)
     groups = sizes.larger_groups() if "nodes" in vary else set()
     takes_keys = "keys" in vary and sizes.takes_keys()
-    warnings, failures = sizes.warnings, sizes.failures
-    if probe.violation:
-        is_fair = {"partition", "crash"} <= {*faults}
-        if is_fair and simulate(protocol, PROBE_SEED, probe.schedule, setup).violation:
-            failures = [probe.schedule, *failures]
-        else:
-            warnings.append(f"a run that measured the protocol saw {summarize(probe.violation)}")
     announcements = [kind for kind in kinds if 3 * probe.with_replies[kind] > probe.kinds[kind]]
-    wait_s = 0.0
+    leases: list[LeaseProbe] = []
     may_lease = probe.has_read_clock or (probe.has_fast_reads and probe.timers_s)
     if may_lease and setup.nodes > 1 and takes_extra_requests(protocol.node, setup):
-        wait_s = longest_wait_s(protocol, setup, light_load, timeout_s)
+        leases = probe_leases(protocol, setup, light_load, timeout_s)
+    wait_s = max((lease.wait_s for lease in leases), default=0.0)
+    measurements: list[_Probe | LeaseProbe] = [first, probe, *leases]
+    failures, errors = [], []
+    for run in measurements:
+        used = {entry.fault.name for entry in run.schedule.entries} & {"partition", "crash"}
+        if not (run.violation and used <= {*faults}):
+            continue
+        if violation := simulate(protocol, PROBE_SEED, run.schedule, setup).violation:
+            advice = "If the protocol need not survive these faults, add them to `excluded_faults`."
+            failures.append(FailedProbe(run.schedule, violation, advice if used else ""))
+        else:
+            seen = summarize(run.violation)
+            errors.append(f"a run that measured the protocol saw {seen}, which did not repeat")
     return Profile(
         timeout_s,
         response_s,
@@ -117,10 +122,11 @@ def calibrate(
         takes_five=5 in groups,
         takes_four=4 in groups,
         takes_keys=takes_keys,
-        left_out=tuple(warnings),
+        left_out=tuple(sizes.left_out),
         announcements=() if probe.failovers_s else tuple(announcements),
         writes=probe.has_written,
-        failures=tuple(failures),
+        failures=(*failures, *sizes.failures),
+        errors=() if failures else (*errors, *sizes.errors),
         reads_clock=probe.has_read_clock,
         has_fast_reads=probe.has_fast_reads,
         has_timers=bool(probe.timers_s),
@@ -240,5 +246,4 @@ class _Probe(Watcher):
     def _inject(self, fault: Crash | Partition) -> None:
         now_s = self._simulation.now_s
         self._simulation.injector.schedule(Entry(now_s, fault))
-        # In a schedule, a fault comes before the steps that have the same time.
-        self._faults.append(Entry(now_s + _INSTANT_S, fault))
+        self._faults.append(Entry(now_s + INSTANT_S, fault))

@@ -18,6 +18,7 @@ from attrs import evolve, frozen
 from kube_actors.campaign import (
     Budget,
     Corpus,
+    Finding,
     Round,
     State,
     run_rounds,
@@ -29,7 +30,8 @@ from kube_actors.lab.guards import SharedState
 from kube_actors.lab.randomized.abstraction import FAMILIES, RIVALRY, Step
 from kube_actors.lab.randomized.audit import check_determinism
 from kube_actors.lab.randomized.calibration import calibrate
-from kube_actors.lab.randomized.isolation import warn_of_untested_clock
+from kube_actors.lab.randomized.identifiers import violation_id
+from kube_actors.lab.randomized.isolation import note_on_clock
 from kube_actors.lab.randomized.mix import Mix
 from kube_actors.lab.randomized.nemesis import Trial, run_mix
 from kube_actors.lab.randomized.overrides import faults_of, overrides_of, with_overrides
@@ -38,9 +40,9 @@ from kube_actors.lab.randomized.recorder import replay
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.shrinker import SHRINK_S, Shrinker
 from kube_actors.lab.randomized.simulator import ATTEMPTS_PER_NODE, simulate
-from kube_actors.lab.randomized.sizes import PROBE_SEED
-from kube_actors.lab.randomized.summary import Counterexample, Summary
-from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults, recovery_s
+from kube_actors.lab.randomized.sizes import PROBE_SEED, FailedProbe
+from kube_actors.lab.randomized.summary import Counterexample, Summary, describe_gaps, missed_faults
+from kube_actors.lab.randomized.swarm import GROUPS, SIZES, Swarm, enabled_faults, recovery_s
 from kube_actors.lab.randomized.variants import (
     Branch,
     draw_isolation,
@@ -86,6 +88,7 @@ def run_seeds(
     seek_new: bool = True,
     on_violation: Callable[[int, Violation], None] = lambda seed, violation: None,
     shrink_s: float = SHRINK_S,
+    accepted: Collection[str] = (),
 ) -> Summary:
     """Run randomized simulations until the first violation, and shrink the failing run.
 
@@ -106,6 +109,7 @@ def run_seeds(
             rare state, and go on with other faults. They take up to three quarters of the work.
         on_violation: Called with the seed and its violation, before shrinking begins.
         shrink_s: The CPU time for shrinking.
+        accepted: The ids of known findings, which do not end the campaign.
 
     Raises:
         LabError: An argument cannot work, or the protocol is not deterministic.
@@ -113,7 +117,9 @@ def run_seeds(
     if vary is None:
         vary = () if setup else SIZES
     faults, vary = (each.split() if isinstance(each, str) else each for each in (faults, vary))
-    campaign = _Campaign(protocol, setup or Setup(), schedule, faults, vary, seeds)
+    setup = setup or Setup()
+    setup = evolve(setup, accepted=setup.accepted.union(accepted))
+    campaign = _Campaign(protocol, setup, schedule, faults, vary, seeds)
     summary = campaign.summary
     failures: list[tuple[_Task, _Result]] = []
     results = run_rounds(
@@ -131,16 +137,24 @@ def run_seeds(
                 on_seed(summary)
             if result.violation:
                 failures.append((task, result))
+    if campaign.failed_probe and not failures:
+        task = _Task(PROBE_SEED, None, campaign.failed_probe)
+        failures.append((task, campaign.run(task)))
+        campaign.record(*failures[0])
+        on_seed(summary)
     for task, result in failures:
         assert result.violation is not None
         try:
             on_violation(task.seed, result.violation)
-            summary.finding = campaign.counterexample(task, result.schedule, shrink_s)
+            summary.finding = campaign.counterexample(task, result, shrink_s)
         except KeyboardInterrupt:  # The caller has the summary from ``on_seed``.
-            summary.finding = campaign.counterexample(task, result.schedule, 0)
+            summary.finding = campaign.counterexample(task, result, 0)
             raise
-    summary.finding = summary.finding or campaign.lack_of_replies()
     return summary
+
+
+def _listed(seeds: Sequence[int]) -> str:
+    return ", ".join(map(str, seeds[:10])) + (", …" if len(seeds) > 10 else "")
 
 
 @contextmanager
@@ -164,7 +178,7 @@ class _Task:
 
     seed: int
     mix: Mix | None
-    probe: Schedule | None = None
+    probe: FailedProbe | None = None
 
     @property
     def is_variant(self) -> bool:
@@ -192,6 +206,7 @@ class _Result:
     has_read_clock: bool
     lease_tests: int
     is_undecided: bool
+    accepted: Mapping[str, Violation]
 
 
 class _Campaign:
@@ -215,10 +230,11 @@ class _Campaign:
         names = enabled_faults(protocol.node, faults)
         self._shared = SharedState(protocol.node)
         self._harmless: set[Hashable] = set()
-        if schedule is None:
-            self._profile = calibrate(protocol, setup, vary, names)
-        else:
-            self._profile = calibrate(protocol, setup)
+        # The probes use faults whatever the user has chosen, and the protocol must survive those.
+        survived = {*names, *enabled_faults(protocol.node, ())}
+        self._profile = calibrate(protocol, setup, vary if schedule is None else (), survived)
+        self._named = [word for word in faults if word != "none"] if schedule is None else []
+        self._missed = set() if schedule is None else missed_faults(schedule, Evidence())
         if schedule is not None and not overrides_of(schedule).recovery_s:
             schedule = with_overrides(schedule, recovery_s=recovery_s(protocol.node, self._profile))
         self._schedule = schedule
@@ -230,15 +246,25 @@ class _Campaign:
         self._suspension_random = Random(f"suspensions/{seeds[0]}")
         self._rivalries: Corpus[Branch] = Corpus({RIVALRY: 1}, self._suspension_random)
         self._seed_steps = self._variant_steps = self._variants = 0
-        self._lease_tests = self._undecided = 0
+        self._lease_tests = self._cut_short = self._undecided_variants = 0
+        self._undecided: list[int] = []
         self._excuses: Counter[str] = Counter()
-        self.summary = Summary(unchecked=self._profile.left_out)
-        self._first: tuple[_Task, Schedule] | None = None
+        self.summary = Summary()
+        self.failed_probe: FailedProbe | None = None
+        """The first calibration run with a violation that is not accepted."""
+        for probe in self._profile.failures:
+            name = violation_id(protocol, probe.violation, probe.size)
+            if name in setup.accepted:
+                self._accept(name, PROBE_SEED, probe.violation)
+            else:
+                self.failed_probe = self.failed_probe or probe
+
+    def _accept(self, name: str, seed: int, violation: Violation) -> None:
+        finding = Finding.of(self._protocol.name, seed, violation, ids=[name])
+        self.summary.accepted.setdefault(name, finding)
 
     def rounds(self, has_variants: bool) -> Iterator[list[_Task]]:
         """Yield batches of runs until all seeds are done; batches grow to keep workers busy."""
-        if failures := self._profile.failures:
-            yield [_Task(PROBE_SEED, None, failures[0])]
         while (done := self.summary.seeds) < len(self._seeds):
             swarm = self._swarm
             is_first = done < _FIRST_SEEDS
@@ -258,6 +284,8 @@ class _Campaign:
                 else:
                     tasks.append(_Task(seed, None))
             yield tasks
+            if self.failed_probe:  # The first seeds could show that its size is not the cause.
+                return
 
     def _variant(self, seed: int) -> _Task:
         if self._random.random() < _OPENING_SHARE and "partition" in self._swarm.names:
@@ -324,6 +352,7 @@ class _Campaign:
             has_read_clock=outcome.has_read_clock,
             lease_tests=trial.lease_tests,
             is_undecided=trial.is_undecided,
+            accepted=outcome.accepted,
         )
 
     def _audit(self, task: _Task, trial: Trial) -> None:
@@ -342,7 +371,6 @@ class _Campaign:
     def record(self, task: _Task, result: _Result) -> None:
         """Add a run's result to the campaign's summary, and its states to the coverage corpus."""
         summary = self.summary
-        self._first = self._first or (task, result.schedule)
         attempts_min = ATTEMPTS_PER_NODE * self._setup.nodes
         summary.evidence.add(result.evidence)
         summary.seeds += not task.is_variant
@@ -364,15 +392,14 @@ class _Campaign:
         if result.has_read_clock and not self._swarm.profile.reads_clock:
             self._swarm = evolve(self._swarm, profile=evolve(self._profile, reads_clock=True))
         self._lease_tests += result.lease_tests
-        summary.unchecked = (*self._profile.left_out, *map(REASONS.__getitem__, self._excuses))
-        self._undecided += result.is_undecided
-        if count := self._undecided:
-            summary.unchecked += (f"{count:,} of the runs had a history too hard to check",)
-        if not result.violation:
-            has_schedule = self._schedule is not None
-            summary.unchecked += warn_of_untested_clock(
-                self._swarm, self._lease_tests, has_schedule
-            )
+        if result.is_undecided and task.is_variant:
+            self._undecided_variants += 1
+        elif result.is_undecided:
+            self._undecided.append(task.seed)
+        for name, violation in result.accepted.items():
+            self._accept(name, task.seed, violation)
+            self._cut_short += violation.invariant == "exception"
+        self._missed &= missed_faults(result.schedule, result.evidence)
         if self._excuses[CATCH_UP]:
             summary.evidence.checked.discard(CATCH_UP)
         self._sent += result.sent
@@ -381,9 +408,46 @@ class _Campaign:
         summary.unanswered = tuple(
             sorted(kind for kind in missing if self._sent[kind] >= attempts_min)
         )
+        # A finding ends the campaign early, so it says nothing of the coverage.
+        summary.untested = () if result.violation else tuple(self._untested())
+        summary.notes = () if result.violation else tuple(self._notes())
         if task.mix and not is_added:
             self._record_states(task.seed, task.mix, result)
             summary.states = len(self._corpus) + len(self._rivalries)
+
+    def _untested(self) -> Iterator[str]:
+        """Yield a sentence for each thing that the user asked for, and that no run has tested."""
+        summary, evidence = self.summary, self.summary.evidence
+        if self._setup.clients and not summary.completed:
+            yield "no request got a reply"
+        elif summary.unanswered:
+            yield f"no {' or '.join(summary.unanswered)} got a reply"
+        elif self._setup.check and evidence.checked <= {"exception"}:
+            yield "the protocol has no clients, invariants or log, so there was nothing to check"
+        for word in self._named:
+            if evidence.injected.keys().isdisjoint(GROUPS.get(word, (word,))):
+                yield f"the fault {word} was never injected; run more seeds, or name it alone"
+        if LASTING_CUT in self._named and self._excuses[LASTING_CUT]:
+            yield REASONS[LASTING_CUT]
+        yield from describe_gaps(self._missed, evidence)
+        if self._undecided:
+            yield f"the history was too hard to check in these seeds: {_listed(self._undecided)}"
+        yield from self._profile.errors
+
+    def _notes(self) -> Iterator[str]:
+        """Yield a sentence for each limit of the coverage that the user did not ask about."""
+        node = self._protocol.node
+        yield from self._profile.left_out
+        yield from map(REASONS.__getitem__, self._excuses)
+        yield from note_on_clock(self._swarm, self._lease_tests, self._schedule is not None)
+        if node.sometimes or node.eventually:
+            yield "only `lab explore` checks the properties in `sometimes` and `eventually`"
+        if count := self._undecided_variants:
+            yield f"{count:,} of the variants had a history too hard to check"
+        if count := self._cut_short:
+            yield f"an accepted exception ended {count:,} of the runs early"
+        if stalled := self.summary.stalled:
+            yield f"no request completed after the faults in these seeds: {_listed(stalled)}"
 
     def _record_states(self, seed: int, mix: Mix, result: _Result) -> None:
         """Add a run's abstract states to the corpus from which runs of its style branch off."""
@@ -399,34 +463,15 @@ class _Campaign:
                 branch = Branch(seed, mix, result.schedule, time_s)
                 corpus.record(state, branch, steps + further_steps)
 
-    def counterexample(self, task: _Task, original: Schedule, shrink_s: float) -> Counterexample:
+    def counterexample(self, task: _Task, result: _Result, shrink_s: float) -> Counterexample:
         """Shrink the faults of a failed run for up to ``shrink_s``, and record the result."""
         protocol = self._protocol
         setup = self._setup
-        seed, mix = task.seed, task.mix
+        seed, mix, original = task.seed, task.mix, result.schedule
         shrunk, outcome = Shrinker(protocol, seed, original, setup, shrink_s, self._shared).run(mix)
-        assert outcome.violation is not None
-        return self._recorded(task, outcome.violation, original, shrunk)
-
-    def lack_of_replies(self) -> Counterexample | None:
-        """Return a failure if some kind of request never got a reply in any run; otherwise None.
-
-        The campaign's first run is reported as the counterexample.
-        """
-        summary = self.summary
-        is_silent = self._setup.clients and not summary.completed
-        if self._first is None or not (is_silent or summary.unanswered):
-            return None
-        kinds = "request" if is_silent else " or ".join(summary.unanswered)
-        task, schedule = self._first
-        end_s = overrides_of(schedule).duration_s or self._setup.duration_s
-        violation = Violation("no-reply", f"no {kinds} got a reply in any seed", end_s)
-        return self._recorded(task, violation, schedule, schedule)
-
-    def _recorded(
-        self, task: _Task, violation: Violation, original: Schedule, shrunk: Schedule
-    ) -> Counterexample:
-        protocol, seed = self._protocol, task.seed
+        violation = outcome.violation
+        assert violation is not None
+        assert result.violation is not None
         details = replay(protocol, seed, shrunk, self._setup, violation.time_s)
         defaults = protocol.node.defaults
         nodes = len(details.outcome.statuses)
@@ -435,11 +480,24 @@ class _Campaign:
         }
         subject = Subject(protocol.node, nodes, options, slow_disks=True, recorded=True)
         trace = Trace(subject, details.steps)
-        return Counterexample(seed, violation, original, shrunk, details, trace, task.is_variant)
+        size, advice = (task.probe.size, task.probe.advice) if task.probe else ("", "")
+        # Shrinking may lead to another message of the same invariant.
+        ids = {violation_id(protocol, each, size) for each in (result.violation, violation)}
+        return Counterexample(
+            seed,
+            violation,
+            original,
+            shrunk,
+            details,
+            trace,
+            task.is_variant,
+            (*sorted(ids),),
+            advice,
+        )
 
     def _trial(self, task: _Task) -> Trial:
         protocol = self._protocol
-        schedule = self._schedule if task.probe is None else task.probe
+        schedule = self._schedule if task.probe is None else task.probe.schedule
         if task.mix:
             return self._generated_trial(task, task.mix)
         assert schedule is not None

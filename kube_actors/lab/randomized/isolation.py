@@ -307,8 +307,8 @@ class Isolator:
         positions.clear()
 
 
-def warn_of_untested_clock(swarm: Swarm, lease_tests: int, has_schedule: bool) -> tuple[str, ...]:
-    """Return a warning if a protocol reads its clock, and a campaign did little to test that."""
+def note_on_clock(swarm: Swarm, lease_tests: int, has_schedule: bool) -> tuple[str, ...]:
+    """Return a note if a protocol reads its clock, and a campaign did little to test that."""
     if not swarm.profile.reads_clock or lease_tests >= _LEASE_TESTS_MIN:
         return ()
     if has_schedule:

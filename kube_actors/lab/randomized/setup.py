@@ -45,6 +45,7 @@ class Setup:
         workload: A name, ``file.py:Class`` or a ``Workload`` class; the protocol's own by default.
         rate_per_s: Above 0, the load is open-loop: requests arrive at this rate in a Poisson
             process, each at a random client, whatever the replies do. ``think_s`` is then unused.
+        accepted: The ids of findings that are no violation. A run goes on past them if it can.
 
     Raises:
         LabError: A value is out of range.
@@ -68,6 +69,7 @@ class Setup:
     check: bool = True
     workload: str | type | None = None
     rate_per_s: float = 0.0
+    accepted: frozenset[str] = frozenset()
 
     def __attrs_post_init__(self) -> None:
         ranges = {

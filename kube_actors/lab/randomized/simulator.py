@@ -35,6 +35,7 @@ from kube_actors.lab.guards import handler_watchdog
 from kube_actors.lab.randomized.checkers import Agreement
 from kube_actors.lab.randomized.clients import Clients, Operation, check_extra_request
 from kube_actors.lab.randomized.disk import CopyingDisk, as_written
+from kube_actors.lab.randomized.identifiers import violation_id
 from kube_actors.lab.randomized.overrides import NO_OVERRIDES, apply_overrides, overrides_of
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.stalls import describe_stall
@@ -70,6 +71,7 @@ class Outcome:
         steps: The number of handlers that ran.
         evidence: Which faults were injected, what they affected, and which checks ran.
         has_read_clock: A handler has read ``out.now_s``.
+        accepted: The first violation with each id that the setup accepts.
     """
 
     violation: Violation | None
@@ -79,6 +81,7 @@ class Outcome:
     steps: int
     evidence: Evidence = field(factory=Evidence, repr=False)
     has_read_clock: bool = field(default=False, repr=False)
+    accepted: dict[str, Violation] = field(factory=dict, repr=False)
 
     @property
     def completed(self) -> int:
@@ -173,6 +176,7 @@ class Simulation(Runner):
         self.injector = _Injector(self, _targets(setup), self.random)
         self._overrides = overrides
         self._agreement = Agreement()
+        self._accepted: dict[str, Violation] = {}
         self._nodes: list[Node] = []
         self._last_handler: object = None
         self._client_random = Random(3 * seed + 2)
@@ -197,6 +201,10 @@ class Simulation(Runner):
         try:
             with handler_watchdog(node):
                 violation = self.execute(schedule)
+            if violation and not self._unless_accepted(violation):
+                # Nothing follows an exception, but the history before it may have another bug.
+                is_checked = self.setup.check and self.now_s <= self.setup.duration_s
+                violation = self._unless_accepted(self.clients.check() if is_checked else None)
         except TimeStalled as error:
             raise LabError(f"{locate(self._last_handler)}: {error}") from None
         statuses = {
@@ -208,9 +216,9 @@ class Simulation(Runner):
             self._evidence.checked.add("agreement")
         if self.setup.check and operations:
             self._evidence.checked.add(self.clients.checked)
-        counts = (self.network.messages, self.steps)
+        totals = (self.network.messages, self.steps, self._evidence)
         return Outcome(
-            violation, operations, statuses, *counts, self._evidence, self.has_read_clock
+            violation, operations, statuses, *totals, self.has_read_clock, self._accepted
         )
 
     @property
@@ -257,11 +265,11 @@ class Simulation(Runner):
         if self.end_s >= self.setup.duration_s and not (self.active or stall):
             self.advance(self.end_s + self.clients.begin_final_reads())
         if not self.setup.check:
-            return stall
+            return self._unless_accepted(stall)
         for host in (self.hosts[node] for node in self.running()):
             if problem := self._agreement.check(host.id, host.status, is_last=True):
-                raise self._violated("agreement", problem, host)
-        return self.clients.check() or stall
+                self._report("agreement", problem, host)
+        return self._unless_accepted(self.clients.check()) or self._unless_accepted(stall)
 
     def _check_liveness(self) -> Violation | None:
         """Continue the run after its last fault, until the nodes have recovered or are stuck."""
@@ -351,6 +359,19 @@ class Simulation(Runner):
         violation = Violation(invariant, text, self.now_s, self.steps, f"node/{host.id}", faults)
         return InvariantViolation(violation)
 
+    def _report(self, invariant: str, text: str, host: Host) -> None:
+        """End the run with a violation, unless it is accepted."""
+        error = self._violated(invariant, text, host)
+        if self._unless_accepted(error.violation):
+            raise error
+
+    def _unless_accepted(self, violation: Violation | None) -> Violation | None:
+        """Return the violation; or note it and return None, if the setup accepts it."""
+        if violation and (name := violation_id(self.protocol, violation)) in self.setup.accepted:
+            self._accepted.setdefault(name, violation)
+            return None
+        return violation
+
     # The simulator's hooks.
 
     def create_node(self, host: Host) -> Node:
@@ -398,10 +419,10 @@ class Simulation(Runner):
             watcher.on_status(host.id, status)
         if self.setup.check:
             if problem := self._agreement.check(host.id, status):
-                raise self._violated("agreement", problem, host)
+                self._report("agreement", problem, host)
             for invariant in self.protocol.node.invariants:
                 if problem := check_invariant(invariant, self._nodes):
-                    raise self._violated(invariant.__name__, problem, host)
+                    self._report(invariant.__name__, problem, host)
 
     def answer(self, host: Host, out: Effects) -> None:
         """Carry a handler's replies and rejections to the clients."""

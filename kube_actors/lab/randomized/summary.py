@@ -1,5 +1,6 @@
 """The result of a campaign: what its runs covered, and its counterexample."""
 
+from collections import Counter
 from collections.abc import Iterator
 
 from attrs import Factory, define, field, frozen
@@ -19,7 +20,8 @@ class Counterexample:
     ``replay`` is the recording of that run, and ``trace`` its steps for the ``Stepper``.
     ``is_variant`` means that the failing run did not use the seed's own faults: for example, it
     branched off another run, or was a calibration run. A replay then needs the schedule as well as
-    the seed.
+    the seed. A user accepts it by listing its ``ids``. For a calibration run, ``advice`` says how
+    to declare that the protocol is not meant for such a run.
     """
 
     seed: int
@@ -29,11 +31,13 @@ class Counterexample:
     replay: Replay
     trace: Trace
     is_variant: bool = False
+    ids: tuple[str, ...] = ()
+    advice: str = ""
 
     def to_finding(self, protocol: str, command: str = "") -> Finding:
         """Convert this counterexample to a finding for the report; ``command`` replays it."""
         faults = map(str, self.schedule.entries)
-        return Finding.of(protocol, self.seed, self.violation, command, faults)
+        return Finding.of(protocol, self.seed, self.violation, command, faults, self.ids)
 
 
 @define
@@ -44,14 +48,14 @@ class Summary:
         stalled: The seeds in which no request completed after the last fault had ended. This
             applies only if the protocol sets ``recovers`` to False; otherwise such a seed is a
             finding.
-        unanswered: The kinds of request that were sent often, and got no reply in any seed. That
-            is a finding too, as is a campaign without any reply.
+        unanswered: The kinds of request that were sent often, and got no reply in any seed.
         cpu_s: The CPU time of the runs, in all processes.
         variants: The number of runs that branched off an earlier run, besides the ``seeds``.
         states: The number of abstract states that the runs reached.
-        unchecked: A sentence for each number of nodes or keys that was not tested, and for each
-            liveness check that was skipped because the protocol does not give that guarantee.
-            Others say if few runs tested the use of the clock, or if a history was not checked.
+        untested: A sentence for each thing that was asked for and not tested, such as a named
+            fault that was never injected.
+        notes: Sentences on what the runs covered, such as a number of nodes that no seed had.
+        accepted: The first finding with each accepted id.
     """
 
     seeds: int = 0
@@ -64,25 +68,30 @@ class Summary:
     cpu_s: float = field(default=0.0, eq=False)
     variants: int = 0
     states: int = 0
-    unchecked: tuple[str, ...] = ()
+    untested: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+    accepted: dict[str, Finding] = Factory(dict)
 
     @property
-    def warnings(self) -> list[str]:
-        """Sentences on what the campaign did not check. Read them before you trust a pass."""
-        return list(self._warnings())
+    def passed(self) -> bool:
+        """True if there is no finding, and nothing is ``untested``. Assert this in a test."""
+        return not (self.finding or self.untested)
 
-    def _warnings(self) -> Iterator[str]:
-        yield from self.unchecked
-        checked = self.evidence.checked
-        for name in sorted(checked):
-            workload, _, missing = name.partition(" without ")
-            if missing and workload not in checked:
-                yield (
-                    f"every run of {workload} ended without {missing}, so lost data "
-                    "may have gone unnoticed"
-                )
-        if count := self.evidence.withheld:
-            yield f"scheduled faults were withheld {count:,} times: no node matched their targets"
-        if stalled := self.stalled:
-            listed = ", ".join(map(str, stalled[:10])) + (", …" if len(stalled) > 10 else "")
-            yield f"no request completed after the faults had ended in these seeds: {listed}"
+
+def missed_faults(schedule: Schedule, evidence: Evidence) -> set[str]:
+    """Return the names of a schedule's faults that its run did not inject."""
+    scheduled = Counter(entry.fault.name for entry in schedule.entries)
+    return {*(scheduled - evidence.injected)} - {"setup", "operations"}
+
+
+def describe_gaps(missed: set[str], evidence: Evidence) -> Iterator[str]:
+    """Yield a sentence for each scheduled fault in ``missed``, and for each unfinished check."""
+    for name in sorted(missed):
+        yield (
+            f"a scheduled {name} was never injected: no node matched its targets, or the run "
+            "ended before it"
+        )
+    for name in sorted(evidence.checked):
+        workload, _, missing = name.partition(" without ")
+        if missing and workload not in evidence.checked:
+            yield f"every run of {workload} ended without {missing}, so lost data would not show"

@@ -62,6 +62,7 @@ class ActorSimulation(ABC):
         self._recording = recording
         self._until = until
         self._checked = set(invariants)
+        self._is_undecided = False
         self._injector: ScheduleInjector | None = None
         self._scope: anyio.CancelScope | None = None
 
@@ -91,6 +92,7 @@ class ActorSimulation(ABC):
                 self.withheld,
                 tuple(self.coverage.items()),
                 self._evidence(),
+                self._is_undecided,
             )
 
         return failures_as_findings(scenario, self.seed, self.schedule, run)
@@ -119,6 +121,7 @@ class ActorSimulation(ABC):
             self.violations.report("registers-linearizable", explain(result, CasRegister()))
         elif result.verdict is Verdict.UNDECIDED:
             self._checked.discard("registers-linearizable")
+            self._is_undecided = True
 
     def _check_backups(self, history: ReportedHistory) -> None:
         """Check ``snapshot-restores``, unless a violation may have left the history incomplete."""

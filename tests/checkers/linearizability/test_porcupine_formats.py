@@ -137,5 +137,5 @@ def test_exhausted_time_or_memory_gives_an_unknown_verdict(tmp_path: Path) -> No
     options = ("--model", "cas-register")
     for budget in ("--timeout=1e-9", "--memory=0.001"):
         code, output = run_check(tmp_path, LOG, *options, budget)
-        assert code == 3
+        assert code == 2
         assert output.startswith("unknown: 6 operations, 0 configurations looked at")

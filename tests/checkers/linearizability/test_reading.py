@@ -247,7 +247,7 @@ def test_sim_check_exit_code_reflects_the_verdict(tmp_path: Path) -> None:
     code, output = run(histories / "independent-keys.edn", "--model", "cas-register")
     assert (code, output) == (0, "linearizable: 5 operations on 2 keys, as a cas-register\n")
     code, output = run(histories / "stale-read.edn", "--model", "cas-register", "--timeout", "1e-9")
-    assert (code, "unknown: " in output) == (3, True)
+    assert (code, "unknown: " in output) == (2, True)
     (tmp_path / "bytes").write_bytes(b"\n\xff\xfe")
     code, output = run(tmp_path / "bytes", "--model", "set")
     assert (code, "bytes: line 2: byte 0xff is not valid UTF-8" in output) == (2, True)
@@ -259,7 +259,7 @@ def test_sim_check_exit_code_reflects_the_verdict(tmp_path: Path) -> None:
     reading, writing = os.pipe()
     with open(reading, "rb"), open(writing, "wb"):
         code, output = run(f"/dev/fd/{reading}", "--model", "set", "--timeout", "0.01")
-    assert (code, "while reading" in output) == (3, True)
+    assert (code, "while reading" in output) == (2, True)
     result = CliRunner().invoke(check, ["-", "--model", "register"], (W + OK).encode("utf-16"))
     assert result.output.endswith("linearizable: 1 operations, as a register\n")
 

@@ -161,9 +161,15 @@ def test_explore_passes_a_property_that_holds_only_after_a_very_long_timer(kind:
     assert explore(protocol, 1, options, bounds=Bounds(timeouts=1, requests=0)).passed
 
 
-def test_a_pass_has_a_note_if_time_never_advanced() -> None:
-    result = explore(DistantAlarm, 1, bounds=Bounds(timeouts=0, requests=0))
-    assert any("the clocks stayed at 0" in note for note in result.caveats)
+@pytest.mark.parametrize("walks", [None, 3])
+def test_a_search_in_which_time_never_advanced_does_not_pass(walks: int | None) -> None:
+    result = explore(DistantAlarm, 1, bounds=Bounds(timeouts=0, requests=0), walks=walks)
+    assert (result.verdict.exit_code, "stayed at 0" in result.verdict.untested[0]) == (2, True)
+
+
+def test_a_raft_that_reads_its_clock_does_not_pass_a_search_without_time() -> None:
+    result = explore(Stamps, 1, bounds=Bounds(2, 0), limits=Limits(depth=3))
+    assert "stays 0" in result.verdict.untested[-1]
 
 
 def ten_beats(nodes: Sequence[Any]) -> bool:

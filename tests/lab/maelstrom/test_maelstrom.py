@@ -12,6 +12,7 @@ from kube_actors.faults import DiskFull, Entry, Kill, Partition, Schedule
 from kube_actors.lab import Effects, LabError, Request, Setup
 from kube_actors.lab.maelstrom import maelstrom_schedule, run_maelstrom
 from kube_actors.lab.maelstrom.messages import answer
+from kube_actors.lab.maelstrom.runner import DEFAULT_FAULTS
 from kube_actors.lab.maelstrom.services import new_services
 from kube_actors.lab.maelstrom.workloads import grid
 from tests.lab.maelstrom import maelstrom_node, maelstrom_workload_node
@@ -45,6 +46,24 @@ def test_a_maelstrom_program_that_numbers_its_nodes_from_1_still_runs(flags):
     words = ["lab", "maelstrom", "--nodes=1", "--clients=1", "--duration=2", "--faults=none"]
     result = CliRunner().invoke(main, [*words, *flags, *NODE, "n1"])
     assert (result.exit_code, "named from n1" in result.output) == (0, not flags), result.output
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_schedule_has_every_named_or_default_fault(nodes):
+    setup = Setup(nodes, duration_s=30)
+    for seed in range(10):
+        for faults in ((), ("kill", "duplicate", "partition", "pause")):
+            names = {each.fault.name for each in maelstrom_schedule(seed, setup, faults).entries}
+            assert names == {*(faults or DEFAULT_FAULTS)}
+
+
+@pytest.mark.system
+def test_a_fault_that_is_scheduled_after_the_end_is_not_tested(tmp_path):
+    schedule = Schedule([Entry(9, Kill("node/1"), 1)]).to_text()
+    words = ["lab", "maelstrom", "--nodes=1", "--duration=0.5", "--schedule=-"]
+    result = CliRunner().invoke(main, [*words, f"--report={tmp_path}", *NODE], schedule)
+    assert (result.exit_code, "kill was never injected" in result.output) == (2, True)
+    assert "<error" in (tmp_path / "junit.xml").read_text("utf-8")
 
 
 def test_unreplicated_nodes_violate_linearizability():

@@ -135,7 +135,7 @@ def test_the_first_seeds_find_a_stale_read_that_replays_from_its_schedule(node, 
     assert finding.violation.invariant == "linearizability"
     schedule = Schedule.parse(finding.original.to_text())
     assert simulate(protocol, finding.seed, schedule, Setup()).violation == finding.violation
-    assert not [sentence for sentence in summary.unchecked if "clock" in sentence]
+    assert not [sentence for sentence in summary.notes if "clock" in sentence]
 
 
 @pytest.mark.system
@@ -150,7 +150,7 @@ def test_the_advice_for_a_wrong_lease_names_only_the_clock_fault_that_broke_it()
 @pytest.mark.parametrize("lease_s", [0, 0.1636])
 def test_a_lease_with_just_enough_margin_for_drift_passes_without_a_warning(lease_s) -> None:
     summary = run_seeds(load_protocol(LeasedRaft, {"lease_s": lease_s}), range(40))
-    assert (summary.finding, summary.unchecked) == (None, ())
+    assert (summary.passed, summary.notes) == (True, ())
 
 
 @pytest.mark.system
@@ -171,10 +171,10 @@ def test_the_default_search_finds_a_forgotten_vote_and_a_reused_read_index_reply
         ({"schedule": Schedule()}, "only the schedule's faults"),
     ],
 )
-def test_a_pass_warns_if_the_protocols_clock_was_hardly_tested(arguments, reason) -> None:
+def test_a_pass_has_a_note_if_the_protocols_clock_was_hardly_tested(arguments, reason) -> None:
     summary = run_seeds(load_protocol(LeasedRaft), [0], Setup(duration_s=1), **arguments)
-    (warning,) = summary.unchecked
-    assert (summary.finding, "reads its clock" in warning, reason in warning) == (None, True, True)
+    (note,) = summary.notes
+    assert (summary.finding, "reads its clock" in note, reason in note) == (None, True, True)
 
 
 @pytest.mark.parametrize(
@@ -226,7 +226,7 @@ def test_at_most_five_additional_writes_wait_while_a_node_is_cut_off() -> None:
     assert sum(entry.at_s >= cut.at_s for entry in requests) == 5
 
 
-def test_a_history_that_additional_clients_make_too_hard_to_check_is_a_warning(monkeypatch) -> None:
+def test_a_history_that_additional_clients_make_too_hard_to_check_is_no_pass(monkeypatch) -> None:
     def give_up_on_additional_clients(workload, order):
         if any(operation.client > 2 for operation in order):
             raise Undecided("the history is too hard to check")
@@ -235,7 +235,7 @@ def test_a_history_that_additional_clients_make_too_hard_to_check_is_a_warning(m
     monkeypatch.setattr(clients, "check_history", give_up_on_additional_clients)
     monkeypatch.setattr(Swarm, "isolation_share", 1)
     summary = run_seeds(protocol, range(2), setup)
-    assert summary.unchecked[0] == "2 of the runs had a history too hard to check"
+    assert summary.untested == ("the history was too hard to check in these seeds: 0, 1",)
 
 
 def test_no_additional_client_asks_a_follower_if_clients_must_ask_the_leader() -> None:
