@@ -25,7 +25,7 @@ from kube_actors.invariants import without_values
 from kube_actors.selftest.rarity import ROUND_RUNS, Rarity
 from kube_actors.selftest.scenario import Run, failures_as_findings
 from kube_actors.selftest.shrink import Shrunk, shrink_schedule
-from kube_actors.selftest.variant import Variant
+from kube_actors.selftest.variant import Variant, name_and_group
 
 NOTHING: Final = Schedule()
 SOUND_MAX: Final = 20_000
@@ -76,6 +76,10 @@ class Campaign:
     def digest(self) -> str:
         """Sixteen hexadecimal digits that are equal for the same runs in any order."""
         return f"{self.total:016x}"
+
+    def has_injected(self, word: str) -> bool:
+        """Check whether any run injected the fault, or a fault of the group, with this name."""
+        return any(word in name_and_group(name) for name in self.evidence.injected)
 
     def identify(self, run: Run, accepted: Collection[str]) -> Run:
         """Return the run with ids on its findings, and keep the ``accepted`` findings apart."""

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from kube_actors.campaign.verdict import EXIT_NO_RESULT
 from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.output import echo_report
 from kube_actors.cli.parameters import Duration, InputPath, Limit
@@ -21,6 +20,7 @@ if TYPE_CHECKING:
 
     Checker = Callable[[Sequence[consistency.Call]], consistency.Anomaly | None]
 
+UNDECIDED_EXIT = 2
 _POLL_S, _GRACE_S = 0.05, 1.0
 _NOTHING_COMPLETED = "no operation completed with :ok, so there is nothing to check"
 _NO_READ = (
@@ -155,7 +155,7 @@ class _Check(threading.Thread):
         self._history, self._model, self._expired = history, model, expired
         self._name, self._form, self._keyed = name, form, keyed
         self.result = (
-            EXIT_NO_RESULT,
+            UNDECIDED_EXIT,
             "unknown: the --timeout or --memory limit was reached while reading the file",
         )
         self.error: Exception | None = None
@@ -219,7 +219,7 @@ class _Check(threading.Thread):
         from kube_actors.serialization import InputError
 
         self.result = (
-            EXIT_NO_RESULT,
+            UNDECIDED_EXIT,
             "unknown: the --timeout or --memory limit was reached during the check",
         )
         calls = consistency.pair_events(events)
@@ -239,7 +239,7 @@ class _Check(threading.Thread):
     def _note(self, model: "linearizability.Model", judgement: "linearizability.Judgement") -> None:
         from kube_actors.checkers.linearizability import Verdict, explain
 
-        codes = {Verdict.LINEARIZABLE: 0, Verdict.NOT: 1, Verdict.UNDECIDED: EXIT_NO_RESULT}
+        codes = {Verdict.LINEARIZABLE: 0, Verdict.NOT: 1, Verdict.UNDECIDED: UNDECIDED_EXIT}
         self.result = codes[judgement.verdict], explain(judgement, model)
 
 
@@ -263,7 +263,7 @@ def _queue_result(audit: "consistency.QueueAudit", counts: str) -> tuple[int, st
     if audit.is_drained:
         return 0, "valid for queue: " + "\n".join(lines)
     lines.append("no final dequeue or drain found the queue empty, so elements may have been lost")
-    return EXIT_NO_RESULT, "unknown: " + "\n".join(lines)
+    return UNDECIDED_EXIT, "unknown: " + "\n".join(lines)
 
 
 def _specification(

@@ -143,15 +143,12 @@ def _untested(
     done: "selftest.Campaign", options: CampaignOptions, scenarios: Sequence[str], total: int
 ) -> Iterator[str]:
     """Yield a sentence for each thing that the user asked for, and that no run has tested."""
-    from kube_actors.selftest.variant import name_and_group
-
     if options.seeds_given and done.seeds < total:
         yield f"--time ended the search after {done.seeds} of {total} seeds"
     elif idle := [name for name in scenarios if not done.runs[name]]:
         yield f"no seed of {', '.join(idle)} was run"
-    injected = {word for name in done.evidence.injected for word in name_and_group(name)}
     for word in options.faults:
-        if word not in injected:
+        if not done.has_injected(word):
             yield f"the fault {word} was never injected; run more seeds"
     for scenario, seed in sorted(done.undecided):
         yield f"the history of {scenario} seed {seed} was too hard to check"

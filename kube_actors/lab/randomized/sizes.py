@@ -86,7 +86,7 @@ class Sizes:
             return set()
         runs = {count: self._run_group(count) for count in counts}
         problems = {count: run.problem or _silence(run) for count, run in runs.items()}
-        if problems.get(5) == "" and "kill" in self._faults:
+        if problems.get(5) == "":
             minority = self._run_group(5, down=(3, 4, 5))
             written = "a write complete while three nodes were down" if minority.has_written else ""
             problems[5] = minority.problem or written
@@ -155,7 +155,8 @@ class Sizes:
         served = tuple(each.request for each in outcome.operations if each.outcome == "ok")
         if (violation := outcome.violation) is None:
             return _Run(served)
-        self.failures.append(FailedProbe(schedule, violation, advice, size))
+        if all(fault.name in ("setup", *self._faults) for fault in faults):
+            self.failures.append(FailedProbe(schedule, violation, advice, size))
         return _Run(served, summarize(violation))
 
 

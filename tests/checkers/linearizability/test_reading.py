@@ -261,7 +261,7 @@ def test_sim_check_exit_code_reflects_the_verdict(tmp_path: Path) -> None:
         code, output = run(f"/dev/fd/{reading}", "--model", "set", "--timeout", "0.01")
     assert (code, "while reading" in output) == (2, True)
     result = CliRunner().invoke(check, ["-", "--model", "register"], (W + OK).encode("utf-16"))
-    assert result.output.endswith("linearizable: 1 operations, as a register\n")
+    assert (result.exit_code, "no read completed" in result.output) == (2, True)
 
 
 JEPSEN = """\

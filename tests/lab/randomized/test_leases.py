@@ -23,6 +23,9 @@ from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults
 from kube_actors.workloads import Undecided
 from tests.lab.leases import Caches, Standby
 
+ONE_KEY = ("nodes", "clients", "duration_s")
+"""The sizes to vary for the protocols that store only one key."""
+
 
 class ForgetsPromiseInRestart(LeasedRaft):
     def on_start(self, out, records):
@@ -130,7 +133,7 @@ def slow(*values):
 )
 def test_the_first_seeds_find_a_stale_read_that_replays_from_its_schedule(node, options) -> None:
     protocol = load_protocol(node, options)
-    summary = run_seeds(protocol, range(60), seek_new=False, shrink_s=0)
+    summary = run_seeds(protocol, range(60), vary=ONE_KEY, seek_new=False, shrink_s=0)
     finding = summary.finding
     assert finding.violation.invariant == "linearizability"
     schedule = Schedule.parse(finding.original.to_text())
@@ -206,7 +209,7 @@ class WaitsForEverAfterRestart(PollsForLongLease):
 def test_a_stall_is_found_although_a_long_lease_extends_the_time_to_recover() -> None:
     protocol = load_protocol(WaitsForEverAfterRestart)
     assert calibrate(protocol, Setup()).long_lease_s > 0
-    finding = run_seeds(protocol, range(20), shrink_s=0).finding
+    finding = run_seeds(protocol, range(20), vary=ONE_KEY, shrink_s=0).finding
     assert finding.violation.invariant == "progress"
 
 
