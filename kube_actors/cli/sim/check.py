@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from kube_actors.cli.errors import as_usage_error
-from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.output import echo_report
 from kube_actors.cli.parameters import Duration, InputPath, Limit
 from kube_actors.host import peak_memory_bytes
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     Checker = Callable[[Sequence[consistency.Call]], consistency.Anomaly | None]
 
-UNDECIDED_EXIT = 3
+UNDECIDED_EXIT = 2
 _POLL_S, _GRACE_S = 0.05, 1.0
 _NOTHING_COMPLETED = "no operation completed with :ok, so there is nothing to check"
 _NO_READ = (
@@ -113,8 +113,8 @@ def check(
     Transactions (:txn) over several keys need --model list-append. A HISTORY of - is standard
     input.
 
-    Exit codes: 0 valid, 1 a violation, 2 an invalid history or nothing to check, 3 unknown (out of
-    time or memory, or a queue that was not drained).
+    Exit codes: 0 valid, 1 a violation, 2 an invalid history, nothing to check, or an unknown result
+    (out of time or memory, or a queue that was not drained).
     """
     expired = _budget(timeout_s, memory_mib)
     specification = _specification(model, initial, strict_cas=strict_cas)
@@ -127,9 +127,7 @@ def check(
         raise work.error
     exit_code, report = work.result
     if not exit_code and work.read_types is not None and "ok" not in work.read_types:
-        if work.read_types:
-            raise click.UsageError(f"{history}: {_NO_READ}")
-        echo("warning: the history has no read, so a lost write would not show", err=True)
+        raise click.UsageError(f"{history}: {_NO_READ}")
     echo_report(report)
     if exit_code:
         sys.exit(exit_code)
