@@ -353,8 +353,7 @@ def _fetch_images(
     except ValueError as error:
         echo(f"warning: the chart's upgrade to itself is not tested: {error}", err=True)
         return evolve(plan, upgrades_to_itself=False), policy
-    doubts = (*policy.doubts, *more.doubts)
-    return plan, evolve(policy, fetched=(*policy.fetched, *more.fetched), doubts=doubts)
+    return plan, evolve(policy, fetched=(*policy.fetched, *more.fetched))
 
 
 def _warn_of_scripted_hooks(plan: "Plan", scripted_images: set[str]) -> None:

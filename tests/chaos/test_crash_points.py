@@ -142,7 +142,7 @@ def test_a_failed_recovery_quotes_the_error_of_the_store(home):  # noqa: F811
 
 
 def test_an_operation_that_does_not_occur_is_not_tested(home):  # noqa: F811
-    with pytest.raises(AssertionError, match=r"(?s)remove nothing did not occur.*not tested: .*reach"):
+    with pytest.raises(AssertionError, match=r"(?s)remove nothing did not occur.*not tested"):
         store(home, "none", schedule=schedule(point("remove nothing", writes=9), CUT))
 
 

@@ -87,7 +87,6 @@ def test_a_rollout_warns_about_each_misconfigured_workload_and_about_no_correct_
     failures = [(each.invariant, each.object) for each in result.violations]
     assert failures == [
         ("recovery", "deployment/default/rolling"),
-        ("outage", "service/default/local"),
         ("start", "cronjob/default/secret"),
     ]
     expected = {

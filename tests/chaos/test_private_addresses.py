@@ -69,7 +69,9 @@ spec: {selector: {app: web}, ports: [{port: 80}]}
 apiVersion: v1
 kind: Pod
 metadata: {name: web, labels: {app: web}}
-spec: {containers: [{name: web, image: tools, args: [httpd, -f]}]}
+spec:
+  containers:
+  - {name: web, image: tools, args: [sh, -c, "echo ok > /tmp/index.html; exec httpd -f -h /tmp"]}
 ---
 apiVersion: v1
 kind: Pod
