@@ -18,6 +18,7 @@ from click.testing import CliRunner
 
 from kube_actors import BlockingCluster, operators
 from kube_actors.apiserver.audit import LogFile, LogLimits
+from kube_actors.campaign import append_accepted
 from kube_actors.cli import main
 from kube_actors.serialization import output_files
 from tests.chaos.test_verdict import app
@@ -65,7 +66,7 @@ FILES = {
         is_slow=True,
     ),
     "store snapshot save": Output(SAVE + " {path}", is_private=True),
-    "add_accepted": Output(lambda path, _: operators.add_accepted(path, [finding(CRASH)])),
+    "append_accepted": Output(lambda path, _: append_accepted(path, {finding(CRASH).id: "why"})),
     "sim replay --report": Output(REPLAY + " --report={path}", is_slow=True),
     "sim replay --trace": Output(REPLAY + " --trace={path}", is_slow=True),
     "sim shrink --out": Output(f"sim shrink 0 {BUG} --time 1ms --out={{path}}", is_slow=True),

@@ -47,10 +47,8 @@ from kube_actors.operators.runners import Command, OperatorImage, Program
 from kube_actors.operators.scenario_recorder import Recording, record_scenario
 from kube_actors.operators.scenarios import Scenario, list_scenarios, search_scenarios
 from kube_actors.operators.search import (
-    add_accepted,
     draft_stand_ins,
     is_accepted,
-    read_accepted,
     run_once,
     search,
 )
@@ -100,9 +98,7 @@ __all__ = [
     "list_scenarios",
     "search_scenarios",
     "write_report",
-    "add_accepted",
     "is_accepted",
-    "read_accepted",
     "default_cache",
     "operator_name",
 ]

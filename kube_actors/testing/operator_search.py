@@ -1,7 +1,6 @@
 """The ``kube_actors_test`` fixture, which looks for an operator's bugs by injecting faults."""
 
 import re
-import warnings
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
@@ -22,7 +21,7 @@ from kube_actors.operators import (
 )
 from kube_actors.operators.report import WITH_USER_IDS
 
-_SEARCH_OPTIONS = ("budget", "findings_max", "jobs", "inject", "strict", "accepted", "cache")
+_SEARCH_OPTIONS = ("budget", "findings_max", "jobs", "inject", "accepted", "cache")
 _SCENARIO_OPTIONS = ("scenarios", "with_faults", "time_s")
 
 
@@ -66,7 +65,7 @@ class OperatorSearch:
 
         Raises:
             OperatorBroken: Bugs were found; it holds all findings.
-            InvalidTest: The arguments are invalid, or the search proved nothing.
+            InvalidTest: The arguments are invalid, or something that they ask for was not tested.
         """
         __tracebackhide__ = True
         limits = {name: options.pop(name) for name in _SEARCH_OPTIONS if name in options}
@@ -95,6 +94,4 @@ class OperatorSearch:
             raise OperatorBroken(verdict)
         if not verdict.passed:
             raise InvalidTest(str(verdict))
-        for each in verdict.warnings:
-            warnings.warn(str(each), stacklevel=2)
         return verdict

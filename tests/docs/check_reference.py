@@ -19,29 +19,29 @@ _EXAMPLES = {
     "path-independence": "A CPU request that is removed from the spec stays in the Deployment.",
     "drift": (
         "The operator does not watch its Services, so a deleted Service returns only at the next "
-        "start. If no restart repairs it either, that is a warning."
+        "start. See [drift](operator-scenarios.md#drift)."
     ),
     "no-loss": (
         "A stale view makes the operator delete a new Database's data. Creating the data again "
         "would hide the loss from `final-state`."
     ),
     "quiescence": "The operator writes the time into the status, which triggers a reconcile.",
-    "idempotent": "Each start generates a new password. Other changes at a restart are warnings.",
+    "idempotent": "Each start generates a new password, or restarts the pods.",
     "finalizers": "A repeated clean-up fails with 404, so the finalizer stays.",
-    "no-leak": (
-        "A ClusterRole has a namespaced owner, so it is never collected. Without faults, that is a "
-        "warning."
-    ),
+    "no-leak": "A ClusterRole has a namespaced owner, so it is never collected.",
     "no-secret-logged": "An error message includes the Secret that could not be created.",
     "alive": "A half-finished object crashes the operator at every start.",
     "progress": (
         "The chart lacks the permission to patch, or to read what a step needs. Or the operator "
         "neither writes anything nor reads what the steps change."
     ),
-    "goal": "The operator waits for a server that the test does not have. This is a warning.",
+    "goal": (
+        "Each write of the operator gets 422. If it waits for a server that the test does not "
+        "have, that counts as not tested."
+    ),
     "current-image": (
         "With real pods, Docker's daemon is stopped, and the image store has yesterday's build. "
-        "This is a warning."
+        "This counts as not tested."
     ),
     "internal-error": "An invariant of kube_actors' own cluster fails.",
 }
@@ -62,7 +62,7 @@ def page() -> str:
     """Return the page. A check without an example, or an exemption without a limit, is an error."""
     oracles = ((name, text, _EXAMPLES[name]) for name, text in INVARIANTS.items())
     limits = operator_exemptions.STILL_FINDINGS
-    exemptions = ((each.name, each.reason, limits[each]) for each in operator_exemptions.EXEMPTIONS)
+    exemptions = ((each.name, each.reason, limit) for each, limit in limits.items())
     of_suite = ((each.name, each.reason, limit) for each, limit in STILL_FINDINGS.items())
     blocks = [
         "# Checks and exemptions",

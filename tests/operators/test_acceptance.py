@@ -8,6 +8,7 @@ import pytest
 from attrs import evolve
 from click.testing import CliRunner
 
+from kube_actors.campaign import read_accepted
 from kube_actors.cli import main
 from kube_actors.faults import Traced
 from kube_actors.operators import (
@@ -21,13 +22,12 @@ from kube_actors.operators import (
     Record,
     Remark,
     Verdict,
-    add_accepted,
     operator_name,
 )
 from kube_actors.operators.judge import RunResult
 from kube_actors.operators.judge.failures import Trigger
 from kube_actors.operators.plan.injection_points import parse_point
-from kube_actors.operators.search.acceptance import conclude, is_accepted, read_accepted
+from kube_actors.operators.search.acceptance import accepted_ids, conclude, is_accepted
 from tests.operators.corpus import FOLDER, RESIZE, SETUP
 from tests.operators.never_run import never_run
 
@@ -68,7 +68,7 @@ def test_accepted_findings_are_dropped_from_the_verdict_only_if_faults_were_sear
     old, new = finding(CRASH), finding(ERROR)
     results = [RunResult("", (), True, index) for index in (0, 1)]
     verdict = Verdict(Record(0), Mask(), [old, new], results=results)
-    conclude(verdict, frozenset([old.id]), strict=False, searched=searched)
+    conclude(verdict, frozenset([old.id]), searched=searched)
     assert verdict.findings == ([new] if searched else [old, new])
     assert [run.finding for run in verdict.results] == indexes
 
@@ -80,18 +80,10 @@ def test_accepting_a_finding_does_not_accept_a_new_symptom_of_the_same_cause() -
     assert [is_accepted(grouped, ids) for ids in ([old.id], grouped.ids)] == [False, True]
 
 
-def test_the_accepted_findings_file_keeps_its_comments_when_ids_are_appended(
-    tmp_path: Path,
-) -> None:
-    old = finding(CRASH)
-    new = finding(ERROR)
-    path = tmp_path / "accepted"
-    path.write_text(f"\r\n  id: {old.id.upper()} # ours", encoding="utf-16")
-    assert add_accepted(path, [old, new]) == 1
-    assert (read_accepted(path), "# ours\n" in path.read_text()) == ({old.id, new.id}, True)
-    path.write_text("# known\nfinal-state")
+def test_a_line_that_is_no_id_makes_the_test_invalid(tmp_path: Path) -> None:
+    (path := tmp_path / "accepted").write_text("# known\nfinal-state")
     with pytest.raises(InvalidTest, match=r"accepted\D+2: expected the id of one finding"):
-        read_accepted(path)
+        accepted_ids(path)
 
 
 @pytest.mark.system

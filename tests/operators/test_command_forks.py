@@ -65,7 +65,7 @@ def test_a_violation_in_a_run_whose_timers_may_fire_late_must_recur_to_be_a_find
     attempt = confirmation.Attempt(OperatorTest(Command("true")), Record(0), Mask())
     plan = confirmation.Plan(0, (InjectionPoint("kill:operator", 1),), "")
     outcome = attempt.confirm(plan, record, ())
-    assert (len(outcome.confirmed), len(outcome.unconfirmed)) == counts
+    assert (len(outcome.confirmed), len(outcome.exempted)) == counts
 
 
 @pytest.mark.parametrize(("is_forked", "jobs"), [(False, 2), (True, 4)])
@@ -81,7 +81,7 @@ def test_the_default_job_count_doubles_if_runs_can_be_forked_from_a_checkpoint(
 
 
 @pytest.mark.linux("operators as commands")
-def test_a_violation_seen_only_when_a_run_is_repeated_with_longer_waits_is_a_warning(
+def test_a_violation_seen_only_when_a_run_is_repeated_with_longer_waits_is_undecided(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     changed, direct, crashed = (writing(data(size=size)) for size in "122")
@@ -94,4 +94,4 @@ def test_a_violation_seen_only_when_a_run_is_repeated_with_longer_waits_is_a_war
 
     monkeypatch.setattr(prober, "_run", run)
     probe = prober.probe(Scenario("rollback", steps, [Step("direct")]))
-    assert (probe.finding, probe.warning and probe.warning.invariant) == (None, "alive")
+    assert (probe.finding, probe.doubted and probe.doubted.invariant) == (None, "alive")

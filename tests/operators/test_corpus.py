@@ -25,12 +25,12 @@ def test_each_example_operators_bug_is_found_as_documented_and_its_fixed_version
 ) -> None:
     fault, invariant, run = TABLE[name]
     verdict = search(example_test(name, settle_s=10), explore=(run,) if run else ())
-    (finding,) = verdict.warnings if invariant == "no-leak" else verdict.findings
+    (finding,) = verdict.findings
     assert (finding.invariant, finding.repeats) == (invariant, True)
     assert ([point.fault for point in finding.faults] or ["none"]) == [fault]
     fixed = example_test(name, fixed=True, schedules=5)
     fault_free = search(fixed)
-    assert not fault_free.findings + fault_free.warnings, fault_free
+    assert fault_free.passed, fault_free
     # The fixed version of this one never sends the request that the fault hit.
     faults = (
         (InjectionPoint("kill:operator", 2),) if name == "kr8s_missed_deletion" else finding.faults
@@ -48,4 +48,4 @@ def test_fixed_example_operators_pass_with_fresh_random_injection_points_and_see
     numbers = range(1, len(search(fixed).possible) + 1)
     points = Random(first_seed).sample(numbers, min(20, len(numbers)))
     verdict = search(fixed, explore=points, seeds=range(first_seed, first_seed + 40))
-    assert not verdict.findings, f"SOAK_SEED={first_seed}\n{verdict}"
+    assert verdict.passed, f"SOAK_SEED={first_seed}\n{verdict}"

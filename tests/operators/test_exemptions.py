@@ -20,7 +20,13 @@ from kube_actors.campaign.redaction import is_plain_name, public_values
 from kube_actors.faults import Traced
 from kube_actors.operators import InjectionPoint, Mask, OperatorTest, Record, Scenario
 from kube_actors.operators.deployment.volumes import hash_volumes, read_volumes, summarize
-from kube_actors.operators.judge import Drift, Expectations, exemptions, judge_path_dependence
+from kube_actors.operators.judge import (
+    Drift,
+    Expectations,
+    Weight,
+    exemptions,
+    judge_path_dependence,
+)
 from kube_actors.operators.judge.goal import optional_failures, unfinished_work
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.permissions import lack_of_progress
@@ -60,13 +66,15 @@ TOKENS = [f"{letter}Xq7mPz2w" for letter in "abcd"]
 class Judged(NamedTuple):
     is_finding: bool
     exempted: Iterable[Exempted]
+    is_open: bool = False
 
 
 Case = Callable[[bool], Judged]
-CASES: list[tuple[Exemption, Case]] = []
+CASES: list[tuple[Exemption | None, Case]] = []
+"""None stands for a case that is reported as not tested, or as not measured."""
 
 
-def case_of(exemption: Exemption) -> Callable[[Case], Case]:
+def case_of(exemption: Exemption | None) -> Callable[[Case], Case]:
     def register(case: Case) -> Case:
         CASES.append((exemption, case))
         return case
@@ -88,7 +96,8 @@ def compared(record: Record, expected: Record, mask: Mask | None = None, **optio
 
 def probed(changed: Record, direct: Record, example: Record | None = None, **fakes: Any) -> Judged:
     probe = probe_of(changed, direct, example, **fakes)
-    return Judged(probe.finding is not None, probe.exempted)
+    is_undecided = probe.doubted and probe.doubted.symptom.weight is Weight.UNDECIDED
+    return Judged(probe.finding is not None, probe.exempted, bool(is_undecided or probe.obstacle))
 
 
 def probe_of(changed: Record, direct: Record, example: Record | None = None, **fakes: Any) -> Probe:
@@ -111,7 +120,7 @@ def confirmed(invariant: str, rerun: Record) -> Judged:
     plan = Plan(0, (InjectionPoint("kill:operator", 1),), "")
     with patch.object(confirmation, "run_once", lambda *_, **__: rerun):
         outcome = confirmation.Attempt(a_test(), Record(0), Mask()).confirm(plan, record, ())
-    return Judged(bool(outcome.confirmed), outcome.exempted)
+    return Judged(bool(outcome.confirmed), outcome.exempted, bool(outcome.unconfirmed))
 
 
 @case_of(exemptions.ISSUED)
@@ -399,19 +408,19 @@ def field_from_taking_over_or_from_a_repeated_creation(bug: bool) -> Judged:
     return compared(restarted(record, 0 if bug else 1), handling(("a", {})))
 
 
-@case_of(exemptions.LAPSED)
+@case_of(exemptions.HISTORY)
 def condition_that_was_true_or_never_was(bug: bool) -> Judged:
     values = ("False",) if bug else ("True", "False")
     return compared(writing(*(condition("Upgraded", each) for each in values)), writing(status()))
 
 
-@case_of(exemptions.LAPSED)
+@case_of(exemptions.HISTORY)
 def progressing_or_ready(bug: bool) -> Judged:
     kind = "Ready" if bug else "Progressing"
     return compared(writing(condition(kind, "True"), condition(kind, "False")), writing(status()))
 
 
-@case_of(exemptions.LAPSED)
+@case_of(exemptions.HISTORY)
 def condition_of_a_pod_from_the_kubelet_or_from_the_operator(bug: bool) -> Judged:
     pod = Key("", "pods", "n", "a")
     record = writing((pod, condition("Gate", "False")[1]))
@@ -464,7 +473,7 @@ def lock_with_a_process_id_or_with_data(bug: bool) -> Judged:
     return compared(in_volume({"a.lock": prefix + b"1"}), in_volume({"a.lock": prefix + b"2"}))
 
 
-@case_of(exemptions.OUTLIVES)
+@case_of(exemptions.BY_DESIGN)
 def object_of_the_operator_itself_or_of_a_step(bug: bool) -> Judged:
     idle = Record(0, [Moment(0, int(bug), Change(1, CONFIG, None, {"metadata": {}}))])
     mask = Mask().learn_standing(idle)
@@ -501,7 +510,7 @@ def late_recovery_or_none(bug: bool) -> Judged:
     return confirmed("expect", rerun)
 
 
-@case_of(exemptions.NOT_REPEATED)
+@case_of(None)
 def single_timeout_or_single_loss(bug: bool) -> Judged:
     return confirmed("no-loss" if bug else "expect", writing(data(size="3")))
 
@@ -570,7 +579,7 @@ def endless_retry_of_a_ready_or_an_unready_object(bug: bool) -> Judged:
     return Judged(bool(unfinished_work(record, 1)), optional_failures(record, 1))
 
 
-@case_of(exemptions.NEEDS_SERVER)
+@case_of(None)
 def refused_connection_or_a_log_line_about_one(bug: bool) -> Judged:
     changed = writing(data(size="1"))
     changed.log = "dial tcp database:5432: connection refused"
@@ -578,7 +587,7 @@ def refused_connection_or_a_log_line_about_one(bug: bool) -> Judged:
     return probed(changed, writing(data(size="2")))
 
 
-@case_of(exemptions.NEEDS_SERVER)
+@case_of(None)
 def server_that_only_the_update_needs_or_both_ways(bug: bool) -> Judged:
     changed = evolve(writing(data(size="1")), refusals=[(1, "database:5432")])
     direct = evolve(writing(data(size="2")), refusals=changed.refusals if bug else [])
@@ -591,7 +600,7 @@ def detail_of_the_status_or_its_health(bug: bool) -> Judged:
     return probed(writing(status(**{name: 1})), writing(status(**{name: 2})), writing(status()))
 
 
-@case_of(exemptions.NEEDS_SERVER)
+@case_of(None)
 def status_that_follows_a_blocked_update_or_another(bug: bool) -> Judged:
     def running(image: str, phase: str = "Running") -> Record:
         fields = {"spec": {"image": image}, "status": {"image": image, "phase": phase}}
@@ -600,14 +609,14 @@ def status_that_follows_a_blocked_update_or_another(bug: bool) -> Judged:
     probe = probe_of(evolve(running("old"), refusals=[(1, "database:5432")]), running("new"))
     # A fault has hidden the first step, so this run ends as direct creation does.
     faulty = running("new", "Failed" if bug else "Running")
-    return Judged(compared(faulty, running("old"), probe.mask).is_finding, probe.exempted)
+    return Judged(compared(faulty, running("old"), probe.mask).is_finding, (), bool(probe.doubted))
 
 
 @case_of(exemptions.REPORTED)
-def value_of_direct_creation_or_a_third_one_after_a_warning(bug: bool) -> Judged:
+def value_of_direct_creation_or_a_third_one_after_a_note(bug: bool) -> Judged:
     changed, direct, faulty = (writing(status(size=n)) for n in (1, 2, 0 if bug else 2))
     probe = probe_of(changed, direct, direct)
-    assert probe.warning
+    assert probe.doubted
     return compared(faulty, changed, probe.mask)
 
 
@@ -634,9 +643,21 @@ def value_after_an_earlier_step_or_within_a_step(bug: bool) -> Judged:
 
 
 @case_of(exemptions.BY_DESIGN)
-def operator_that_ignores_most_updates_or_one(bug: bool) -> Judged:
-    reactions = {"_reacted": lambda *_: False, "_reacts_to": lambda field: bug}
-    return probed(writing(data(size="1")), writing(data(size="2")), **reactions)
+def status_that_counts_an_update_or_misses_it(bug: bool) -> Judged:
+    def widget(size: int, **fields: Any) -> tuple[Key, Any]:
+        return WIDGET, {"spec": {"size": size}, "status": fields}
+
+    changed = writing(widget(1), widget(1, n=1), widget(2, n=1 if bug else 3))
+    return probed(changed, writing(widget(2), widget(2, n=2)), writing(status()))
+
+
+@case_of(exemptions.BY_DESIGN)
+def volume_or_role_that_outlives_its_owner(bug: bool) -> Judged:
+    left = CONFIG._replace(resource="clusterroles" if bug else "persistentvolumeclaims")
+    record = writing((left, {}))
+    record.incidents.append(Incident(IncidentType.CLEAN_UP_AWAITED, remaining=(left,), position=2))
+    symptom = Expectations.of(a_test()).judge(record).symptoms["no-leak"]
+    return Judged(symptom.is_finding, symptom.exempted)
 
 
 @case_of(exemptions.BY_DESIGN)
@@ -659,14 +680,14 @@ def stuck_deletion_of_an_object_in_use_or_of_another(bug: bool) -> Judged:
     return probed(Expectations.of(a_test()).judge(record), writing(status()))
 
 
-@case_of(exemptions.OTHER_INPUT)
+@case_of(None)
 def logged_error_instead_of_the_work_or_beside_it(bug: bool) -> Judged:
     direct = writing(status(), data(size="2")) if bug else writing(status())
     direct.output = [LogLine(1, 0, "ERROR cannot report the metrics")]
     return probed(writing(status(), data(size="1")), direct)
 
 
-@case_of(exemptions.OTHER_INPUT)
+@case_of(None)
 def error_that_ends_the_work_or_only_words_of_giving_up(bug: bool) -> Judged:
     direct = handling(("a", {}))
     text = "INFO Handler 'metrics' failed permanently" if bug else "ERROR the size is invalid"
@@ -674,21 +695,33 @@ def error_that_ends_the_work_or_only_words_of_giving_up(bug: bool) -> Judged:
     return probed(writing(data(size="1")), direct)
 
 
-@case_of(exemptions.OTHER_INPUT)
+@case_of(None)
 def lost_object_of_the_user_or_of_the_operator(bug: bool) -> Judged:
     changed = writing(data(), (CONFIG, None))
     changed.moments.insert(0, Moment(0, 1, StepTaken("delete widget/a", is_deletion=True)))
     return probed(changed, evolve(writing(data()), supplied=set() if bug else {CONFIG}))
 
 
-@case_of(exemptions.NEVER_REPAIRED)
+@case_of(exemptions.BY_DESIGN)
 def deleted_object_that_stays_away_or_returns_at_a_restart(bug: bool) -> Judged:
-    record = writing(data(), (CONFIG, None), *([data()] if bug else []))
+    return drifted(writing(data(), (CONFIG, None), *([data()] if bug else [])), CONFIG)
+
+
+@case_of(exemptions.BY_DESIGN)
+def deleted_deployment_without_or_with_a_watch(bug: bool) -> Judged:
+    web = Key("apps", "deployments", "n", "web")
+    record = writing((web, {}), (web, None))
+    watch = Traced(at_s=0, verb="watch", resource="deployments" if bug else "widgets", code=200)
+    record.moments.append(Moment(0, 1, watch))
+    return drifted(record, web)
+
+
+def drifted(record: Record, key: Key) -> Judged:
     steps = (1, 1, 2, 2, 4, 4)
     record.moments = [
         each._replace(step=at) for each, at in zip(record.moments, steps, strict=False)
     ]
-    scenario = Scenario("drift", [Step("create"), Step("delete")], drift=Drift(CONFIG))
+    scenario = Scenario("drift", [Step("create"), Step("delete")], drift=Drift(key))
     prober = Prober(a_test(), evolve(writing(data()), timing=Timing(1, 1)), Mask(), Mock())
     vars(prober).update(_run=lambda *_, **__: record)
     probe = prober.probe(scenario)
@@ -696,31 +729,31 @@ def deleted_object_that_stays_away_or_returns_at_a_restart(bug: bool) -> Judged:
 
 
 each_case = pytest.mark.parametrize(
-    ("exemption", "case"), CASES, ids=[f"{each.name}: {case.__name__}" for each, case in CASES]
+    ("exemption", "case"), CASES, ids=[case.__name__ for _, case in CASES]
 )
 
 
 @each_case
 def test_each_known_false_alarm_is_exempted_under_the_expected_name(
-    exemption: Exemption, case: Case
+    exemption: Exemption | None, case: Case
 ) -> None:
-    is_finding, exempted = case(False)
+    is_finding, exempted, is_open = case(False)
     assert not is_finding
-    assert exemption in {each.exemption for each in exempted}
+    assert exemption in {each.exemption for each in exempted} if exemption else is_open
 
 
 @each_case
 def test_the_real_bug_that_resembles_each_false_alarm_is_not_exempted(
-    exemption: Exemption, case: Case
+    exemption: Exemption | None, case: Case
 ) -> None:
     assert case(True).is_finding
 
 
 def test_every_exemption_is_listed_and_has_a_test_case() -> None:
     defined = {each for each in vars(exemptions).values() if isinstance(each, Exemption)}
-    assert defined == set(exemptions.EXEMPTIONS) == {exemption for exemption, _ in CASES}
+    assert defined == set(exemptions.STILL_FINDINGS) == {each for each, _ in CASES if each}
 
 
 def test_two_identical_runs_produce_neither_a_finding_nor_an_exemption() -> None:
-    is_finding, exempted = compared(writing(data(at=TIMES[0])), writing(data(at=TIMES[0])))
+    is_finding, exempted, _ = compared(writing(data(at=TIMES[0])), writing(data(at=TIMES[0])))
     assert (is_finding, list(exempted)) == (False, [])

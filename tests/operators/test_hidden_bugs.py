@@ -1,10 +1,9 @@
-"""Neither a slow start nor a warning hides a bug from a whole search."""
+"""Neither a slow start nor a note hides a bug from a whole search."""
 
 import asyncio
 import json
 from contextlib import suppress
 from typing import Any
-from unittest.mock import Mock
 
 import pytest
 import yaml
@@ -22,21 +21,17 @@ from kube_actors.operators import (
     write_report,
 )
 from kube_actors.operators.judge import (
-    Expectations,
     Failure,
     SymptomType,
     Tally,
     is_doubted,
 )
 from kube_actors.operators.judge.paths import compare_paths, update_differs
-from kube_actors.operators.record import COUNT, Incident, IncidentType
-from kube_actors.operators.scenarios import Scenario
-from kube_actors.operators.scenarios.judge import Judge
-from kube_actors.operators.scenarios.probe import Probe
+from kube_actors.operators.record import COUNT
 from kube_actors.operators.search import Baseline
 from tests.operators.findings import first_difference
 from tests.operators.never_run import never_run
-from tests.operators.records import CONFIG, data, writing
+from tests.operators.records import data, writing
 from tests.operators.test_intended_behaviour import child, polling
 from tests.operators.widgets import CRD, widget
 
@@ -79,7 +74,7 @@ def mirror(steps: list[Any], *, is_correct: bool = False) -> Verdict:
 
     program = Program(main)
     program.linger_s = 10
-    options = {"settle_s": 5, "schedules": 1, "without": "idempotent"}
+    options = {"settle_s": 5, "schedules": 1, "without": ["idempotent", "no-leak"]}
     return search(OperatorTest(program, setup=source("old"), steps=steps, **options))
 
 
@@ -94,17 +89,16 @@ def test_a_deletion_that_is_missed_during_a_slow_start_is_a_finding(steps, tmp_p
 
 def test_an_operator_that_catches_up_after_a_slow_start_passes():
     verdict = mirror([DELETE], is_correct=True)
-    assert (verdict.findings, verdict.warnings, verdict.observations) == ([], [], [])
+    assert (verdict.findings, verdict.undecided, verdict.observations) == ([], [], [])
     assert not verdict.mask.learned
 
 
-def test_the_note_about_an_update_missed_at_a_slow_start_does_not_mask_its_field():
+def test_an_update_that_is_missed_during_a_slow_start_is_a_finding():
     verdict = mirror([source("new")])
-    assert (verdict.findings, verdict.warnings) == ([], [])
-    (noted,) = verdict.observations
-    assert first_difference(noted)[:3] == ("secrets", "source", ".metadata.annotations.a")
-    (difference,) = verdict.mask.compare(noted.record, verdict.fault_free)
-    assert difference == noted.differences[0]
+    (race,) = verdict.findings
+    assert first_difference(race)[:3] == ("secrets", "source", ".metadata.annotations.a")
+    (difference,) = verdict.mask.compare(race.record, verdict.fault_free)
+    assert difference == race.differences[0]
 
 
 @pytest.mark.parametrize(
@@ -115,7 +109,7 @@ def test_the_note_about_an_update_missed_at_a_slow_start_does_not_mask_its_field
         (False, False, "aab", (0, 0, False)),
         (False, False, "bab", (0, 0, True)),
     ],
-    ids=["finding", "warning", "only slow", "depends on pauses"],
+    ids=["finding", "note", "only slow", "depends on pauses"],
 )
 def test_a_field_that_differs_between_schedules_is_masked_unless_a_run_was_only_slow(
     real_time, repeats, values, results
@@ -128,10 +122,10 @@ def test_a_field_that_differs_between_schedules_is_masked_unless_a_run_was_only_
     vars(baseline).update(test=test, tally=tally, _runs=[first], _long_pairs=lambda _: iter(pairs))
     baseline._compare([reference, other])
     is_masked = not tally.mask.compare(other, reference)
-    assert (len(tally.findings), len(tally.warnings), is_masked) == results
+    assert (len(tally.findings), len(tally.observations), is_masked) == results
 
 
-def test_a_warning_about_one_field_does_not_stand_for_a_finding_about_another():
+def test_a_note_about_one_field_does_not_stand_for_a_finding_about_another():
     def differing(**fields: str) -> Failure:
         changed = writing(data(**{"a": "1", "b": "1"} | fields))
         paths = compare_paths(changed, writing(data(a="1", b="1")), Mask())
@@ -139,18 +133,6 @@ def test_a_warning_about_one_field_does_not_stand_for_a_finding_about_another():
 
     findings = differing(a="2"), differing(b="2"), differing(a="2", b="2")
     assert [is_doubted(each, findings[0]) for each in findings] == [True, False, False]
-
-
-def test_a_leak_that_only_a_generated_scenario_shows_is_a_note():
-    record = writing(data())
-    record.incidents.append(
-        Incident(IncidentType.CLEAN_UP_AWAITED, remaining=(CONFIG,), position=2)
-    )
-    tally = Tally(writing(data()), Mask())
-    probe = Probe(Scenario("change", []), Expectations(None, Mask(), 1).judge(record))
-    Judge(Mock(tally=tally)).add_probe(probe)
-    (leak,) = tally.observations
-    assert (leak.symptom.key, leak.scenario, tally.warnings) == (CONFIG, "change", [])
 
 
 @pytest.mark.system

@@ -1,4 +1,4 @@
-"""Correct operators pass, although their runs end differently or they ignore updates."""
+"""Correct operators pass, although their runs end differently or they keep data."""
 
 import asyncio
 import random
@@ -13,6 +13,7 @@ from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.client.remote import connect
 from kube_actors.operators import OperatorTest, Program, Verdict, search, search_scenarios
+from kube_actors.operators.judge import Doubt
 from tests.operators.widgets import CRD, widget
 
 pytestmark = [pytest.mark.system, pytest.mark.usefixtures("no_workloads")]
@@ -58,7 +59,7 @@ async def random_shards(client: Client, item: Object) -> None:
 @pytest.mark.parametrize("schedules", [1, 5])
 def test_a_number_of_objects_that_varies_on_purpose_is_only_a_note(schedules):
     test = polling(random_shards, steps=widget(size=1), schedules=schedules)
-    verdict = search(test, explore=True, strict=True)
+    verdict = search(test, explore=True)
     assert verdict.runs > 0
     assert verdict.findings == []
     (note,) = (line for line in verdict.advice if "number of configmaps default/shard-*" in line)
@@ -68,7 +69,7 @@ def test_a_number_of_objects_that_varies_on_purpose_is_only_a_note(schedules):
 @pytest.mark.parametrize("option", [{"without": "race"}, {"ignore": "configmaps(count)"}])
 def test_an_option_removes_the_note_about_a_varying_number_of_objects(option):
     test = polling(random_shards, steps=widget(size=1), **option)
-    verdict = search(test, explore=True, strict=True)
+    verdict = search(test, explore=True)
     assert verdict.runs > 0
     assert (verdict.findings, verdict.observations) == ([], [])
 
@@ -78,7 +79,7 @@ def test_an_ignored_number_of_objects_leaves_their_fields_to_compare():
         await client.apply(child(item, {}, name="one"))
 
     test = polling(reconcile, steps=widget(size=1), ignore="configmaps(count)")
-    assert search(test, explore=True, budget=1, strict=True).passed
+    assert search(test, explore=True, budget=1).passed
 
 
 def test_a_number_of_objects_that_varies_only_in_a_generated_scenario_is_a_note():
@@ -88,7 +89,7 @@ def test_a_number_of_objects_that_varies_only_in_a_generated_scenario_is_a_note(
             await random_shards(client, item)
 
     test = polling(reconcile, example=widget(size=3))
-    verdict = search_scenarios(test, scenarios="change:spec.size=4", strict=True)
+    verdict = search_scenarios(test, scenarios="change:spec.size=4")
     assert verdict.findings == []
     assert noted(verdict) == [("race", "change:spec.size=4")]
 
@@ -103,13 +104,13 @@ def test_a_field_that_measures_the_time_between_two_steps_is_masked_without_a_no
         await client.apply(child(item, data, name="one"))
 
     test = polling(reconcile, steps=[widget(size=1), widget(size=2)], schedules=3)
-    verdict = search(test, explore=True, strict=True)
+    verdict = search(test, explore=True)
     assert (verdict.findings, verdict.observations) == ([], [])
     assert "configmaps default/one .data.waited" in verdict.mask.learned
 
 
 @pytest.mark.parametrize("cancels", [False, True], ids=["no update", "one-way update"])
-def test_a_one_shot_operator_that_ignores_updates_gets_only_warnings(cancels):
+def test_a_one_shot_operator_that_ignores_updates_gets_one_finding_that_names_this(cancels):
     async def reconcile(client: Client, item: Object) -> None:
         existing = await children(client)
         if not existing:
@@ -119,27 +120,32 @@ def test_a_one_shot_operator_that_ignores_updates_gets_only_warnings(cancels):
 
     test = polling(reconcile, example=widget(size=3))
     scenarios = "remove:spec.colour" if cancels else "change:*"
-    (warning,) = search_scenarios(test, scenarios=scenarios, strict=True).findings
-    assert (warning.invariant, warning.symptom.is_warning) == ("path-independence", True)
+    (finding,) = search_scenarios(test, scenarios=scenarios).findings
+    assert finding.symptom.doubt is Doubt.IGNORES_UPDATES
 
 
-def test_a_backup_that_is_kept_only_in_a_generated_scenario_is_only_a_note():
+@pytest.mark.parametrize("kind", ["PersistentVolumeClaim", "Secret"])
+def test_only_a_volume_may_outlive_its_owner_in_a_generated_scenario(kind):
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    kept = {"apiVersion": "v1", "kind": kind, "metadata": {"name": "old"}}
+    kept |= {} if kind == "Secret" else {"spec": claim}
+
     async def reconcile(client: Client, item: Object) -> None:
         await client.apply(child(item, {}, name="one"))
         if item["spec"]["size"] != 3:
-            await client.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "old"}})
+            await client.apply(kept)
 
     test = polling(reconcile, example=widget(size=3))
-    verdict = search_scenarios(test, scenarios="change:spec.size=4", strict=True)
-    assert verdict.findings == []
-    assert noted(verdict) == [("no-leak", "change:spec.size=4")]
+    verdict = search_scenarios(test, scenarios="change:spec.size=4", with_faults=False)
+    (leak,) = verdict.findings if kind == "Secret" else verdict.observations
+    assert (leak.invariant, leak.scenario) == ("no-leak", "change:spec.size=4")
 
 
-def test_a_revision_that_is_kept_for_each_version_of_the_spec_passes_a_strict_test():
+def test_a_revision_that_is_kept_for_each_version_of_the_spec_is_no_finding():
     async def reconcile(client: Client, item: Object) -> None:
         metadata = child(item, {}, name="one-" + "abcdefgh"[item["spec"]["size"]])["metadata"]
         revision = {"apiVersion": "apps/v1", "kind": "ControllerRevision", "revision": 1}
         await client.apply(revision | {"metadata": metadata, "data": item["spec"]})
 
     test = polling(reconcile, example=widget(size=3), without="no-leak")
-    assert search_scenarios(test, scenarios="change:spec.size=4", strict=True).findings == []
+    assert search_scenarios(test, scenarios="change:spec.size=4").findings == []

@@ -23,7 +23,7 @@ def test_a_run_waits_for_a_delayed_operator_write_even_after_the_next_test_step(
     operator.linger_s = 30.0
     verdict = search(OperatorTest(operator, steps=[ORDER, ORDER.replace("order", "b")], **QUICK))
     assert "result" in {key.name for key in verdict.fault_free.end}
-    assert not verdict.warnings
+    assert verdict.passed
 
 
 @pytest.mark.system

@@ -129,18 +129,11 @@ def test_real_pods_are_not_replaced_by_simulated_ones_if_an_image_is_missing() -
 def test_a_charts_sample_resource_is_tested_even_if_a_sidecars_image_is_missing() -> None:
     options = ("--scenario=steps", "--runs=0", "--set=sidecar=none:1", "--json")
     code, output = search("--operator-image", "--discover", *options)
-    assert code == 0, output
+    assert code == 2, output
     assert "apply widget/offered" in output
     assert "the sidecar proxy is not run, as the image none:1 could not be fetched" in output
     assert "the test ran without the sidecar proxy" in output
-    assert re.search("\nverdict: .*, but an image was missing", output)
-
-
-def test_a_missing_sidecar_image_fails_the_test_in_strict_mode() -> None:
-    options = ("--operator-image", "--step=../sample.yaml", "--runs=0", "--set=sidecar=none:1")
-    code, output = search(*options, "--strict")
-    assert code == 1, output
-    assert "goal: an image is missing, so the test ran without the sidecar proxy\n" in output
+    assert "\nverdict: not tested: goal: an image is missing" in output
 
 
 @pytest.mark.parametrize("has_other_ids", [False, True])

@@ -60,7 +60,12 @@ def test_a_search_passes_only_if_it_injected_a_fault_and_had_something_to_check(
 
 @pytest.mark.parametrize(
     ("options", "injected", "gap"),
-    [({}, 1, Gap.NO_INPUT), ({"expect": "{kind: ConfigMap}"}, 1, None), ({}, 0, None)],
+    [
+        ({}, 1, Gap.NO_INPUT),
+        ({"expect": "{kind: ConfigMap}"}, 1, None),
+        ({}, 0, Gap.NO_INPUT),
+        ({"without": "goal"}, 0, None),
+    ],
 )
 def test_faults_prove_nothing_about_an_operator_that_has_no_step_and_writes_nothing(
     options, injected, gap
@@ -83,7 +88,7 @@ def test_a_search_that_proves_nothing_is_not_shown_as_passed_in_any_output_forma
 ) -> None:
     verdict = Verdict(Record(0), Mask(), gap=Gap.NO_FAULT)
     assert (verdict.passed, verdict.for_campaign().exit_code) == (False, 2)
-    assert 'class="pill bad"' in write_report(verdict, tmp_path).read_text()
+    assert 'class="pill good"' not in write_report(verdict, tmp_path).read_text()
     assert ElementTree.parse(tmp_path / "junit.xml").getroot().get("errors") == "1"
 
 
@@ -97,16 +102,16 @@ def test_a_search_without_faults_names_the_option_that_prevented_them(
     test = OperatorTest(never_run(), steps=[ORDER])
     record = writing(*UPDATES)
     gap = find_gap(test, record, Mask(), wanted_faults=True, injected=injected, timed_out=timed_out)
-    assert Verdict(record, Mask(), runs=injected, gap=gap).headline.endswith(advice)
+    assert str(Verdict(record, Mask(), runs=injected, gap=gap)).endswith(advice)
 
 
 def test_junit_gets_a_case_for_a_finding_that_belongs_to_no_run() -> None:
     record = Record(0)
     record.violate("path-independence", "it differs")
-    strict = Diagnosis("path-independence", (), record, run=1)
-    verdict = Verdict(Record(0), Mask(), [strict], results=[RunResult("", (), True)])
+    finding = Diagnosis("path-independence", (), record, run=1)
+    verdict = Verdict(Record(0), Mask(), [finding], results=[RunResult("", (), True)])
     (failure,) = ElementTree.fromstring(junit_xml(verdict)).iter("failure")
-    assert failure.get("message") == strict.lines()[0]
+    assert failure.get("message") == finding.lines()[0]
 
 
 @pytest.mark.system
@@ -133,7 +138,7 @@ def test_an_exemption_is_listed_in_the_terminal_json_html_and_junit_outputs(
 @pytest.mark.usefixtures("no_workloads")
 def test_a_search_whose_time_ends_before_the_first_fault_does_not_pass(tmp_path: Path) -> None:
     options = {"setup": CRD, "example": widget(size=3), **QUICK}
-    with pytest.raises(InvalidTest, match="proves nothing: no fault was injected"):
+    with pytest.raises(InvalidTest, match="not tested: no fault was injected"):
         OperatorSearch()(Program(OPERATOR), time_s=0, **options)
     (tmp_path / "one.json").write_text(json.dumps(widget(size=3)))
     words = ["test", "--python", str(OPERATOR), "--setup", str(CRD), "--time=1ms", "--json"]

@@ -22,7 +22,6 @@ from kube_actors.operators.run.pod_states import image_problem, transition
 from kube_actors.operators.run.real_pods import RealPods
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.run_cache.fingerprint import fingerprint
-from kube_actors.operators.search.acceptance import conclude
 from tests.node.real.archives import busybox, layout, saved, tar
 from tests.support.programs import KUBECTL
 
@@ -118,7 +117,7 @@ def test_a_crash_before_the_operator_initializes_its_real_server_is_found(is_men
     result = search("--inject", crash, "--env", f"MENDED={'1' * is_mended}")
     assert result.returncode == (0 if is_mended else 1), result.stdout + result.stderr
     assert "runs as a command, not on virtual time" in result.stdout
-    assert "warning" not in result.stdout
+    assert "undecided" not in result.stdout
     if not is_mended:
         assert re.search("found expect: .*empty", result.stderr)
         assert re.search("replay: kube-actors test .*--runtime oci.* --inject", result.stdout)
@@ -302,26 +301,25 @@ def test_failing_connections_to_a_real_pod_are_reported_for_the_operator_but_not
 
 
 @pytest.mark.system("runc", "busybox", "nft", "kubectl")
-def test_a_strict_search_fails_if_docker_or_podman_does_not_answer(project: Path) -> None:
+def test_a_search_does_not_pass_if_docker_or_podman_does_not_answer(project: Path) -> None:
     store_image(project, busybox(), Cmd=["sleep", "1000"])
     (project / "podman").write_text("#!/bin/sh\necho broken >&2; exit 1")
     operator = Command(CALLER.partition("sleep 13")[0] + "sleep 1000")
     test = OperatorTest(operator, setup=POD, runtime="oci", schedules=1, without="idempotent")
     with pytest.warns(RuntimeWarning, match="may be outdated"):
-        (finding,) = search_test(test, strict=True).findings
+        (finding,) = (each for each in search_test(test).undecided if each.invariant != "goal")
     assert (finding.invariant, finding.symptom.subject) == ("current-image", "site:1")
     assert finding.symptom.detail.endswith("broken")
 
 
 @pytest.mark.linux("operators as commands")
-def test_a_possibly_outdated_image_gives_one_warning_and_a_runnable_regression_test() -> None:
+def test_a_possibly_outdated_image_is_listed_once_with_a_runnable_regression_test() -> None:
     test = OperatorTest(Command("true", skip_idle=False))
     test.runtime = "oci"
     record = Record(0, image_doubts={"site:1": "podman failed"})
     verdict = Verdict(record, Mask(), test=test)
     verdict.doubt_images(record)
     verdict.doubt_images(record)
-    conclude(verdict, frozenset(), strict=True, searched=True)
-    assert [each.invariant for each in verdict.findings] == ["current-image"]
+    assert [each.invariant for each in verdict.undecided] == ["current-image"]
     command = "#   unshare --map-auto --map-root-user python -m pytest FILE\n"
-    assert command in regression_tests(test, verdict.findings)
+    assert command in regression_tests(test, verdict.undecided)

@@ -10,7 +10,15 @@ import kube_actors.operators
 from kube_actors.operators.judge import Failure, JudgedRecord, Tally
 
 PACKAGE = Path(kube_actors.operators.__file__).parent
-DECISIONS = {"Symptom", "Exempted", "Exemption", "violate", "exempted_as", "as_warning"}
+DECISIONS = {
+    "Symptom",
+    "Exempted",
+    "Exemption",
+    "violate",
+    "exempted_as",
+    "as_note",
+    "as_undecided",
+}
 FIXED_TEXTS = {"judge/exemptions.py", "judge/identifiers.py"}
 """The table of exemptions, and the stored format of ids."""
 WORDED = {
@@ -123,7 +131,6 @@ def test_the_judges_results_have_no_wording():
 def test_the_judge_and_search_packages_contain_no_user_facing_sentences(folder):
     checked = ((name, tree) for name, tree in modules(folder) if name not in FIXED_TEXTS)
     found = {name: texts for name, tree in checked if (texts := sentences(tree))}
-    found.pop("search/acceptance.py", None)  # It has the header of the file of accepted findings.
     assert found == {}
 
 
@@ -137,7 +144,7 @@ def test_the_layering_checks_detect_a_misplaced_violation_and_misplaced_user_fac
     [
         "record.symptoms['alive'] = symptom",
         "verdict.runs += 1",
-        "verdict.warnings.append(warning)",
+        "verdict.findings.append(finding)",
         "del record.symptoms['alive']",
         "evolve(record, leaks=leaks)",
     ],

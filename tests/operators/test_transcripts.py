@@ -49,7 +49,7 @@ QUICK = "--setup setup.yaml --schedules 1 --settle 5 --no-cache --jobs 1 --repor
 COMMANDS = {
     "finding": "--python swallowed_conflict.py --step resize.yaml --explore --fault conflict",
     "pass": "--python swallowed_conflict.py --env MENDED=1 --example resize.yaml --budget 1",
-    "warning": "--python leaked_role.py --step resize.yaml --runs 0 --ignore configmaps.data",
+    "leak": "--python leaked_role.py --step resize.yaml --runs 0 --ignore configmaps.data",
 }
 
 
@@ -115,7 +115,8 @@ def verdicts():
         return Diagnosis.wording(Failure.of(symptom, run, **details))
 
     for kind in (IncidentType.IMAGE_MISSING, IncidentType.WEBHOOK_SILENT):
-        yield kind.name, evolve(passing, warnings=[finding(Symptom("goal", kind, "SUBJECT"))])
+        yield kind.name, evolve(passing, undecided=[finding(Symptom("goal", kind, "SUBJECT"))])
+    yield "a named fault", evolve(passing, named_faults=frozenset(["conflict"]))
     differs = (Difference(CONFIG, ".data.size", "1", "3"),)
     wrong = Symptom("final-state", SymptomType.DIFFERENCE, differences=differs)
     crash, error = (

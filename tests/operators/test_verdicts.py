@@ -56,9 +56,7 @@ def polling(reconcile: Reconcile, period_s: float = 1.5) -> Callable[[], Awaitab
 
 
 def verdict_on(main: Any, **options: Any) -> Verdict:
-    search_options = {
-        name: options.pop(name) for name in {"explore", "inject", "strict"} & set(options)
-    }
+    search_options = {name: options.pop(name) for name in {"explore", "inject"} & set(options)}
     program = Program(main)
     program.linger_s = 0  # Wait no longer than in real time.
     test = OperatorTest(program, **{"setup": SETUP, "schedules": 1, "settle_s": 6} | options)
@@ -74,7 +72,7 @@ def test_a_slowly_polling_operator_sees_every_step_and_its_poll_period_is_learne
         await client.apply(stamped)
 
     verdict = verdict_on(polling(reconcile, 30), steps=RESIZE)
-    assert not verdict.findings + verdict.warnings, verdict
+    assert verdict.passed, verdict
     assert {key.name for key in verdict.fault_free.end} >= {"size-1", "size-3"}
     assert round(max(verdict.fault_free.timing.polls_s.values())) == 30
     assert (verdict.passed, verdict.runs) == (True, 0)
@@ -97,26 +95,25 @@ def test_the_search_waits_out_the_leader_lease_to_find_a_bug_that_follows_a_rest
             await poll(client, reconcile)
 
     verdict = verdict_on(main, explore=True, faults="crash-after")
-    assert list(map(first_difference, verdict.findings)) == [("configmaps", "part-*", COUNT, 2, 1)]
-    assert [warning.invariant for warning in verdict.warnings] == ["idempotent"]
+    assert [finding.invariant for finding in verdict.findings] == ["idempotent", "final-state"]
+    assert first_difference(verdict.findings[1]) == ("configmaps", "part-*", COUNT, 2, 1)
 
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
 def test_an_operator_that_recovers_only_after_a_long_back_off_passes() -> None:
     async def reconcile(client: Client, database: Object) -> None:
-        orphan = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kept"}}
         try:
-            await client.apply(orphan)
+            await client.apply(child(database, "settings"))
         except StatusError:
             await asyncio.sleep(25)
-            await client.apply(orphan)
+            await client.apply(child(database, "settings"))
 
     verdict = verdict_on(polling(reconcile), inject=FAILED_WRITE)
     assert (verdict.findings, verdict.runs, verdict.missed) == ([], 1, 0)
     assert list(map(round, verdict.slow)) == [25]
-    assert [warning.invariant for warning in verdict.warnings] == ["no-leak"]
-    assert {"slow", "outlives"} <= {each.exemption.name for each in verdict.exemptions}
+    assert verdict.passed
+    assert exempted(verdict, "slow")
 
 
 @pytest.mark.system
@@ -190,7 +187,7 @@ def test_an_object_that_the_operator_creates_regardless_of_the_test_steps_is_not
         async with connect() as client:
             await asyncio.gather(announce(client), poll(client, reconcile))
 
-    leaked = [(each.invariant, str(each.symptom.key)) for each in verdict_on(main).warnings]
+    leaked = [(each.invariant, str(each.symptom.key)) for each in verdict_on(main).findings]
     assert leaked == ([("no-leak", "configmaps default/settings")] if leaks else [])
 
 
@@ -216,48 +213,49 @@ def test_a_timer_driven_write_that_coincides_with_a_restart_does_not_violate_ide
     test = OperatorTest(Program(main), setup=SETUP, schedules=1)
     assert "idempotent" in run_once(test, 1).symptoms
     verdict = search(test)
-    assert verdict.warnings == []
+    assert verdict.passed
     assert f"configmaps default/late {COUNT}" in exempted(verdict, "varies")
 
 
 @pytest.mark.system
-def test_an_unschedulable_pod_is_a_finding_in_strict_mode() -> None:
+def test_an_unschedulable_pod_leaves_the_operator_untested() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         spec = {"containers": [{"name": "c", "image": "any"}], "nodeSelector": {"disk": "none"}}
         await client.apply(child(database, "server", "Pod", spec=spec))
 
-    (finding,) = verdict_on(polling(reconcile), strict=True).findings
-    assert finding.invariant == "goal"
+    verdict = verdict_on(polling(reconcile))
+    (finding,) = verdict.undecided
+    assert (finding.invariant, verdict.for_campaign().exit_code) == ("goal", 2)
     goal = first_goal(finding)
     assert (goal.kind, str(goal.key)) == (UnmetType.UNSCHEDULABLE, "pods default/server")
     assert goal.message.startswith("0/1 nodes")
 
 
 @pytest.mark.system
-def test_an_unschedulable_pod_from_the_setup_manifests_causes_no_warning() -> None:
+def test_an_unschedulable_pod_from_the_setup_manifests_does_not_matter() -> None:
     spec = {"containers": [{"name": "c", "image": "any"}], "nodeSelector": {"disk": "none"}}
     template = {"metadata": {"labels": {"app": "a"}}, "spec": spec}
     other: Object = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "other"}}
     other["spec"] = {"selector": {"matchLabels": {"app": "a"}}, "template": template}
     operator = polling(lambda client, database: client.apply(child(database, "settings")))
-    assert verdict_on(operator, setup=[SETUP, other]).warnings == []
+    assert verdict_on(operator, setup=[SETUP, other]).passed
 
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_a_passing_test_without_steps_or_operator_writes_suggests_the_example_option() -> None:
+def test_a_test_without_steps_or_operator_writes_suggests_the_example_option() -> None:
     idle = polling(lambda client, database: asyncio.sleep(0))
     crd = next(yaml.safe_load_all(Path(SETUP).read_text()))
     verdict = verdict_on(idle, setup=[crd], settle_s=3)
-    assert any("--example" in line for line in verdict.advice)
+    assert any("--example" in line for line in verdict.untested)
 
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_an_operator_that_only_reads_passes_with_a_warning() -> None:
+def test_an_operator_that_only_reads_is_not_tested() -> None:
     verdict = verdict_on(polling(lambda client, database: asyncio.sleep(0)), settle_s=3)
     assert verdict.findings == []
-    assert [first_goal(warning).kind for warning in verdict.warnings] == [UnmetType.NO_WRITE]
+    assert [first_goal(each).kind for each in verdict.undecided] == [UnmetType.NO_WRITE]
 
 
 @pytest.mark.system
@@ -415,6 +413,6 @@ def test_a_verdict_names_the_pod_that_is_not_ready_because_its_claim_is_missing(
 
     lost_claim = "api-status:500,step=2,verb=patch,resource=persistentvolumeclaims"
     verdict = verdict_on(polling(reconcile), steps=RESIZE, inject=lost_claim)
-    (finding,) = (each for each in verdict.findings + verdict.warnings if each.unready_pods)
+    (finding,) = (each for each in verdict.findings + verdict.undecided if each.unready_pods)
     (pod,) = finding.unready_pods
     assert (pod.key.name, "data-3" in pod.message) == ("db-0", True)

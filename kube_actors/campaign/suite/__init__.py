@@ -4,8 +4,15 @@
 one test. This package knows nothing of clusters: the caller gives each run its environment.
 """
 
-from kube_actors.campaign.suite.cases import Failure, Line, Outcome, SuiteError, TestCase
-from kube_actors.campaign.suite.listing import Execute, as_one_run, build, list_tests, passes
+from kube_actors.campaign.suite.cases import SKIPPED, Failure, Line, Outcome, SuiteError, TestCase
+from kube_actors.campaign.suite.listing import (
+    Execute,
+    as_one_run,
+    build,
+    is_skipped,
+    list_tests,
+    passes,
+)
 from kube_actors.campaign.suite.process import TestProcess
 
 __all__ = [
@@ -13,11 +20,13 @@ __all__ = [
     "Failure",
     "Line",
     "Outcome",
+    "SKIPPED",
     "SuiteError",
     "TestCase",
     "TestProcess",
     "as_one_run",
     "build",
+    "is_skipped",
     "list_tests",
     "passes",
 ]

@@ -8,6 +8,8 @@ from attrs import Factory, frozen
 
 REPORT: Final = "{kube-actors-report}"
 """In a test's arguments and variables, stands for the file to which a run writes its report."""
+SKIPPED: Final = "the test is skipped, or is expected to fail"
+"""The message of a run in which no test has passed or failed. The pytest plugin has a copy."""
 CONTAINED_MAX: Final = 40
 """A container with more tests is too slow to be run as one test."""
 _QUOTED_LINES: Final = 25

@@ -225,6 +225,17 @@ def passes(outcome: Outcome) -> dict[str, bool]:
     return found
 
 
+def has_pass(outcome: Outcome) -> bool:
+    """Check whether a spec has passed, or else a test that has no subtests."""
+    if outcome.report:
+        specs = json.loads(outcome.report)[0]["SpecReports"] or ()
+        return any((spec["LeafNodeType"], spec["State"]) == ("It", "passed") for spec in specs)
+    # Output that lacks its newline precedes the result in the same line.
+    results = re.findall(r"--- (PASS|SKIP): (\S+)", "\n".join(outcome.texts))
+    parents = {name.rpartition("/")[0] for _, name in results}
+    return any(result == "PASS" and name not in parents for result, name in results)
+
+
 def function_failure(output: Sequence[Line], directory: str) -> Failure | None:
     """Return the panic or the failed assertion in the output of ``-test.v``.
 

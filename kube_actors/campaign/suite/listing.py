@@ -43,6 +43,11 @@ def passes(test: TestCase, outcome: Outcome) -> dict[str, bool]:
     return {} if test.framework == "command" else go.passes(outcome)
 
 
+def is_skipped(test: TestCase, outcome: Outcome) -> bool:
+    """Check whether a run without failures has only skipped its tests. pytest's runs fail then."""
+    return test.framework in ("go", "ginkgo") and not go.has_pass(outcome)
+
+
 def list_tests(programs: Sequence[TestCase], execute: Execute) -> list[TestCase]:
     """Return the tests of the programs that ``build`` made, each with a name of its own.
 

@@ -104,8 +104,9 @@ def copy_pipes(words: Sequence[str]) -> list[str]:
 
     result = list(words)
     end = words.index("--") if "--" in words else len(words)
+    inputs = (*_REPEATABLE, *_SINGLE, *(() if "--update-accepted" in words else ["--accepted"]))
     for index in range(1, end):
-        if words[index - 1] in (*_REPEATABLE, *_SINGLE) and is_stream(pipe := Path(words[index])):
+        if words[index - 1] in inputs and is_stream(pipe := Path(words[index])):
             with as_usage_error(InputError):
                 content = read_bytes(pipe)
             copy = Path(mkdtemp(prefix="kube-actors-replay-"), words[index - 1].lstrip("-"))

@@ -29,12 +29,13 @@ class SearchOutput:
     ``verdict`` holds the result so far, so that it can be printed even after an interrupt.
     """
 
-    def __init__(self, context: click.Context, deadline_s: float = math.inf) -> None:
+    def __init__(self, context: click.Context, campaign: CampaignOptions) -> None:
         self.verdict: Verdict | None = None
         self._context, self._options = context, dict(context.params)
         self._bar: ProgressBar | None = None
         # With an example, the limit counts from the end of the build, and bounds the planned runs.
-        self._deadline_s = math.inf if self._options["example"] else deadline_s
+        self._deadline_s = math.inf if self._options["example"] else campaign.deadline_s
+        self._accepted_ids = campaign.accepted
         self._announced = 0
         show_progress("running without faults", err=True)
 
@@ -55,10 +56,10 @@ class SearchOutput:
 
     def _announce(self, verdict: "Verdict") -> None:
         """Print the findings that are new since the last call, unless they are accepted."""
-        from kube_actors.operators import is_accepted, read_accepted
+        from kube_actors.operators import is_accepted
 
         for finding in verdict.findings[self._announced :]:
-            if not is_accepted(finding, read_accepted(self._options["accepted"])):
+            if not is_accepted(finding, self._accepted_ids):
                 show_progress("", err=True)
                 echo(f"found {finding.invariant}: {finding.text}", err=True)
         self._announced = len(verdict.findings)
@@ -78,7 +79,7 @@ class SearchOutput:
         verdict = evolve(
             self.verdict,
             findings=list(map(self._with_commands, self.verdict.findings)),
-            warnings=list(map(self._with_commands, self.verdict.warnings)),
+            undecided=list(map(self._with_commands, self.verdict.undecided)),
             accepted=list(map(self._with_commands, self.verdict.accepted)),
         )
         shared = evolve(
@@ -86,12 +87,6 @@ class SearchOutput:
             error=error,
             suggestion=self._next_command(verdict),
         )
-        found = {
-            kind: [
-                each.to_finding().to_data() | {"ids": each.ids} for each in getattr(verdict, kind)
-            ]
-            for kind in ("findings", "warnings", "accepted")
-        }
         learned = notes.learned_fields(verdict.mask)
         injected, *_ = verdict.evidence.lines()
         echo(injected, *verdict.advice)
@@ -106,7 +101,7 @@ class SearchOutput:
             shared = evolve(shared, error=str(write_error))
             raise
         finally:  # The verdict is shown even if the report cannot be written.
-            campaign.finish(shared, runs=verdict.runs, learned=learned, **found)
+            campaign.finish(shared, runs=verdict.runs, learned=learned)
             echo("", closing.verdict_line(shared), *closing.last_lines(shared, files))
         return shared.exit_code
 
@@ -132,13 +127,15 @@ class SearchOutput:
             else:
                 yield f"pytest tests: {path}"
 
-    def _next_command(self, verdict: "Verdict") -> "NextCommand":
+    def _next_command(self, verdict: "Verdict") -> "NextCommand | None":
         """Return the command that a user most likely wants after this verdict."""
         from kube_actors.campaign import NextCommand
 
         if verdict.findings:
             commands = " && ".join(self._checks_of_fix(verdict.findings[0]))
             return NextCommand("after a fix, repeat finding 1", commands)
+        if verdict.untested:  # Its lines name the remedy.
+            return None
         search = [*([] if self._options["example"] else ["--explore"]), *self._accepted()]
         if verdict.is_exhaustive:
             command = self._command_with(*search, "--report", "out")

@@ -65,7 +65,7 @@ def make_search(
         scenarios=names,
         with_faults=not campaign.seeds_given,
         findings_max=options.pop("findings"),
-        **{name: options.pop(name) for name in ("budget", "jobs", "inject", "strict")},
+        **{name: options.pop(name) for name in ("budget", "jobs", "inject")},
         **limit,
     )
     return _list if listing else search

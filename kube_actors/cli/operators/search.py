@@ -44,7 +44,7 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
         "--no-args --host-network",
         "Scenarios": "--step --record --scenario --list-scenarios",
         "The operator's pods and servers": "--runtime --images --stand-ins --save-stand-ins",
-        "Checks": "--expect --always --ignore --without --strict --accepted --update-accepted",
+        "Checks": "--expect --always --ignore --without --accepted --update-accepted",
         "The search": "--explore --fault --list --point --inject --schedules --budget --findings "
         "--seed --runs --seeds --jobs --no-cache",
         "The cluster and its clock": "--masters --nodes --quiet --settle --pace --skip-idle",
@@ -147,20 +147,11 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
     "races [default: 5].",
 )
 @click.option(
-    "--accepted",
-    type=click.Path(dir_okay=False),
-    help="A file with the ids of known findings, which do not fail the test.",
-)
-@click.option(
-    "--update-accepted", is_flag=True, help="Add the ids of new findings to the --accepted file."
-)
-@click.option(
     "--no-cache",
     is_flag=True,
     envvar="KUBE_ACTORS_NO_CACHE",
     help="Do not read or write the cache of fault-free runs and search progress.",
 )
-@click.option("--strict", is_flag=True, help="Fail on warnings too.")
 @click.option(
     "--budget", default=1000, show_default=True, type=_COUNT, help="Maximum number of runs."
 )
@@ -170,7 +161,6 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
 @campaign_options(
     runs=_SEEDS,
     bare_is_count=True,
-    without=("mutant", "accepted"),
     seeds="Run this range of seeds, both ends included; a bare number is a count.",
     time="Start no further run after this long [default with --suite or --example: 5m].",
     jobs="The number of parallel runs [default: one per core; with --operator, up to four per "
@@ -233,10 +223,9 @@ def test(
     ARGUMENTS, after --, are passed to the operator. A repeatable option that takes a file also
     takes the files of a glob, as in --step steps/*.yaml, except trailing files of another type.
 
-    Exit codes: 0 no bug found, 1 bug found, 2 set-up error or nothing tested, 130 interrupted.
+    Exit codes: 0 nothing to fix, 1 a finding, 2 something was not tested, 130 interrupted.
     """
     from kube_actors import operators
-    from kube_actors.operators.report import notes
 
     if listing:
         _list_faults_and_oracles()
@@ -247,21 +236,15 @@ def test(
         sys.exit(test_suite(options, campaign))
     del options["suite"]
     pace = options.pop("pace")
-    shown = SearchOutput(click.get_current_context(), campaign.deadline_s)
+    shown = SearchOutput(click.get_current_context(), campaign)
     options |= {"faults": campaign.faults, "jobs": campaign.jobs}
     _check_program(operator, python, options["operator_image"], pace)
     search = make_search(options, campaign) or partial(
         operators.search, **_search(options, campaign)
     )
-    accepted, update, no_cache = map(options.pop, ("accepted", "update_accepted", "no_cache"))
-    if update and not accepted:
-        raise click.UsageError("--update-accepted needs --accepted FILE")
-    search = partial(
-        search, accepted=accepted, cache=None if no_cache else operators.default_cache()
-    )
+    cache = None if options.pop("no_cache") else operators.default_cache()
+    search = partial(search, accepted=campaign.accepted_path, cache=cache)
     try:
-        if update:
-            operators.add_accepted(accepted, [])
         runner = make_runner(operator, python, pace, options)
         options["deployment"] = make_deployment(options)
         draft = options.pop("save_stand_ins")
@@ -273,9 +256,6 @@ def test(
             return
         with campaign.until_interrupt():
             shown.verdict = search(test, progress=shown.hear)
-        if update and shown.verdict and not campaign.interrupted:
-            added = operators.add_accepted(accepted, shown.verdict.findings)
-            shown.verdict.notes.append(notes.Advice(f"finding ids added to {accepted}: {added}"))
     except operators.StartFailure as error:
         show_progress("", err=True)
         echo(*f"error: {error}".splitlines(), err=True)
@@ -335,5 +315,5 @@ def _search(options: dict[str, Any], campaign: CampaignOptions) -> dict[str, Any
         "expired": campaign.expired,
         "explore": place or explore,
         "findings_max": options.pop("findings"),
-        **{name: options.pop(name) for name in ("budget", "jobs", "inject", "strict")},
+        **{name: options.pop(name) for name in ("budget", "jobs", "inject")},
     }

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from kube_actors.operators.suite import Clusters, Settings, Tally
 
 _OPTIONS: Final = (
-    *("suite", "scenarios", "list_scenarios", "inject", "fault", "without", "strict", "explore"),
+    *("suite", "scenarios", "list_scenarios", "inject", "fault", "without", "explore"),
     *("accepted", "update_accepted", "no_cache", "budget", "findings", "time", "jobs"),
     *("report", "json", "build", "env", "setup", "nodes", "runtime", "images", "skip_idle"),
 )
@@ -36,7 +36,6 @@ suite_option = click.option(
 
 def test_suite(options: dict[str, Any], campaign: CampaignOptions) -> int:
     """Inject faults under the tests of ``--suite``, and return the exit code."""
-    from kube_actors import operators
     from kube_actors.api import StatusError
     from kube_actors.campaign.suite import SuiteError
     from kube_actors.cluster import NoFreeBlock, NotReady
@@ -46,12 +45,9 @@ def test_suite(options: dict[str, Any], campaign: CampaignOptions) -> int:
     settings = _settings(options, campaign)
     with as_usage_error(ValueError):
         require_hiding()
-    with as_usage_error(ValueError, OSError, prefix="--"):
-        if options["update_accepted"]:
-            operators.add_accepted(options["accepted"], [])
-        accepted = operators.read_accepted(options["accepted"])
     echo(f"building and listing the tests of: {settings.command}", err=True)
-    tally = Tally([], accepted, options["strict"])
+    named = settings.faults if campaign.faults and not settings.point else ()
+    tally = Tally([], campaign.accepted, set(named))
     try:
         with (
             server_errors(NoFreeBlock, NotReady, StatusError, hint=""),
@@ -69,11 +65,11 @@ def test_suite(options: dict[str, Any], campaign: CampaignOptions) -> int:
             Search(settings, tests, tally).run(_Progress(tally, settings.time_s).show)
     except SuiteError as error:
         echo(*f"error: {error}".splitlines(), err=True)
-        return _finish(tally, options, campaign, str(error))
+        return _finish(tally, campaign, str(error))
     except Exception as error:
-        _finish(tally, options, campaign, str(error) or repr(error))
+        _finish(tally, campaign, str(error) or repr(error))
         raise
-    return _finish(tally, options, campaign)
+    return _finish(tally, campaign)
 
 
 def _settings(options: dict[str, Any], campaign: CampaignOptions) -> "Settings":
@@ -88,8 +84,6 @@ def _settings(options: dict[str, Any], campaign: CampaignOptions) -> "Settings":
             )
     if not options["suite"].strip():
         raise click.UsageError("--suite needs a test command, such as 'go test ./...'")
-    if options["update_accepted"] and not options["accepted"]:
-        raise click.UsageError("--update-accepted needs --accepted FILE")
     if len(options["inject"]) > 1:
         raise click.UsageError("with --suite, a run has one fault: give --inject once")
     without = " ".join(options["without"]).replace(",", " ").split()
@@ -171,14 +165,11 @@ def _command_with(context: click.Context, *words: str) -> str:
     return current_redactor().command(["kube-actors", "test", *own, *words])
 
 
-def _finish(
-    tally: "Tally", options: dict[str, Any], campaign: CampaignOptions, error: str = ""
-) -> int:
+def _finish(tally: "Tally", campaign: CampaignOptions, error: str = "") -> int:
     """Print the findings and the verdict, write the reports, and return the exit code."""
     from kube_actors.campaign import Ending
     from kube_actors.campaign.report import closing
     from kube_actors.operators import suite
-    from kube_actors.operators.search import append_accepted
 
     context = click.get_current_context()
     commands = partial(_command_with, context)
@@ -190,29 +181,13 @@ def _finish(
     if tally.runs:
         echo(*suite.terminal_lines(tally, commands))
     try:
-        if options["update_accepted"] and not campaign.interrupted:
-            new = {each.id: suite.describe(each) for group in tally.findings for each in group}
-            added = append_accepted(options["accepted"], new)
-            files.append(f"finding ids added to {options['accepted']}: {added}")
         if campaign.report:
             files.append(f"report: {suite.page(tally, verdict, commands).write(campaign.report)}")
             context.meta[OUTDATED_REPORT] = None
     except (OSError, ValueError) as write_error:
         echo(f"error: {write_error}", err=True)
         verdict = suite.verdict_of(tally, commands, str(write_error))
-    groups = {
-        "findings": tally.findings,
-        "warnings": tally.warnings,
-        "accepted": tally.accepted_findings,
-    }
-    found = {
-        kind: [
-            suite.finding_of(group, commands).to_data() | {"ids": [each.id for each in group]}
-            for group in listed
-        ]
-        for kind, listed in groups.items()
-    }
-    campaign.finish(verdict, runs=tally.runs, left_out=list(tally.left_out), **found)
+    campaign.finish(verdict, runs=tally.runs, left_out=list(tally.left_out))
     if tally.runs:
         echo("", closing.verdict_line(verdict), *closing.last_lines(verdict, files))
     return verdict.exit_code

@@ -42,6 +42,7 @@ from kube_actors.operators.judge.symptoms import (
     Doubt,
     Symptom,
     SymptomType,
+    Weight,
 )
 from kube_actors.operators.judge.tally import RunResult, Tally
 from kube_actors.operators.judge.unmet import Unmet, UnmetType
@@ -66,6 +67,7 @@ __all__ = [
     "Symptom",
     "Trigger",
     "Unmet",
+    "Weight",
     "Work",
     "add_finding",
     "cannot_satisfy",

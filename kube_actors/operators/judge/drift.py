@@ -5,11 +5,13 @@ from typing import Any, NamedTuple
 from attrs import evolve
 
 from kube_actors.api import Object
-from kube_actors.operators.judge.exemptions import NEVER_REPAIRED, SLOW
+from kube_actors.operators.judge.exemptions import BY_DESIGN, SLOW
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.record import Change, Key, Record
 
 DRIFT = "drift"
+_SERVING = ("deployments", "statefulsets", "daemonsets", "services")
+"""The resources that must keep running. Any other may be a result, which is made only once."""
 
 
 class Drift(NamedTuple):
@@ -49,7 +51,11 @@ def judge_repair(record: Record, drift: Drift, step: int, waited_s: float) -> Sy
         return evolve(symptom, exemption=SLOW)
     if is_repaired(record, drift, step, step + 2):
         return symptom
-    return evolve(symptom, kind=SymptomType.NEVER_REPAIRED).as_warning(NEVER_REPAIRED)
+    symptom = evolve(symptom, kind=SymptomType.NEVER_REPAIRED)
+    # An edit may be left to an autoscaler. An operator that has no watch promises no repair.
+    watched = {line.resource for line in record.lines if line.verb == "watch"}
+    is_kept = not drift.path and drift.key.resource in watched.intersection(_SERVING)
+    return symptom if is_kept else symptom.as_note(BY_DESIGN)
 
 
 def _count_intact(record: Record, drift: Drift, last_step: int) -> int:

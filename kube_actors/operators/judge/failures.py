@@ -204,14 +204,14 @@ def _subject(finding: Failure) -> tuple[object, ...]:
     return key.resource, actual is None, expected is None, finding.scenario.startswith("rollback")
 
 
-def is_doubted(finding: Failure, warning: Failure | None) -> bool:
-    """Check whether a ``path-independence`` finding has only the differences of ``warning``.
+def is_doubted(finding: Failure, doubted: Failure | None) -> bool:
+    """Check whether a ``path-independence`` finding has only the differences of ``doubted``.
 
     Both must be of one scenario. They then repeat one comparison, which was found to be doubtful.
     """
-    if not (warning and finding.invariant == warning.invariant == ORACLE):
+    if not (doubted and finding.invariant == doubted.invariant == ORACLE):
         return False
-    return {each[:2] for each in finding.differences} <= {each[:2] for each in warning.differences}
+    return {each[:2] for each in finding.differences} <= {each[:2] for each in doubted.differences}
 
 
 def add_finding(findings: list[Failure], finding: Failure) -> int:

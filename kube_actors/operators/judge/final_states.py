@@ -7,9 +7,9 @@ from fnmatch import fnmatchcase
 
 from kube_actors.campaign import Exemption
 from kube_actors.operators.judge.exemptions import (
+    HISTORY,
     IGNORED,
     ISSUED,
-    LAPSED,
     OPAQUE_FILE,
     REPORTED,
     VARIES,
@@ -118,7 +118,7 @@ class Comparison:
             ends = (fields, self._records[run]), (expected, self._records[other])
             for path in differing(fields, expected):
                 difference = Difference(key, path, fields.get(path), expected.get(path))
-                if LAPSED in rules and (_has_lapsed(key, path, ends) or _is_cleared(difference)):
+                if HISTORY in rules and (_has_lapsed(key, path, ends) or _is_cleared(difference)):
                     continue
                 if OPAQUE_FILE in rules and _is_unused_log(difference):
                     continue

@@ -19,8 +19,9 @@ from kube_actors.operators.judge.exemptions import OPTIONAL
 from kube_actors.operators.judge.permissions import forbidden_at_start
 from kube_actors.operators.judge.retries import endless_retries, is_still_retried
 from kube_actors.operators.judge.rollouts import rollouts
+from kube_actors.operators.judge.symptoms import Weight
 from kube_actors.operators.judge.unmet import Unmet, UnmetType
-from kube_actors.operators.judge.work import real_work
+from kube_actors.operators.judge.work import has_done_main_job, real_work
 from kube_actors.operators.record import (
     NOISE,
     Key,
@@ -44,6 +45,9 @@ _PROBE = re.compile(r"GET \S+/customresourcedefinitions\S* -> APIForbiddenError"
 _INTO_PODS = ("pods/exec", "pods/attach", "pods/portforward", "pods/proxy", "services/proxy")
 _PORT = re.compile(r":\d+$")
 _OWNERS_MAX = 4
+_REJECTED = ("400", "403", "405", "409", "413", "415", "422")
+"""The status codes that blame a request, and not an absent object or a server."""
+_WAITING = re.compile(r"(?i)wait|pending|missing|not ?(found|ready)|error|fail|invalid|cannot")
 
 
 def unmet_goals(record: Record, steps: int) -> list[Unmet]:
@@ -118,6 +122,55 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
         Unmet(UnmetType.FORBIDDEN, subject=request) for request in forbidden_at_start(record)
     )
     return list(dict.fromkeys(problems))
+
+
+def weigh(unmet: Unmet, record: Record, *, has_checks: bool) -> Weight:
+    """Decide whether a sign of unfinished work is the operator's fault, or may be the test's.
+
+    ``has_checks`` says that the user has stated the final state, for which the operator may need
+    no write.
+    """
+    match unmet.kind:
+        case UnmetType.ENDLESS_ROLLOUT | UnmetType.INVALID_OWNER:
+            return Weight.FINDING
+        case UnmetType.FAILING_REQUEST if unmet.message in _REJECTED:
+            is_into_pod = any(resource in unmet.subject for resource in _INTO_PODS)
+            return Weight.UNDECIDED if is_into_pod else Weight.FINDING
+        case UnmetType.FAILING_HANDLER | UnmetType.LOGGED_GIVING_UP if not _lacks_something(record):
+            return Weight.FINDING
+        case UnmetType.FORBIDDEN:  # It was denied at the start, and not needed later.
+            return Weight.NOTE
+        case UnmetType.NO_WRITE | UnmetType.ONLY_BOOKKEEPING if has_checks:
+            return Weight.NOTE
+        case UnmetType.LOGGED_LAST if has_checks or _all_ready(record) or _lost_race(record):
+            return Weight.NOTE
+    return Weight.UNDECIDED
+
+
+def is_blocked(record: Record, steps: int) -> bool:
+    """Check whether an operator only edited the user's objects, and seems to wait for something.
+
+    Without such a sign, writing a status is taken to be the operator's whole job.
+    """
+    if has_done_main_job(record, steps) or _all_ready(record):
+        return False
+    statuses = (obj.get("status") for key, obj in record.end.items() if is_custom(key))
+    values = (str(value) for status in statuses for _, value in fields_of(status))
+    return _lacks_something(record) or any(map(_WAITING.search, values))
+
+
+def _lacks_something(record: Record) -> bool:
+    """Check whether the operator failed to reach a server, or looked for an absent object."""
+    present = {change.key for change in record.changes}
+    absent = (line for line in record.lines if (line.verb, line.code) == ("get", 404))
+    return bool(outside_calls(record)) or any(
+        line.resource not in ("", *NOISE) and key_of(line) not in present for line in absent
+    )
+
+
+def _lost_race(record: Record) -> bool:
+    """Check whether a write met a conflict, after which a retry may find nothing left to do."""
+    return any(line.code == 409 for line in record.lines if line.resource not in NOISE)
 
 
 def _endless_rollouts(record: Record, steps: int) -> Iterator[Unmet]:

@@ -12,7 +12,7 @@ from kube_actors._base.compat_hooks import (
     old_names,
 )
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
-from kube_actors.operators.record import WARNINGS, Key, Record, SecretValue
+from kube_actors.operators.record import NON_FATAL, Key, Record, SecretValue
 
 
 class Facts(NamedTuple):
@@ -75,8 +75,8 @@ class JudgedRecord(Record):
 
     @property
     def failed_invariants(self) -> set[str]:
-        """The invariants that the run violated, except those that are only warnings."""
-        return self.symptoms.keys() - set(WARNINGS)
+        """The invariants that the run violated, except the ``NON_FATAL`` ones."""
+        return self.symptoms.keys() - set(NON_FATAL)
 
     def violate(self, invariant: str, text: str, facts: Facts = _NO_FACTS) -> None:
         """Add a symptom with the caller's own text, unless ``invariant`` is already violated.

@@ -1,7 +1,7 @@
 """Checks ``path-independence``: updating to a spec must give the same state as creating it. Pure.
 
 This is the differential oracle of Acto (Gu et al., SOSP 2023). Some state records history on
-purpose, so such state is not compared, or its difference is only a warning.
+purpose, so such state is not compared, or its difference is only a note.
 """
 
 import re
@@ -10,15 +10,9 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from kube_actors.campaign import Exempted, Exemption
-from kube_actors.operators.judge.bookkeeping import is_bookkeeping
+from kube_actors.operators.judge.bookkeeping import incomparable_results, is_bookkeeping
 from kube_actors.operators.judge.comparison import Mask, exempted_differences
-from kube_actors.operators.judge.exemptions import (
-    BOOKKEEPING,
-    BY_DESIGN,
-    HISTORY,
-    OTHER_INPUT,
-    OUTLIVES,
-)
+from kube_actors.operators.judge.exemptions import BOOKKEEPING, BY_DESIGN, HISTORY, REPORTED
 from kube_actors.operators.judge.goal import obstacles
 from kube_actors.operators.judge.provenance import past_values
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
@@ -49,7 +43,7 @@ _HEALTH = re.compile(r"^\.status\.(conditions\[\w+\]\.status|readyReplicas)$")
 class Comparison(NamedTuple):
     """How the state after updates differs from the state after direct creation.
 
-    ``errors`` are findings. ``doubtful`` differences may be intended, and are only warnings.
+    ``errors`` are findings. ``doubtful`` differences record the past, and are only notes.
     """
 
     errors: list[Difference]
@@ -87,7 +81,8 @@ def judge_path_dependence(
     Returns the symptom if there is one, the tolerated differences, and a mask under which no fault
     is blamed for the values of direct creation.
     """
-    if not (agreed := _agreed_differences(record, fault_free, direct, mask)):
+    agreed = _agreed_differences(record, fault_free, direct, mask)
+    if not agreed or has_other_objects(fault_free, direct):
         return None, [], mask
     symptom = update_differs(*compare_paths(fault_free, direct, mask))
     tolerant = with_direct_values(symptom, fault_free, direct, mask)
@@ -126,11 +121,11 @@ def with_direct_values(
 
 
 def update_differs(errors: Sequence[Difference], doubtful: Sequence[Difference]) -> Symptom | None:
-    """Return the symptom for the result of ``compare_paths``; without ``errors``, a warning."""
+    """Return the symptom for the result of ``compare_paths``; without ``errors``, a note."""
     symptom = Symptom(ORACLE, SymptomType.UPDATE_DIFFERS, differences=(*errors, *doubtful))
     if errors:
         return symptom
-    return symptom.as_warning() if doubtful else None
+    return symptom.as_note() if doubtful else None
 
 
 def _agreed_differences(
@@ -164,32 +159,26 @@ def _classify(
 ) -> Iterator[tuple[Difference, Exemption | None, bool]]:
     """Classify each difference between updating to a spec and creating that spec directly.
 
-    Yields the difference, the reason to tolerate it or None, and whether to warn of it.
+    Yields the difference, the reason to tolerate it or None, and whether to note it.
     """
-    # No operator can bring back what the user supplied, nor whatever it derives from that.
-    consumed = has_consumed(changed, direct)
-    # A stuck deletion is reported by ``finalizers``, and explains whatever follows.
-    supplied = (changed.end[key] for key in changed.supplied & changed.end.keys())
-    is_stuck = any("deletionTimestamp" in obj["metadata"] for obj in supplied)
     for difference in mask.between(changed, direct, written(changed) | written(direct)):
         key, path, actual, expected = difference
         extra = path == COUNT and actual > expected
         in_both = None not in (actual, expected)
         if key.resource in _REVISIONS:
             yield difference, HISTORY, False
-        elif consumed or is_stuck:
-            yield difference, OTHER_INPUT, True
         elif is_bookkeeping(path, actual, expected):
             yield difference, BOOKKEEPING, False
         elif _HEALTH.search(path) and (in_both or not is_custom(key)):
             yield difference, None, False
         elif path.startswith(".status."):
             is_doubtful = is_custom(key) and in_both and not path.startswith(".status.conditions")
-            yield difference, BY_DESIGN, is_doubtful
+            is_stale = is_doubtful and _has_missed_update(difference, changed, direct)
+            yield difference, None if is_stale else BY_DESIGN, is_doubtful
         elif _is_time_or_counter(difference, changed) or (extra and key.resource in _LASTING):
             yield difference, HISTORY, False
         elif extra and key.resource in mask.leaks:
-            yield difference, OUTLIVES, False
+            yield difference, REPORTED, False
         else:
             yield difference, BY_DESIGN if key.resource in _LASTING else None, True
 
@@ -217,8 +206,15 @@ def _work_done(record: Record, steps: int) -> Counter[tuple[str, bool]]:
     return Counter((key.resource, is_status) for key, is_status in done)
 
 
-def has_consumed(changed: Record, direct: Record) -> bool:
-    """Check whether deleting one of the user's objects also removed another that the user made."""
+def has_other_objects(changed: Record, direct: Record) -> bool:
+    """Check whether two runs cannot be compared, because they end with other objects of the user.
+
+    A deletion may be stuck, or may have removed an object that ``direct`` has: a dependent that no
+    operator can bring back, or an object of the set-up.
+    """
+    supplied = (changed.end[key] for key in changed.supplied & changed.end.keys())
+    if any("deletionTimestamp" in obj["metadata"] for obj in supplied):
+        return True
     delete_steps = {
         step
         for _, step, event in changed.moments
@@ -226,7 +222,20 @@ def has_consumed(changed: Record, direct: Record) -> bool:
     }
     events = (event for _, step, event in changed.moments if step in delete_steps)
     deleted = {event.key for event in events if isinstance(event, Change) and not event.after}
-    return bool((deleted - changed.end.keys()) & direct.supplied & direct.end.keys())
+    lost = (deleted - changed.end.keys()) & direct.end.keys()
+    return bool(lost & (changed.supplied | direct.supplied))
+
+
+def _has_missed_update(difference: Difference, changed: Record, direct: Record) -> bool:
+    """Check whether a status field ignored the last update, and never had the expected value."""
+    key, path, _, expected = difference
+    versions = [change.after for change in changed.changes if change.key == key and change.after]
+    spec = versions[-1].get("spec") if versions else None
+    last_old = max((i for i, obj in enumerate(versions) if obj.get("spec") != spec), default=0)
+    values = [dict(fields_of(obj)).get(path) for obj in versions]
+    is_kept = last_old > 0 and all(value == values[-1] for value in values[last_old:])
+    is_result = incomparable_results(changed, direct, [difference])
+    return is_kept and expected not in values and not is_result
 
 
 def _is_time_or_counter(difference: Difference, record: Record) -> bool:

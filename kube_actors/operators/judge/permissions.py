@@ -17,8 +17,8 @@ from kube_actors.operators.record import (
 def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
     """Find why the operator cannot do its work. An idle operator would survive every fault.
 
-    An operator that only reads the ``changed`` resources may work outside the API, and gets a
-    warning.
+    An operator that only reads the ``changed`` resources may work outside the API, which is
+    left to the check ``goal``.
     """
     optional, blocking = forbidden_at_start(record), _blocking_denials(record)
     for line in record.lines:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from attrs import evolve
 
 from kube_actors.campaign import Exempted
-from kube_actors.operators.judge.exemptions import NOT_REPEATED, SLOW, VARIES
+from kube_actors.operators.judge.exemptions import SLOW, VARIES
 from kube_actors.operators.judge.failures import Failure
 from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.record import SAFETY, Change, Remark
@@ -16,9 +16,15 @@ def may_be_slow(record: JudgedRecord) -> bool:
     return bool(record.failed_invariants - set(SAFETY))
 
 
+def has_leak(record: JudgedRecord) -> bool:
+    """Check whether a fault-free run left an object behind that should have gone."""
+    return "no-leak" in record.symptoms and record.symptoms["no-leak"].is_finding
+
+
 def exempted_by_rerun(record: JudgedRecord, rerun: JudgedRecord) -> Iterator[Exempted]:
     """Exempt from findings, as mere slowness, each violation that a longer ``rerun`` lacks."""
-    for invariant in sorted(record.failed_invariants - rerun.symptoms.keys()):
+    failed = record.failed_invariants | (record.symptoms.keys() & {"no-leak"})
+    for invariant in sorted(failed - rerun.symptoms.keys()):
         yield record.symptoms[invariant].exempted_as(SLOW)
 
 
@@ -52,19 +58,18 @@ def recovery_s(record: JudgedRecord, rerun: JudgedRecord, steps: int, *, real_ti
 def judge_unrepeated(
     unrepeated: Sequence[Failure], *, has_recovered: bool
 ) -> tuple[list[Failure], list[Failure], list[Exempted]]:
-    """Sort the failures that a rerun did not reproduce into findings, warnings and exemptions.
+    """Sort the failures that a rerun did not reproduce into findings, undecided and exempted ones.
 
-    A safety violation is a finding even if it does not recur, unless large jumps of the clock over
-    idle time may have caused it.
+    A safety violation is a finding even if it does not recur. But large jumps of the clock over
+    idle time may cause any violation.
     """
-    findings, warnings, exempted = [], [], []
+    findings, undecided, exempted = [], [], []
     for failure in (evolve(each, repeats=False) for each in unrepeated):
         is_safety = failure.invariant in SAFETY
-        if is_safety and not failure.record.has_coarse_jumps:
-            findings.append(failure)
-        elif has_recovered and not is_safety:
+        if failure.record.has_coarse_jumps or (has_recovered and not is_safety):
             exempted.append(failure.symptom.exempted_as(SLOW))
+        elif is_safety:
+            findings.append(failure)
         else:
-            warnings.append(failure)
-            exempted.append(failure.symptom.exempted_as(NOT_REPEATED))
-    return findings, warnings, exempted
+            undecided.append(failure)
+    return findings, undecided, exempted

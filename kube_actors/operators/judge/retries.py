@@ -26,7 +26,7 @@ _UNREACHABLE = re.compile(
 )
 """The ways in which the C library, Go, asyncio and Node.js word a failed connection.
 
-They count only towards a warning, and only in a run that cannot count connections itself.
+They count only in a run that cannot count connections itself.
 """
 _LINE_MAX = 160
 _BURST_S = 0.5

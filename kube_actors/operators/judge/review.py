@@ -10,16 +10,19 @@ from kube_actors.operators.judge.bookkeeping import incomparable_results
 from kube_actors.operators.judge.comparison import Mask, exempted_differences, is_checked
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
+    BY_DESIGN,
     IGNORED,
     ISSUED,
     NOT_SECRET,
     OPAQUE_FILE,
-    OUTLIVES,
+    REPORTED,
     RESTARTED,
     VARIES,
 )
+from kube_actors.operators.judge.goal import is_blocked
 from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.losses import loss
+from kube_actors.operators.judge.runs import RETAINED
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import VOLUME_FILES, Exited, Key, Record, written
@@ -35,7 +38,9 @@ def exempted_in(record: JudgedRecord, mask: Mask) -> Iterator[Exempted]:
     yield from (Exempted(NOT_SECRET, str(value)) for value in record.logged_names)
     left = [key for key in record.remaining if key.resource not in record.leaks]
     aliases = mask.names.aliases(record.objects, left) if left else {}
-    yield from (Exempted(OUTLIVES, str(alias)) for alias in aliases.values())
+    for alias in aliases.values():
+        is_intended = alias in mask.standing or alias.resource in RETAINED
+        yield Exempted(BY_DESIGN if is_intended else REPORTED, str(alias))
 
 
 def exempted_against(
@@ -104,6 +109,9 @@ class Gap(Enum):
     NOTHING_COMPARED = auto()
     OUT_OF_TIME = auto()
     NO_INPUT = auto()
+    NO_MAIN_JOB = auto()
+    NO_UPDATE_COMPARED = auto()
+    CUT_SHORT = auto()
 
 
 def find_gap(
@@ -118,9 +126,14 @@ def find_gap(
     """Return why a search without findings proves nothing, such as no injected fault; or None."""
     if wanted_faults and not injected:
         return Gap.OUT_OF_TIME if timed_out else Gap.NO_FAULT
-    compares = injected and not (test.expect or test.always or "final-state" in test.without)
-    if compares and not (test.steps or written(fault_free)):
+    if test.expect:
+        return None
+    if "goal" not in test.without and test.steps and is_blocked(fault_free, len(test.steps)):
+        return Gap.NO_MAIN_JOB
+    if test.always or "final-state" in test.without:
+        return None
+    if (injected or "goal" not in test.without) and not (test.steps or written(fault_free)):
         return Gap.NO_INPUT
-    if compares and hides_all_work(mask, fault_free, len(test.steps)):
+    if injected and hides_all_work(mask, fault_free, len(test.steps)):
         return Gap.NOTHING_COMPARED
     return None

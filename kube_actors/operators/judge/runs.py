@@ -6,6 +6,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from kube_actors.operators.judge.comparison import Mask
+from kube_actors.operators.judge.exemptions import BY_DESIGN
 from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.passwords import replaced_passwords
@@ -15,8 +16,10 @@ from kube_actors.operators.judge.rollouts import rollouts
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import (
-    WARNINGS,
+    COUNT,
+    NON_FATAL,
     Change,
+    Difference,
     Incident,
     IncidentType,
     Key,
@@ -42,6 +45,14 @@ _VIOLATES: Final = {
     IncidentType.SECRET_LOGGED: "no-secret-logged",
 }
 """The incidents that violate an invariant by themselves."""
+_LACKS: Final = (
+    IncidentType.WEBHOOK_SILENT,
+    IncidentType.SIDECAR_CRASHING,
+    IncidentType.IMAGE_MISSING,
+)
+"""The incidents which show that a part of the operator did not take part in the test."""
+RETAINED: Final = ("persistentvolumeclaims", "persistentvolumes", "volumesnapshots")
+"""The resources that hold data, which Kubernetes' own controllers also keep after a deletion."""
 _VOIDS_RUN: Final = (IncidentType.LIVELOCK, IncidentType.CLUSTER_ERROR)
 """The incidents that fail a run even if the test has turned their invariant off."""
 _EXITS_MAX, _EXITS_EXCUSED_PER_FAULT = 3, 3
@@ -82,7 +93,7 @@ class Expectations:
     def may_stop_run(self, record: Record) -> bool:
         """Check whether the run's latest incident is a failure, which ends the run."""
         symptom = self._symptom(record, record.incidents[-1])
-        return symptom is not None and symptom.invariant not in WARNINGS
+        return symptom is not None and symptom.invariant not in NON_FATAL
 
     def judge(self, record: Record) -> JudgedRecord:
         """Return a run's record with its symptoms and leaks."""
@@ -107,7 +118,7 @@ class Expectations:
                 continue
             until_then = evolve(record, moments=record.moments[: incident.position])
             if symptom := self._symptom(until_then, incident):
-                has_failed |= symptom.invariant not in WARNINGS
+                has_failed |= symptom.invariant not in NON_FATAL
                 yield symptom.at_end_of(until_then)
 
     def _leaks(self, record: Record, remaining: tuple[Key, ...]) -> list[Key]:
@@ -137,7 +148,9 @@ class Expectations:
         elif wait.type is IncidentType.RESTART_AWAITED:
             yield from self._changed_by_restart(record)
         elif leaks := self._leaks(record, wait.remaining):
-            yield Symptom("no-leak", SymptomType.LEAK, key=leaks[0])
+            wrong = [key for key in leaks if self.fault_free or key.resource not in RETAINED]
+            symptom = Symptom("no-leak", SymptomType.LEAK, key=(wrong or leaks)[0])
+            yield symptom if wrong else symptom.as_note(BY_DESIGN)
 
     def _lasting(self, record: Record, incident: Incident) -> Iterator[Symptom]:
         """Yield the violations that an incident shows, and that waiting longer cannot fix."""
@@ -145,7 +158,8 @@ class Expectations:
         if kind in _VIOLATES:
             if not (incident.logged and incident.logged[0].name in self.logged_keys):
                 symptom = Symptom(_VIOLATES[kind], kind, incident.subject, count=incident.count)
-                yield evolve(symptom, check=incident.check, logged=incident.logged)
+                symptom = evolve(symptom, check=incident.check, logged=incident.logged)
+                yield symptom.as_undecided() if kind in _LACKS else symptom
         elif kind is IncidentType.EXIT:
             earlier = (each for each in record.incidents if each.position <= incident.position)
             exits = sum(each.type is kind for each in earlier)
@@ -178,7 +192,9 @@ class Expectations:
         replaced = {each.difference[:2] for each in replaced_passwords(record, self.mask.names)}
         passwords = [each for each in differences if each[:2] in replaced]
         kind = SymptomType.REPLACED_PASSWORD if passwords else SymptomType.DIFFERENCE
-        yield Symptom("idempotent", kind, differences=tuple(passwords or differences))
+        symptom = Symptom("idempotent", kind, differences=tuple(passwords or differences))
+        is_renewal = not passwords and all(_is_renewal(each, record) for each in differences)
+        yield symptom.as_note() if is_renewal else symptom
 
     def _replaced_under_faults(self, record: Record, fault_free: Record) -> Iterator[Symptom]:
         """Find a password that changes under a fault, and never does without faults.
@@ -197,3 +213,16 @@ class Expectations:
                 yield Symptom(
                     "idempotent", SymptomType.REPLACED_PASSWORD, differences=(difference,)
                 )
+
+
+def _is_renewal(difference: Difference, record: Record) -> bool:
+    """Check for a certificate, or for a field of an object that the operator writes at each start.
+
+    ``difference`` must not be a replaced password.
+    """
+    key, path, *_ = difference
+    if path == COUNT or path.startswith(".spec.template."):
+        return False
+    at_start = (event for _, step, event in record.moments if not step)
+    is_own = any(isinstance(event, Change) and event.key == key for event in at_start)
+    return is_own or key.resource == "secrets" or path.endswith(".caBundle")

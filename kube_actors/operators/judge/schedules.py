@@ -13,13 +13,22 @@ from kube_actors.campaign import Exempted
 from kube_actors.operators.judge.bookkeeping import is_bookkeeping
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.judge.exemptions import VARIES
-from kube_actors.operators.judge.goal import unfinished_work
+from kube_actors.operators.judge.goal import unfinished_work, weigh
 from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.judge.patterns import is_count_ignored
-from kube_actors.operators.judge.symptoms import Symptom, SymptomType
+from kube_actors.operators.judge.symptoms import Symptom, SymptomType, Weight
 from kube_actors.operators.judge.work import real_work
-from kube_actors.operators.record import COUNT, WARNINGS, Key, Record, is_custom, key_of, written
+from kube_actors.operators.record import (
+    COUNT,
+    NON_FATAL,
+    Key,
+    Record,
+    digest,
+    is_custom,
+    key_of,
+    written,
+)
 
 Variations = dict[tuple[Key, str], list[str]]
 """The value of fields in each run. The first run waits longest, and the second is the reference."""
@@ -72,7 +81,8 @@ def race_of_pace(
     """Return a symptom if quick and slow steps end differently, even after a long wait.
 
     The symptom is a finding if quick steps leave an object that the operator deletes after slow
-    steps. Any other difference is not, since a timer may span two steps on purpose.
+    steps, or an outdated value of the user's manifests. Any other difference is not, since a timer
+    may span two steps on purpose.
     """
     differences = [each for each in mask.compare(quick, slow) if each[:2] in paced]
     aliases = mask.names.aliases(slow.objects)
@@ -80,8 +90,11 @@ def race_of_pace(
     deletions = {key_of(line) for line in slow.lines if line.verb == "delete"} - slow.end.keys()
     deleted = {aliases.get(key) for key in deletions}
     missed = [d for d in differences if (d.path, d.expected) == (COUNT, 0) and d.key in deleted]
+    copied = (d for d in differences if d.path != COUNT and not d.path.startswith(".status."))
+    given = mask.given | {digest(value.encode()) for value in mask.given}  # A Secret has hashes.
+    missed += [d for d in copied if {str(d.actual), str(d.expected)} <= given]
     symptom = Symptom("race", SymptomType.QUICK_STEPS, differences=tuple(missed or differences))
-    return symptom if missed else symptom.as_warning() if differences else None
+    return symptom if missed else symptom.as_note() if differences else None
 
 
 def varying_counts(known: Mask, mask: Mask, runs: Sequence[Record]) -> Iterator[Symptom]:
@@ -122,7 +135,7 @@ def fault_free_symptoms(record: JudgedRecord, *, is_first: bool) -> Iterator[Sym
     In any run but the first, a failure counts as a race, since the first run passed.
     """
     for name, symptom in record.symptoms.items():
-        yield evolve(symptom, is_race=not is_first and name not in WARNINGS)
+        yield evolve(symptom, is_race=not is_first and name not in NON_FATAL)
 
 
 def exempted_as_rotation(symptom: Symptom, long_run: Record, mask: Mask) -> list[Exempted]:
@@ -135,13 +148,19 @@ def doubted_images(record: Record, without: Collection[str]) -> Iterator[Symptom
     """Yield a symptom for each image of a run that may be older than Docker's or Podman's build."""
     if "current-image" not in without:
         for image, doubt in record.image_doubts.items():
-            yield Symptom("current-image", SymptomType.STALE_IMAGE, image, doubt)
+            yield Symptom("current-image", SymptomType.STALE_IMAGE, image, doubt).as_undecided()
 
 
-def unreached_goal(first: Record, steps: int) -> Symptom | None:
-    """Return a symptom if the operator never finished its work in the first fault-free run."""
-    goals = tuple(unfinished_work(first, steps))
-    return Symptom("goal", SymptomType.UNMET_GOALS, goals=goals) if goals else None
+def unreached_goal(first: Record, steps: int, *, has_checks: bool = False) -> Symptom | None:
+    """Return a symptom if the operator never finished its work in the first fault-free run.
+
+    The symptom has the weight of its most serious sign.
+    """
+    if not (goals := tuple(unfinished_work(first, steps))):
+        return None
+    weights = {weigh(unmet, first, has_checks=has_checks) for unmet in goals}
+    weight = next(each for each in Weight if each in weights)
+    return Symptom("goal", SymptomType.UNMET_GOALS, goals=goals, weight=weight)
 
 
 def missed_work(record: JudgedRecord, first: Record, steps: int) -> Symptom | None:
@@ -151,7 +170,7 @@ def missed_work(record: JudgedRecord, first: Record, steps: int) -> Symptom | No
     missed &= written(first) - written(record)
     if record.failed_invariants or not missed:
         return None
-    return Symptom("goal", SymptomType.UNCOMPARED_WORK, names=tuple(sorted(missed)))
+    return Symptom("goal", SymptomType.UNCOMPARED_WORK, names=tuple(sorted(missed))).as_undecided()
 
 
 def has_fewer_objects(record: JudgedRecord, first: Record) -> bool:

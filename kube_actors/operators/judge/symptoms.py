@@ -7,14 +7,7 @@ from attrs import evolve, frozen
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.operators.judge.losses import Loss
 from kube_actors.operators.judge.unmet import Unmet
-from kube_actors.operators.record import (
-    WARNINGS,
-    Difference,
-    IncidentType,
-    Key,
-    Record,
-    SecretValue,
-)
+from kube_actors.operators.record import Difference, IncidentType, Key, Record, SecretValue
 
 
 class SymptomType(Enum):
@@ -44,8 +37,18 @@ class SymptomType(Enum):
     NEVER_REPAIRED = auto()
 
 
+class Weight(Enum):
+    """What a symptom means for the verdict, if it needs no fault."""
+
+    FINDING = auto()
+    UNDECIDED = auto()
+    """The run cannot tell a bug from something that the test lacks, so it counts as not tested."""
+    NOTE = auto()
+    """The behaviour is correct."""
+
+
 class Doubt(Enum):
-    """A reason why a symptom may not be a bug, which turns it into a warning."""
+    """A reason why a symptom may not be a bug."""
 
     OFFLINE = auto()
     NEEDS_SERVER = auto()
@@ -66,7 +69,6 @@ class Symptom:
         names: The finalizers, resources or servers, or a field's value in each run.
         check: The index of the user's check that failed.
         is_race: Whether the test passed with another fault-free ordering of requests.
-        is_downgraded: Whether the judge reports the symptom as a warning, whatever its invariant.
         exemption: Why the symptom is not a finding, if the verdict must list a reason.
         at_s: The time in the run at which the symptom showed.
         step: The test's step at that time.
@@ -86,30 +88,28 @@ class Symptom:
     loss: Loss | None = None
     doubt: Doubt | None = None
     is_race: bool = False
-    is_downgraded: bool = False
+    weight: Weight = Weight.FINDING
     exemption: Exemption | None = None
     at_s: float = 0.0
     step: int = 0
 
     @property
-    def is_warning(self) -> bool:
-        """True if this symptom is only a warning when it occurs in a fault-free run."""
-        is_mild = self.invariant in WARNINGS and self.kind is not SymptomType.REPLACED_PASSWORD
-        return is_mild or self.is_downgraded
-
-    @property
     def is_finding(self) -> bool:
         """True if this symptom fails the test even when it occurs in a fault-free run."""
-        return not (self.is_warning or self.exemption)
+        return self.weight is Weight.FINDING and not self.exemption
 
     @property
     def exempted(self) -> list[Exempted]:
         """The report entry for this symptom's ``exemption``, if it has one."""
         return [self.exempted_as(self.exemption)] if self.exemption else []
 
-    def as_warning(self, exemption: Exemption | None = None) -> "Symptom":
-        """Return this symptom as a mere warning, with the ``exemption`` that is the reason."""
-        return evolve(self, is_downgraded=True, exemption=exemption)
+    def as_note(self, exemption: Exemption | None = None) -> "Symptom":
+        """Return this symptom as correct behaviour, with the ``exemption`` that is the reason."""
+        return evolve(self, weight=Weight.NOTE, exemption=exemption)
+
+    def as_undecided(self) -> "Symptom":
+        """Return this symptom as something that the test could not judge."""
+        return evolve(self, weight=Weight.UNDECIDED)
 
     def at_end_of(self, record: Record) -> "Symptom":
         """Return this symptom with the time and the step of a record's last event."""

@@ -10,11 +10,11 @@ from kube_actors.faults import Evidence
 from kube_actors.operators.judge import review, schedules, updates
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.judge.drift import DRIFT
-from kube_actors.operators.judge.failures import Failure
+from kube_actors.operators.judge.failures import Failure, add_finding
 from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.paths import ORACLE
 from kube_actors.operators.judge.patterns import matched_patterns, unmatched_patterns
-from kube_actors.operators.judge.symptoms import SymptomType
+from kube_actors.operators.judge.symptoms import SymptomType, Weight
 from kube_actors.operators.judge.work import has_done_main_job
 from kube_actors.operators.plan import InjectionPoint, OperatorTest
 from kube_actors.operators.record import INVARIANTS, Record
@@ -48,9 +48,8 @@ class Tally[F: Failure]:
         missed: The number of runs in which no fault reached its injection point.
         lasted_s: The total cluster time of the runs with faults.
         lines: The lines of the operator's file that never ran, if coverage.py counts them.
-        warnings: What may be a bug or may be intended, and does not fail the test.
-        observations: What is probably intended. The report shows each observation as a note, which
-            does not fail even a strict test.
+        undecided: What the runs could not judge, and what therefore counts as not tested.
+        observations: What looks like a bug, but is correct. The report shows each as a note.
         results: The outcome of each run with faults.
         slow: For each run that recovered only when repeated with a longer wait, the seconds to its
             recovery.
@@ -60,6 +59,8 @@ class Tally[F: Failure]:
         accepted: The findings that the user has accepted, which are not among ``findings``.
         exempted: The observations that are not findings, with the reasons. See ``exemptions``.
         gap: Why the search does not pass even without findings.
+        named_faults: The faults that the user has named, each of which must be injected.
+        is_complete: Whether the search has made all its runs, and was not the replay of a few.
         matched_patterns: The patterns of ``ignore`` that matched something in one of the runs.
         comparisons: By the name of a check, such as drift repair, how many generated scenarios made
             that check.
@@ -83,7 +84,7 @@ class Tally[F: Failure]:
     missed: int = 0
     lasted_s: float = 0.0
     lines: str = ""
-    warnings: list[F] = field(factory=list, kw_only=True)
+    undecided: list[F] = field(factory=list, kw_only=True)
     observations: list[Failure] = field(factory=list, kw_only=True, repr=False)
     results: list[RunResult] = field(factory=list, kw_only=True)
     slow: list[float] = field(factory=list, kw_only=True)
@@ -93,6 +94,8 @@ class Tally[F: Failure]:
     accepted: list[F] = field(factory=list, kw_only=True)
     exempted: set[Exempted] = field(factory=set, kw_only=True, repr=False)
     gap: review.Gap | None = field(default=None, kw_only=True)
+    named_faults: frozenset[str] = field(default=frozenset(), kw_only=True, repr=False)
+    is_complete: bool = field(default=False, kw_only=True, repr=False)
     matched_patterns: set[str] = field(factory=set, kw_only=True, repr=False)
     comparisons: dict[str, int] = field(factory=dict, kw_only=True, repr=False)
     unmeasured: list[updates.Unmeasured] = field(factory=list, kw_only=True, repr=False)
@@ -109,6 +112,13 @@ class Tally[F: Failure]:
         self.match_patterns(record)
         self.doubt_images(record)
 
+    def add(self: "Tally[Failure]", failure: Failure) -> None:
+        """Add what a fault-free run has shown, by its symptom's weight, and once for each cause."""
+        if (weight := failure.symptom.weight) is Weight.NOTE:
+            self.observe(failure)
+        else:
+            add_finding(self.findings if weight is Weight.FINDING else self.undecided, failure)
+
     def observe(self, observation: Failure) -> None:
         """Add an observation unless its ID is known. Each masked number of objects is added."""
         is_count = observation.symptom.kind is SymptomType.VARYING_COUNT
@@ -122,11 +132,11 @@ class Tally[F: Failure]:
             self.matched_patterns |= matched_patterns(self.test, record, self.matched_patterns)
 
     def doubt_images(self, record: JudgedRecord) -> None:
-        """Warn once of each image in a run that may be older than its build in Docker or Podman."""
+        """List once each image in a run that may be older than its build in Docker or Podman."""
         for symptom in schedules.doubted_images(record, self.test.without if self.test else ()):
-            warning = Failure.of(symptom, record)
-            if all(known.id != warning.id for known in self.warnings):
-                self.warnings.append(self._kept(warning))
+            doubt = Failure.of(symptom, record)
+            if all(known.id != doubt.id for known in self.undecided):
+                self.undecided.append(self._kept(doubt))
 
     @staticmethod
     def _kept(failure: Failure) -> Any:
@@ -134,9 +144,19 @@ class Tally[F: Failure]:
         return failure
 
     @property
-    def passed(self) -> bool:
-        """True if there are no findings, and the search tested enough to have found a bug."""
-        return not (self.findings or self.gap)
+    def missing_faults(self) -> list[str]:
+        """The ``named_faults`` that no run has injected."""
+        injected = {point.fault for run in self.results for point in run.happened}
+        return sorted(self.named_faults - injected)
+
+    @property
+    def wrong_patterns(self) -> dict[str, str]:
+        """The ``unmatched_patterns``, but for those that a run which was not made may match."""
+        return {
+            pattern: similar
+            for pattern, similar in self.unmatched_patterns.items()
+            if self.is_complete or similar or pattern.startswith("!")
+        }
 
     @property
     def exemptions(self) -> list[Exempted]:

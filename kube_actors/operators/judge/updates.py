@@ -3,22 +3,15 @@
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 from itertools import accumulate
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from attrs import evolve, frozen
 
 from kube_actors.api import Object
-from kube_actors.campaign import Exempted, Exemption
+from kube_actors.campaign import Exempted
 from kube_actors.faults import Traced
 from kube_actors.operators.judge.comparison import Mask
-from kube_actors.operators.judge.exemptions import (
-    BOOKKEEPING,
-    BY_DESIGN,
-    NEEDS_SERVER,
-    NOT_REPEATED,
-    OTHER_INPUT,
-    SLOW,
-)
+from kube_actors.operators.judge.exemptions import BOOKKEEPING, BY_DESIGN, SLOW
 from kube_actors.operators.judge.goal import obstacles, outside_calls, unmet_goals, wrote_recently
 from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.judge.passwords import replaced_passwords
@@ -26,7 +19,7 @@ from kube_actors.operators.judge.paths import (
     ORACLE,
     compare_paths,
     exempted_paths,
-    has_consumed,
+    has_other_objects,
     update_differs,
 )
 from kube_actors.operators.judge.patterns import is_ignored
@@ -35,7 +28,7 @@ from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import Step
 from kube_actors.operators.record import (
-    WARNINGS,
+    NON_FATAL,
     Change,
     Key,
     Record,
@@ -44,17 +37,12 @@ from kube_actors.operators.record import (
     reactions,
 )
 
-_EXEMPTION_OF: Final[dict[Doubt, Exemption]] = {
-    Doubt.NOT_RETRIED: BOOKKEEPING,
-    Doubt.IGNORES_UPDATES: BY_DESIGN,
-}
-"""The exemption for each doubt. A doubt that is not listed gets ``NEEDS_SERVER``."""
-
 
 class Obstacle(Enum):
     """Why a run that updates to a spec cannot be compared with a run that creates that spec."""
 
     OTHER_SPEC = auto()
+    OTHER_OBJECTS = auto()
     UNSATISFIABLE = auto()
     NO_WORK = auto()
 
@@ -68,25 +56,20 @@ class Unmeasured(NamedTuple):
     obstacle: Obstacle
     scenario: str
 
-    @property
-    def exempted(self) -> list[Exempted]:
-        """The report entry for the skipped comparison; empty if the operator did no work at all."""
-        return [] if self.obstacle is Obstacle.NO_WORK else [Exempted(OTHER_INPUT, self.scenario)]
-
 
 def scenario_failures(record: JudgedRecord) -> list[str]:
-    """Return the invariants that a generated scenario's run violates, except mere warnings."""
+    """Return the invariants that a generated scenario's run violates, except ``NON_FATAL``."""
     # A spec may well give the operator nothing to do.
     idle = "progress" in record.symptoms and all(line.code != 403 for line in record.lines)
-    harmless = (*WARNINGS, "progress") if idle else WARNINGS
+    harmless = (*NON_FATAL, "progress") if idle else NON_FATAL
     return [name for name in record.symptoms if name not in harmless]
 
 
 def judge_failure(record: JudgedRecord, example: Record, example_steps: int) -> Symptom:
-    """Return the first violation in a generated scenario that is a finding, or else a warning."""
+    """Return the most serious violation in a generated scenario."""
     symptoms = (record.symptoms[name] for name in scenario_failures(record))
     judged = (_judge_symptom(each, record, example, example_steps) for each in symptoms)
-    return min(judged, key=lambda symptom: symptom.is_warning)
+    return min(judged, key=lambda symptom: symptom.weight.value)
 
 
 def _judge_symptom(
@@ -95,13 +78,13 @@ def _judge_symptom(
     # Without its server the operator cannot finish even the example, so a deletion may wait too.
     lacks_server = obstacles(example, example_steps) or example.refusals
     if symptom.invariant == "finalizers" and lacks_server and outside_calls(record):
-        return symptom.as_warning(NEEDS_SERVER)
+        return symptom.as_undecided()
     if (
         symptom.kind is SymptomType.STUCK_DELETION
         and symptom.key
         and _is_in_use(symptom.key, record)
     ):
-        return evolve(symptom, doubt=Doubt.IN_USE).as_warning(BY_DESIGN)
+        return evolve(symptom, doubt=Doubt.IN_USE).as_note(BY_DESIGN)
     return symptom
 
 
@@ -117,16 +100,18 @@ def _is_in_use(key: Key, record: Record) -> bool:
 def judge_long_run(first: Symptom, long_run: JudgedRecord) -> list[Symptom]:
     """Judge a rerun with a longer wait, in which the original run's symptom ``first`` is gone.
 
-    Returns ``first`` as exempted, and a warning for any failure that only the rerun has shown.
+    Returns ``first`` as exempted, and as undecided any failure that only the rerun has shown.
     """
     unrepeated = (long_run.symptoms[name] for name in scenario_failures(long_run)[:1])
-    return [evolve(first, exemption=SLOW), *(each.as_warning(NOT_REPEATED) for each in unrepeated)]
+    return [evolve(first, exemption=SLOW), *(each.as_undecided() for each in unrepeated)]
 
 
 def doubted(symptom: Symptom, doubt: Doubt, servers: Iterable[str] = ()) -> Symptom:
-    """Return a symptom as a mere warning, with the reason for doubt."""
+    """Return a symptom with a reason for doubt, and with the weight that this reason leaves it."""
     doubtful = evolve(symptom, doubt=doubt, names=tuple(sorted(servers)))
-    return doubtful.as_warning(_EXEMPTION_OF.get(doubt, NEEDS_SERVER))
+    if doubt is Doubt.IGNORES_UPDATES:  # The API accepts an update that has no effect.
+        return doubtful
+    return doubtful.as_note(BOOKKEEPING) if doubt is Doubt.NOT_RETRIED else doubtful.as_undecided()
 
 
 def is_offline(example: Record, steps: int) -> bool:
@@ -184,6 +169,8 @@ class TwoWays:
         specs = [final_specs(run, self.direct_steps) for run in (self.changed, self.direct)]
         if specs[0] != specs[1] and specs[0].keys() == specs[1].keys():
             return Obstacle.OTHER_SPEC  # A webhook or the operator has added or dropped fields.
+        if has_other_objects(self.changed, self.direct):
+            return Obstacle.OTHER_OBJECTS
         has_work = any(any(real_work(run.moments)) for run in (self.changed, self.direct))
         return None if has_work else Obstacle.NO_WORK
 
@@ -205,18 +192,18 @@ class TwoWays:
 
     def judge(self, mask: Mask) -> Symptom | None:
         """Compare the final states after updating and after direct creation, if the specs match."""
-        if self.obstacle is Obstacle.OTHER_SPEC:
+        if self.obstacle in (Obstacle.OTHER_SPEC, Obstacle.OTHER_OBJECTS):
             return None
         differs = update_differs(*compare_paths(self.changed, self.direct, mask))
         if differs and differs.is_finding:
             return differs
-        if (stuck := self._missed_goal()) and not has_consumed(self.changed, self.direct):
+        if stuck := self._missed_goal():
             return Symptom(ORACLE, SymptomType.UPDATE_STUCK, goals=(stuck,))
         return differs or self._regenerated(mask)
 
     def exempted(self, mask: Mask) -> Iterable[Exempted]:
         """Return the differences between the two final states that ``judge`` tolerates."""
-        if self.obstacle is Obstacle.OTHER_SPEC:
+        if self.obstacle in (Obstacle.OTHER_SPEC, Obstacle.OTHER_OBJECTS):
             return ()
         return exempted_paths(self.changed, self.direct, mask)
 
@@ -237,7 +224,7 @@ class TwoWays:
         return None
 
     def doubt(self, symptom: Symptom) -> Symptom | None:
-        """Downgrade a symptom to a warning, if it may not be the operator's bug; else return None.
+        """Add a doubt to a symptom, if it may not be the operator's bug; else return None.
 
         That applies if the update needs an unreachable server, or if kopf stopped retrying a
         handler.

@@ -13,7 +13,6 @@ from kube_actors.operators.judge.exemptions import (
     HISTORY,
     IGNORED,
     ISSUED,
-    LAPSED,
     OPAQUE_FILE,
     REPORTED,
     VARIES,
@@ -32,7 +31,7 @@ from kube_actors.operators.record import (
     mask_volatile,
 )
 
-RULES = (ISSUED, IGNORED, BOOKKEEPING, HISTORY, LAPSED, OPAQUE_FILE, REPORTED, VARIES)
+RULES = (ISSUED, IGNORED, BOOKKEEPING, HISTORY, OPAQUE_FILE, REPORTED, VARIES)
 """The reasons to ignore a field when runs are compared; the first that applies is reported."""
 _UNORDERED = re.compile(r"^\.status\.|^\.metadata\.(finalizers|ownerReferences)$")
 _UNSORTABLE = re.compile(r"\d+(\.\d+){3}|(?<![\w-])\d+\b")

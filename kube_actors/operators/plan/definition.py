@@ -163,6 +163,11 @@ class OperatorTest:
         self.operator = at_date(operator, self.date_s)
 
     @property
+    def named_faults(self) -> frozenset[str]:
+        """The faults that the user has chosen; none if the test has all faults."""
+        return frozenset() if self.faults == FAULTS.keys() else self.faults
+
+    @property
     def uncompared(self) -> tuple[str, ...]:
         """The patterns of fields not to compare: ``ignore``, and those that vary in real pods."""
         return (*self.ignore, *(VARYING_FIELDS if self.runtime else ()))

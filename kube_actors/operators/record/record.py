@@ -34,11 +34,8 @@ INVARIANTS: Mapping[str, str] = {
     "current-image": "Docker and Podman answer, so that no pod runs an outdated image",
     "internal-error": "kube_actors itself works; this is not your operator's bug, please report it",
 }
-WARNINGS = ("idempotent", "no-leak", "goal", "current-image")
-"""The invariants whose violation is only a warning.
-
-Such a violation may be intended, and still leaves a final state to compare between runs.
-"""
+NON_FATAL = ("idempotent", "no-leak", "goal", "current-image")
+"""The invariants whose violation does not end a run, and leaves a final state to compare."""
 SAFETY = ("always", "no-loss", "no-secret-logged", "internal-error")
 """The safety invariants: waiting longer cannot undo their violation."""
 NOISE = ("events", "leases")

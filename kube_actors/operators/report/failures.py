@@ -94,6 +94,7 @@ class WordedFailure(Failure):
             faults=tuple(self.record.injected),
             replay=self.replay,
             details=tuple(map(str, self.differences)),
+            ids=tuple(self.ids),
         )
         return self.redactor.data(finding)
 

@@ -62,7 +62,7 @@ def write_report(
 ) -> Path:
     """Write ``report.html`` and return its path. Raises OSError.
 
-    The directory also gets ``junit.xml``. Each finding, warning and the fault-free run get their
+    The directory also gets ``junit.xml``. Each failure and the fault-free run get their
     requests as JSON lines, their log, a timeline page and a Perfetto trace. Without
     ``is_complete``, the report says that the search was stopped, and is not green.
     """
@@ -73,7 +73,11 @@ def write_report(
 def write_files(verdict: Verdict, shared: CampaignVerdict, directory: Path, title: str) -> Path:
     """Write the files of ``write_report``, with ``shared`` as the page's head and as JUnit."""
     title = verdict.redactor.text(title)
-    kinds = {"finding": verdict.findings, "warning": verdict.warnings, "accepted": verdict.accepted}
+    kinds = {
+        "finding": verdict.findings,
+        "undecided": verdict.undecided,
+        "accepted": verdict.accepted,
+    }
     failures = {
         f"{kind}-{number}": failure
         for kind, found in kinds.items()
@@ -142,7 +146,7 @@ def junit_xml(verdict: Verdict, title: str = "operator") -> str:
 def _section(name: str, finding: WordedFailure, verdict: Verdict) -> Section:
     kind, _, number = name.partition("-")
     same_symptom = verdict.same_symptom(finding) if kind == "finding" else []
-    test = verdict.test and regression_tests(verdict.test, [finding], strict=kind == "warning")
+    test = verdict.test and regression_tests(verdict.test, [finding])
     other_triggers = [
         Section(run.description, [run.symptom, Code(run.replay, copy=True)], folded=True)
         for run in finding.also
@@ -176,7 +180,8 @@ def _section(name: str, finding: WordedFailure, verdict: Verdict) -> Section:
     label = f"{number}." if kind == "finding" else f"{kind.title()}:"
     heading = f"{label} {finding.text}"
     columns = Columns(summary, [_events(name, finding, verdict), Links(files)])
-    return Section(heading, [columns], anchor=name, folded=kind == "accepted", tone=kind)
+    tone = "warning" if kind == "undecided" else kind
+    return Section(heading, [columns], anchor=name, folded=kind == "accepted", tone=tone)
 
 
 def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]]:

@@ -37,6 +37,7 @@ _OBSTACLES = {
         "the operator or a webhook changes the spec of a newly created object, "
         "so the two runs differ"
     ),
+    updates.Obstacle.OTHER_OBJECTS: "the two runs do not end with the same objects of yours",
     updates.Obstacle.UNSATISFIABLE: (
         "the operator cannot satisfy the updated spec even in a newly created object"
     ),
@@ -128,15 +129,15 @@ def learned(mask: Mask) -> str:
 
 
 def observed(observation: Failure) -> str:
-    """Return a note on behaviour that is probably intended."""
+    """Return a note on behaviour that looks like a bug, but is correct."""
     scenario = f" (scenario {observation.scenario})" if observation.scenario else ""
     return Advice(f"note: {observation.invariant}{scenario}: {describe(observation.symptom)}")
 
 
 def unmatched(pattern: str, similar: str) -> str:
-    """Warn of an ``--ignore`` pattern that matched nothing; suggest ``similar`` unless it is ""."""
+    """Name an ``--ignore`` pattern that matched nothing; suggest ``similar`` unless it is ""."""
     advice = f": did you mean {similar!r}?" if similar else ""
-    return Advice(f"warning: --ignore {pattern!r} matched nothing in these runs{advice}")
+    return Advice(f"--ignore {pattern!r} matched nothing in these runs{advice}")
 
 
 def waits(timing: Timing) -> str:

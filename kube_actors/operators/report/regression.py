@@ -21,9 +21,7 @@ _HOW_TO_RUN = f"""\
 """
 
 
-def regression_tests(
-    test: OperatorTest, findings: Sequence[WordedFailure], strict: bool = False
-) -> str:
+def regression_tests(test: OperatorTest, findings: Sequence[WordedFailure]) -> str:
     """Return a module with one test for each finding, to be run in the search's working directory.
 
     Returns "" if an argument of the test cannot be written as source, such as a function, or an
@@ -58,25 +56,22 @@ def regression_tests(
         if name in names:
             name += f"_{number}"
         names.add(name)
-        arguments = [operator, *scenario, *_search_arguments(finding, strict)]
+        arguments = [operator, *scenario, *_search_arguments(finding)]
         body = "".join(f"        {argument},\n" for argument in arguments)
         parts.append(f"def {name}(kube_actors_test):\n    kube_actors_test(\n{body}    )\n")
     return "\n\n".join(parts)
 
 
-def _search_arguments(finding: WordedFailure, strict: bool) -> list[str]:
+def _search_arguments(finding: WordedFailure) -> list[str]:
     """Return the source of the ``kube_actors_test`` arguments that repeat a finding's run."""
     seed, redactor = finding.record.seed, finding.redactor
     points = list(map(str, finding.faults or finding.revealed_by))
     if finding.scenario:
         faults = f"inject={_literal(points, redactor)}" if points else "with_faults=False"
-        arguments = [f"scenarios={_literal(finding.scenario, redactor)}", faults]
-    elif points:
-        arguments = [f"inject={_literal(points, redactor)}", f"seeds=[{seed}]"]
-    else:
-        arguments = [f"seeds=[{seed}]" if finding.run else "seeds=0"]
-    warning = not finding.faults and finding.symptom.is_warning
-    return [*arguments, "strict=True"] if strict or warning else arguments
+        return [f"scenarios={_literal(finding.scenario, redactor)}", faults]
+    if points:
+        return [f"inject={_literal(points, redactor)}", f"seeds=[{seed}]"]
+    return [f"seeds=[{seed}]" if finding.run else "seeds=0"]
 
 
 def _call(name: str, arguments: Mapping[str, Any], redactor: Redactor) -> str:

@@ -13,7 +13,7 @@ from kube_actors.campaign.redaction import Redactor, current_redactor
 from kube_actors.campaign.report import closing
 from kube_actors.operators.judge import Gap, Tally
 from kube_actors.operators.plan import FAULTS, OperatorTest
-from kube_actors.operators.record import IncidentType, MachineNote, Record, written
+from kube_actors.operators.record import MachineNote, Record, written
 from kube_actors.operators.report import notes
 from kube_actors.operators.report.failures import WordedFailure
 from kube_actors.serialization import printable
@@ -26,13 +26,23 @@ _GAPS = {
     Gap.NOTHING_COMPARED: (
         "everything the operator wrote is exempted from comparison (give --expect to check it)"
     ),
+    Gap.NO_MAIN_JOB: (
+        "the operator never did its main job: it only updated your own objects, and seems to wait "
+        "for something (give it that with --setup or --stand-ins, or check its status with "
+        "--expect)"
+    ),
+    Gap.NO_UPDATE_COMPARED: (
+        "no update could be compared with a direct creation (give another --example, or "
+        "--without path-independence)"
+    ),
+    Gap.CUT_SHORT: "the time was up before all the runs that you asked for (give a longer --time)",
 }
-_CAVEATS: dict[object, str] = {
-    IncidentType.POD_CANNOT_START: "a real cluster would not start its pod",
-    IncidentType.IMAGE_MISSING: "an image was missing",
-}
-_NOTHING_HAPPENED = notes.Advice(
-    "the operator had nothing to do, so a pass proves little: give --example or --step"
+_TO_DECIDE = (
+    "if the test lacks something, add it with --setup, --stand-ins or --runtime; to pass without "
+    "a decision, put the id into the --accepted file"
+)
+_ONLY_STATUS = notes.Advice(
+    "the operator only updated your own objects: if it should do more, say so with --expect"
 )
 
 
@@ -53,7 +63,7 @@ class Verdict(Tally[WordedFailure]):
         values |= {
             name: copy(value) for name, value in values.items() if isinstance(value, Collection)
         }
-        for name in ("findings", "warnings", "accepted"):
+        for name in ("findings", "undecided", "accepted"):
             values[name] = list(map(cls._kept, values[name]))
         return cls(**values)
 
@@ -69,7 +79,8 @@ class Verdict(Tally[WordedFailure]):
             self.evidence if self.test else None,
             notes=list(map(str, self._notes)),
             ending=ending,
-            untested=[_GAPS[self.gap]] if self.gap else [],
+            accepted=[finding.to_finding() for finding in self.accepted],
+            untested=self.untested,
         )
         return self.redactor.data(verdict)
 
@@ -86,8 +97,8 @@ class Verdict(Tally[WordedFailure]):
                 name = f"{where}: {finding.invariant} {finding.scenario}".strip()
                 summaries.append(_failed_run(name, finding))
         first, *others = summaries
-        warnings = [line for warning in self.warnings for line in ("warning:", *warning.lines())]
-        yield evolve(first, details=[*first.details, *warnings, *self.coverage])
+        undecided = [line for each in self.undecided for line in ("undecided:", *each.lines())]
+        yield evolve(first, details=[*first.details, *undecided, *self.coverage])
         yield from others
         for number, run in enumerate(self.results, 1):
             name = f"run {number}: {' + '.join(map(str, run.faults))} {run.scenario}".strip()
@@ -97,6 +108,26 @@ class Verdict(Tally[WordedFailure]):
                 yield RunSummary(name, skipped="" if run.injected else "no fault was injected")
 
     @property
+    def passed(self) -> bool:
+        """True if the exit code is 0: there is no finding, and nothing is ``untested``."""
+        return not (self.findings or self.untested)
+
+    @property
+    def untested(self) -> list[str]:
+        """A line for each thing that the user asked for, and that was not tested."""
+        lines = [f"{each.invariant}: {each.text}" for each in self.undecided]
+        # A search that has found a bug may have stopped early because of that.
+        if not self.findings:
+            lines += [_GAPS[self.gap]] if self.gap else []
+            if self.missing_faults and self.gap not in (Gap.NO_FAULT, Gap.OUT_OF_TIME):
+                lines.append(
+                    f"no run injected {', '.join(self.missing_faults)} (search for longer, add "
+                    "steps that need the fault's kind of request, or leave the fault out)"
+                )
+            lines += (str(notes.unmatched(*each)) for each in self.wrong_patterns.items())
+        return self.redactor.data(lines)
+
+    @property
     def not_measured(self) -> list[str]:
         """Lines that name the comparisons of runs that were skipped, or had nothing to compare."""
         return list(notes.not_measured(self.unmeasured, {} if self.findings else self.comparisons))
@@ -104,33 +135,21 @@ class Verdict(Tally[WordedFailure]):
     @property
     def headline(self) -> str:
         """The result in one line, without the share of the search that was done."""
+        injected = self.runs - self.missed
         if self.broken:
-            text = f"the operator fails in {self.broken} of {_runs(self.runs)} with faults"
-        elif self.findings:
-            text = "the operator fails without any fault"
-        elif self.gap:
-            text = f"the test proves nothing: {_GAPS[self.gap]}"
-        elif self.accepted:
-            text = (
+            return f"the operator fails in {self.broken} of {_runs(self.runs)} with faults"
+        if self.findings:
+            return "the operator fails without any fault"
+        if self.accepted:
+            return (
                 f"no new finding in {_runs(self.runs)} with faults ({len(self.accepted)} accepted)"
             )
-        elif self.runs > self.missed:
-            text = f"the operator has survived {_runs(self.runs - self.missed)} with faults"
-        else:
-            text = "the operator passes the fault-free runs (no fault was injected)"
-        kinds = [warning.symptom.kind for warning in self.warnings if warning.invariant == "goal"]
-        if kinds and not self.findings:
-            caveats = (_CAVEATS.get(kind, "the operator never finished its work") for kind in kinds)
-            return f"{text}, but {' and '.join(dict.fromkeys(caveats))}"
-        if count := len(self.warnings):
-            text += f", with {count} {'warning' if count == 1 else 'warnings'}"
-        if self.passed and self.lacks_main_job:
-            has_objects = self.test and self.test.steps
-            deed = "at most updated your own objects" if has_objects else "was given no input"
-            return f"{text}, but it never did its main job: it {deed}"
-        if self.passed and self.not_measured:
-            return f"{text}, but some comparisons were not measured"
-        return text
+        if self.untested:
+            return f"no finding in {_runs(injected)} with faults" if injected else ""
+        text = "the operator passes the fault-free runs (no fault was injected)"
+        if injected:
+            text = f"the operator has survived {_runs(injected)} with faults"
+        return f"{text}, but some comparisons were not measured" if self.not_measured else text
 
     @property
     def coverage(self) -> list[str]:
@@ -147,8 +166,10 @@ class Verdict(Tally[WordedFailure]):
     def _notes(self) -> list[str]:
         """The remarks on how the runs were made. Those that a terminal shows are ``Advice``."""
         slow = f"{_runs(len(self.slow))} recovered only when repeated with a longer wait"
+        untested = () if self.findings else self.wrong_patterns
+        unmatched = (each for each in self.unmatched_patterns.items() if each[0] not in untested)
         lines = [
-            *(notes.unmatched(*each) for each in self.unmatched_patterns.items()),
+            *(notes.unmatched(*each) for each in unmatched),
             *(self._describe_scenario(self.test) if self.test else ()),
             self._describe_points(),
             f"in {_runs(self.missed)} the operator made no request that the fault could hit"
@@ -174,7 +195,7 @@ class Verdict(Tally[WordedFailure]):
         return [
             f"steps: {'; '.join(step.text for step in test.steps) or 'none'}",
             f"fault-free runs: {self.fault_free_runs}; compared: {compared or 'nothing'}",
-            "" if compared or test.steps else _NOTHING_HAPPENED,
+            _ONLY_STATUS if compared and self.lacks_main_job and not self.gap else "",
             notes.waits(timing) if timing else "",
             notes.Advice(f"not checked: {', '.join(sorted(test.without))}") if test.without else "",
         ]
@@ -192,17 +213,13 @@ class Verdict(Tally[WordedFailure]):
 
     @property
     def details(self) -> list[str]:
-        """The findings, accepted findings and warnings, as text that is safe to print."""
+        """The findings and the undecided failures, as text that is safe to print."""
         lines = []
         for number, finding in enumerate(self.findings, 1):
             lines.append(f"{number:>2}. {finding}")
             if alike := self.same_symptom(finding):
                 lines.append(f"    same symptom, other cause: finding {', '.join(map(str, alike))}")
-        lines += [
-            printable(f"accepted: {finding.text} ({', '.join(finding.ids)})")
-            for finding in self.accepted
-        ]
-        return lines + [f"warning: {warning}" for warning in self.warnings]
+        return lines + [f"undecided: {each}\n    {_TO_DECIDE}" for each in self.undecided]
 
     def __str__(self) -> str:
         shared = self.for_campaign()

@@ -48,9 +48,7 @@ _SYMPTOMS: Mapping[SymptomType | IncidentType, str] = {
     SymptomType.ONLY_RESTART_REPAIRS: (
         "only a restart of the operator repairs its {s.key.resource}: {damage} for {s.count} s"
     ),
-    SymptomType.NEVER_REPAIRED: (
-        "not even a restart repairs the operator's objects, which may be intended: {damage}"
-    ),
+    SymptomType.NEVER_REPAIRED: ("not even a restart repairs the operator's objects: {damage}"),
 }
 """The template for each kind of symptom. A kind that is not listed prints its ``subject``."""
 _DOUBTS: Mapping[Doubt, str] = {
@@ -66,7 +64,10 @@ _DOUBTS: Mapping[Doubt, str] = {
     Doubt.IN_USE: (
         "another of your objects refers to this object, so the operator may keep it on purpose"
     ),
-    Doubt.IGNORES_UPDATES: "the operator ignores most updates, which may be intended",
+    Doubt.IGNORES_UPDATES: (
+        "the operator ignores most updates: if that is intended, make the fields immutable, "
+        "or pass --without path-independence"
+    ),
 }
 _ONLY_THIS_SCHEDULE = "another fault-free schedule passed, so this is a race"
 _GOALS_MAX = 3

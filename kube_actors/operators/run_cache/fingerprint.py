@@ -35,7 +35,7 @@ Beyond them, a file is identified by its size, inode and times instead of its co
 _SHELL_VARIABLES = ("_", "OLDPWD", "SHLVL")
 _OUTPUTS = re.compile(r"\.git|__pycache__|\.\w+_cache|\.hypothesis|\.coverage|.*\.(log|swp)")
 _REPORT = re.compile(
-    r"report\.html|junit\.xml|(regression_\w+|faultless|(finding|warning|accepted)-\d+)\.[\w.]+"
+    r"report\.html|junit\.xml|(regression_\w+|faultless|(finding|undecided|accepted)-\d+)\.[\w.]+"
 )
 _SYSTEM = re.compile(r"/(proc|sys|dev|run|var/run)(/.*)?|(/var)?/tmp|/(usr|etc|var|home)?")
 _WORD = re.compile(r"[^\s\"'`=:;,&|<>(){}\[\]]+")

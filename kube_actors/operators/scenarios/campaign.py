@@ -50,13 +50,13 @@ from kube_actors.operators.search import (
     Baseline,
     Checkpoints,
     Progress,
+    accepted_ids,
     can_fork,
     check_start,
     conclude,
     count_new,
     default_jobs,
     note_gap,
-    read_accepted,
     run_once,
     search,
 )
@@ -99,7 +99,6 @@ def search_scenarios(
     budget: int = 1000,
     findings_max: int = 5,
     jobs: int | None = 1,
-    strict: bool = False,
     progress: Progress = lambda verdict, planned: None,
     clock: Callable[[], float] = time.monotonic,
     accepted: str | Path | None = None,
@@ -116,7 +115,6 @@ def search_scenarios(
         budget: The maximum number of runs with faults.
         findings_max: Stop after this many findings.
         jobs: The number of forked processes, as for ``search``.
-        strict: Turn warnings into findings.
         progress: Called with the verdict so far and an estimate of the runs with faults.
         clock: Returns the time in seconds.
         accepted: A file with the identifiers of findings that do not fail the test.
@@ -126,7 +124,7 @@ def search_scenarios(
         InvalidTest: The test cannot be run.
     """
     _require_example(test)
-    accepted_ids = read_accepted(accepted)
+    known_ids = accepted_ids(accepted)
     deadline_s = clock() + time_s
     patterns = [scenarios] if isinstance(scenarios, str) else list(scenarios)
     points = [inject] if isinstance(inject, str) else list(inject)
@@ -145,7 +143,7 @@ def search_scenarios(
         selected = select_scenarios(generated, patterns or [OWN if points else "*"])
         tally.scenarios = 0, len(generated)
         limits = Budget(
-            findings=lambda: count_new(tally, accepted_ids),
+            findings=lambda: count_new(tally, known_ids),
             findings_max=findings_max,
             runs=lambda: tally.runs,
             runs_max=budget,
@@ -155,8 +153,9 @@ def search_scenarios(
         campaign = _Campaign(baseline, selected, with_faults, limits, clock, deadline_s, progress)
         campaign.start(points)
         tally.is_exhaustive &= not patterns
+        tally.is_complete = tally.is_exhaustive
     tally.notes += run_cache.notes
-    conclude(tally, accepted_ids, strict=strict, searched=baseline.usable)
+    conclude(tally, known_ids, searched=baseline.usable)
     return Verdict.of(tally)
 
 
@@ -165,7 +164,7 @@ def _is_forked_command(test: OperatorTest) -> bool:
 
 
 def _name_own_scenario(tally: Tally[Failure]) -> None:
-    for failures in (tally.findings, tally.warnings):
+    for failures in (tally.findings, tally.undecided):
         failures[:] = [evolve(finding, scenario=OWN) for finding in failures]
 
 
@@ -225,8 +224,13 @@ class _Campaign:
             wanted_faults = self._with_faults and self._limits.runs_max > 0
             timed_out = self._limits.reached is Limit.TIME
             note_gap(self._tally, self._test, wanted_faults=wanted_faults, timed_out=timed_out)
-            if not (self._tally.gap or self._passed):
-                self._tally.gap = Gap.NO_SCENARIO
+            tally = self._tally
+            tally.named_faults = self._test.named_faults if wanted_faults else frozenset()
+            is_finished = self._probed == len(self._scenarios)
+            if not (tally.gap or self._passed):
+                tally.gap = Gap.NO_SCENARIO
+            elif is_finished and tally.unmeasured and not tally.comparisons.get(ORACLE, 1):
+                tally.gap = tally.gap or Gap.NO_UPDATE_COMPARED
 
     def replay(self, scenario: Scenario, points: Sequence[str | InjectionPoint]) -> None:
         """Run one scenario with the given faults."""
@@ -237,9 +241,8 @@ class _Campaign:
         )
         tally = self._tally
         replayed: list[Failure] = [evolve(each, scenario=scenario.name) for each in result.findings]
-        tolerated = tally.findings if self._test is not tally.test else []
         tally.findings = replayed + [
-            finding for finding in tolerated if index_of_cause(replayed, finding) is None
+            finding for finding in tally.findings if index_of_cause(replayed, finding) is None
         ]
         tally.runs = result.runs
         tally.broken = result.broken
@@ -248,7 +251,10 @@ class _Campaign:
         tally.exempted.update(result.exemptions)
         for observation in result.observations:
             tally.observe(evolve(observation, scenario=scenario.name))
-        tally.gap = result.gap
+        tally.undecided += [
+            evolve(each, scenario=scenario.name) for each in result.undecided if each.faults
+        ]
+        tally.gap, tally.named_faults = result.gap, result.named_faults
         tally.scenarios = 1, tally.scenarios[1]
         tally.scenario_points = len(result.covered), len(result.possible)
         tally.notes = [*result.notes, f"scenario: {scenario.name}"]

@@ -3,7 +3,6 @@
 from attrs import evolve
 
 from kube_actors.operators.judge import (
-    ORACLE,
     Failure,
     JudgedRecord,
     RunResult,
@@ -13,6 +12,7 @@ from kube_actors.operators.judge import (
     updates,
 )
 from kube_actors.operators.plan import OperatorTest, Plan
+from kube_actors.operators.record import NON_FATAL
 from kube_actors.operators.scenarios.generation import OWN
 from kube_actors.operators.scenarios.novelty import Injection
 from kube_actors.operators.scenarios.probe import Probe
@@ -46,16 +46,16 @@ class Judge:
             tally.unmeasured.append(updates.Unmeasured(probe.obstacle, name))
         if probe.record:
             tally.doubt_images(probe.record)
-            if name != OWN and "no-leak" in probe.record.symptoms:
-                tally.observe(Failure("no-leak", (), probe.record, scenario=name))
         if probe.finding:
             reference = probe.finding.reference or tally.fault_free
             add_finding(tally.findings, evolve(probe.finding, scenario=name, reference=reference))
         for count in probe.varying_counts:
             tally.observe(evolve(count, scenario=name))
-        if probe.warning:
-            self._doubted[name] = probe.warning
-            add_finding(tally.warnings, evolve(probe.warning, scenario=name))
+        if probe.leak:
+            tally.add(evolve(probe.leak, scenario=name))
+        if probe.doubted:
+            self._doubted[name] = probe.doubted
+            tally.add(evolve(probe.doubted, scenario=name))
 
     def add_run(self, injection: Injection, record: JudgedRecord) -> None:
         """Add a scenario's run with a fault to the tally, first confirming any new violation."""
@@ -102,14 +102,18 @@ class Judge:
         if not updates.scenario_failures(result.fault_free):
             self.references[name] = Attempt(baseline.test, result.fault_free, result.mask)
         doubted = self._doubted.get(name)
-        findings = [finding for finding in result.findings if not is_doubted(finding, doubted)]
+        # The scenario's probe has judged the rest of what its fault-free runs show.
+        findings = [
+            finding
+            for finding in result.findings
+            if (finding.run or finding.invariant not in NON_FATAL)
+            and not is_doubted(finding, doubted)
+        ]
         self._tally.slow += result.slow
         self._tally.exempted.update(result.exemptions)
-        for warning in result.warnings:
-            if warning.faults:
-                add_finding(self._tally.warnings, evolve(warning, scenario=name))
-            elif warning.invariant == "race" or (warning.invariant == ORACLE and not doubted):
-                self._tally.observe(evolve(warning, scenario=name))
+        for failure in result.undecided:
+            if failure.faults:
+                add_finding(self._tally.undecided, evolve(failure, scenario=name))
         for observation in result.observations:
             self._tally.observe(evolve(observation, scenario=name))
         return findings
@@ -122,7 +126,7 @@ class Judge:
         if not test.operator.real_time:
             return Baseline(test, self._own.jobs)
         tally = self._tally
-        has_race = any(each.invariant == "race" for each in (*tally.findings, *tally.warnings))
+        has_race = any(each.invariant == "race" for each in (*tally.findings, *tally.observations))
         is_first = all(each.invariant != "final-state" for each in tally.findings)
         doubles = has_race or is_first
         return Baseline(test, self._own.jobs, varying=tally.mask, doubles=doubles)

@@ -19,12 +19,14 @@ from kube_actors.operators.judge import (
     JudgedRecord,
     Mask,
     Symptom,
+    Weight,
     cannot_satisfy,
     does_less_work,
     index_of_cause,
     is_repaired,
     judge_repair,
     matched_patterns,
+    reruns,
     review,
     schedules,
     unmet_goals,
@@ -52,8 +54,8 @@ class Probe:
         record: The scenario's run; None if no faults are to be injected into the scenario.
         rejection: The API's error, if it rejects the scenario.
         finding: A confirmed violation.
-        warning: A difference, possibly intended, from a run that creates the final objects
-            directly.
+        doubted: A violation that is undecided, or only a note.
+        leak: An object that this scenario leaves behind, and the user's scenario does not.
         mask: The fields to ignore when runs are compared, including those that vary in this
             scenario.
         exempted: The observations that are not findings, with the reasons.
@@ -68,7 +70,8 @@ class Probe:
     record: JudgedRecord | None = None
     rejection: str = ""
     finding: Failure | None = None
-    warning: Failure | None = None
+    doubted: Failure | None = None
+    leak: Failure | None = None
     mask: Mask | None = None
     exempted: frozenset[Exempted] = frozenset()
     matched_patterns: frozenset[str] = frozenset()
@@ -107,8 +110,7 @@ class Prober:
         self._exempted, self._varying_counts = set(), []
         try:
             probe = evolve(self._probe(scenario), varying_counts=self._varying_counts)
-            if probe.obstacle:
-                self._exempted.update(updates.Unmeasured(probe.obstacle, scenario.name).exempted)
+            probe = evolve(probe, leak=self._leak(probe))
             return evolve(probe, exempted=frozenset(self._exempted), matched_patterns=self._matched)
         except StepRejected as error:
             if scenario.name == OWN:
@@ -145,6 +147,17 @@ class Prober:
         ways = updates.TwoWays(record, scenario.steps, direct, scenario.direct)
         return self._compare(scenario, self._without_obstacle(ways))
 
+    def _leak(self, probe: Probe) -> Failure | None:
+        """Return the leak in a generated scenario's run, unless a longer wait removes it."""
+        record = probe.record
+        if not record or record is self._user_run or probe.finding or probe.doubted:
+            return None
+        record, slow = confirmation.confirm_fault_free(
+            record, lambda: self._run(probe.scenario.steps, longer=True), reruns.has_leak
+        )
+        self._exempted.update(slow)
+        return Failure("no-leak", (), record) if "no-leak" in record.symptoms else None
+
     def _with_more_time(self, record: JudgedRecord, steps: Sequence[Step]) -> JudgedRecord:
         """Return ``record`` if that run passed; otherwise rerun ``steps`` with longer timeouts."""
         record, slow = confirmation.confirm_fault_free(
@@ -164,13 +177,13 @@ class Prober:
         record: JudgedRecord,
         reference: JudgedRecord | None = None,
     ) -> Probe:
-        """Return ``probe`` with a symptom as its finding or warning, and note any exemption."""
+        """Return ``probe`` with a symptom as its finding or its doubt, and note any exemption."""
         if symptom is None:
             return probe
         self._exempted.update(symptom.exempted)
         failure = Failure.of(symptom, record, reference=reference)
-        if symptom.is_warning:
-            return evolve(probe, warning=failure)
+        if symptom.weight is not Weight.FINDING:
+            return evolve(probe, doubted=failure)
         return evolve(probe, finding=failure) if symptom.is_finding else probe
 
     def _check_repair(self, scenario: Scenario, drift: Drift, record: JudgedRecord) -> Probe:
@@ -276,7 +289,7 @@ class Prober:
                 probe = Probe(scenario, measured=ORACLE)
                 for late in updates.judge_long_run(first, ways.changed):
                     probe = self._with_symptom(probe, late, ways.changed)
-                if probe.warning:
+                if probe.doubted:
                     return probe
                 return self._with_symptom(probe, symptom, ways.changed, ways.direct)
         if not symptom:

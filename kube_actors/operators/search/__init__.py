@@ -5,14 +5,7 @@ cause is shrunk and confirmed before it becomes a finding.
 """
 
 from kube_actors.operators.search import baseline, checkpoints, confirmation
-from kube_actors.operators.search.acceptance import (
-    add_accepted,
-    append_accepted,
-    conclude,
-    count_new,
-    is_accepted,
-    read_accepted,
-)
+from kube_actors.operators.search.acceptance import accepted_ids, conclude, count_new, is_accepted
 from kube_actors.operators.search.baseline import Baseline
 from kube_actors.operators.search.checkpoints import SEED, Checkpoints, can_fork
 from kube_actors.operators.search.confirmation import Attempt
@@ -31,8 +24,7 @@ __all__ = [
     "Checkpoints",
     "Progress",
     "SEED",
-    "add_accepted",
-    "append_accepted",
+    "accepted_ids",
     "baseline",
     "can_fork",
     "check_start",
@@ -45,7 +37,6 @@ __all__ = [
     "draft_stand_ins",
     "is_accepted",
     "note_gap",
-    "read_accepted",
     "run_once",
     "search",
 ]

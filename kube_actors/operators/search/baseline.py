@@ -24,7 +24,9 @@ from kube_actors.operators.judge import (
     JudgedRecord,
     Mask,
     Symptom,
+    SymptomType,
     Tally,
+    Weight,
     add_finding,
     judge_path_dependence,
     optional_failures,
@@ -135,7 +137,7 @@ class Baseline:
             pass
         self.tally.test = test
         failed = {name for run in self._failed_runs for name in run.failed_invariants}
-        if any(finding.invariant == "idempotent" for finding in self.tally.findings):
+        if any(each.symptom.kind is SymptomType.REPLACED_PASSWORD for each in self.tally.findings):
             failed.add("idempotent")  # Every crash would replace the same password.
             self.test = copy(self.test)
             self.test.without |= {"idempotent"}
@@ -166,7 +168,8 @@ class Baseline:
             return False
         findings = list(earlier.findings)
         for finding in self.tally.findings:
-            add_finding(findings, finding)
+            if finding.id not in earlier.ids:
+                add_finding(findings, finding)
         self.tally.findings = findings
         self.tally.test = earlier.test
         return True
@@ -196,7 +199,7 @@ class Baseline:
         self._timing = learn_timing(test, first, tally.mask.matters)
         steps = len(test.steps)
         tally.exempted.update(optional_failures(first, steps))
-        self._warn(schedules.unreached_goal(first, steps), first)
+        self._add(schedules.unreached_goal(first, steps, has_checks=bool(test.expect)), first)
         defers = self._defers and not self.cache.reused
         seeds = [0] if defers else [0, *range(2, test.schedules + 1)]
         runs = self._run_schedules(seeds)
@@ -221,7 +224,7 @@ class Baseline:
         if stable or lacks_work:
             self._timing = with_recorded_steps(test, self._timing, first)
             runs = self._run_schedules(seeds)
-            self._warn(schedules.missed_work(runs[0], first, steps), runs[0])
+            self._add(schedules.missed_work(runs[0], first, steps), runs[0])
         tally.fault_free = runs[0]
         self.usable = not runs[0].failed_invariants
         if self.usable and defers:
@@ -253,8 +256,7 @@ class Baseline:
             return
         mask = tally.mask.learn_volatile([self._runs[0], quick, slow])
         if symptom := schedules.race_of_pace(quick, slow, mask, fields):
-            add = tally.findings.append if symptom.is_finding else tally.observe
-            add(Failure.of(symptom, quick, reference=slow))
+            tally.add(Failure.of(symptom, quick, reference=slow))
 
     def _set_mask(self, mask: Mask, runs: Sequence[JudgedRecord]) -> None:
         """Adopt a mask learned from ``runs``, and note each number of objects that it hides."""
@@ -263,9 +265,9 @@ class Baseline:
                 self.tally.observe(Failure.of(symptom, runs[0]))
         self.tally.mask = mask
 
-    def _warn(self, symptom: Symptom | None, record: JudgedRecord) -> None:
+    def _add(self, symptom: Symptom | None, record: JudgedRecord) -> None:
         if symptom and symptom.invariant not in self.test.without:
-            self.tally.warnings.append(Failure.of(symptom, record))
+            self.tally.add(Failure.of(symptom, record))
 
     @property
     def is_finished(self) -> bool:
@@ -332,22 +334,19 @@ class Baseline:
         tally.exempted.update(review.exempted_as_late(record, tally.fault_free, tally.mask))
         return True
 
-    def path_dependence(self, record: JudgedRecord) -> tuple[Failure | None, Failure | None]:
+    def path_dependence(self, record: JudgedRecord) -> Failure | None:
         """Check whether the wrong final state is the fault-free run's, rather than ``record``'s.
 
-        Returns a (finding, warning) pair, in which at most one item is not None.
+        Returns the failure of the fault-free run, which may be only a note.
         """
         tally = self.tally
         if ORACLE in self.test.without or (direct := self._direct_creation_run) is None:
-            return None, None
+            return None
         symptom, exempted, tally.mask = judge_path_dependence(
             record, tally.fault_free, direct, tally.mask
         )
         tally.exempted.update(exempted)
-        if not symptom:
-            return None, None
-        finding = Failure.of(symptom, tally.fault_free, reference=direct)
-        return (None, finding) if symptom.is_warning else (finding, None)
+        return Failure.of(symptom, tally.fault_free, reference=direct) if symptom else None
 
     @cached_property
     def _direct_creation_run(self) -> JudgedRecord | None:
@@ -423,7 +422,9 @@ class Baseline:
         """
         seeds, timing = [record.seed], extended(self.test, self._timing)
         record, slow = confirm_fault_free(
-            record, lambda: self._run(seeds, timing)[0], reruns.may_be_slow
+            record,
+            lambda: self._run(seeds, timing)[0],
+            lambda run: reruns.may_be_slow(run) or reruns.has_leak(run),
         )
         self.tally.exempted.update(slow)
         self.tally.fault_free_runs += 1
@@ -431,15 +432,17 @@ class Baseline:
         return record
 
     def _report(self, record: JudgedRecord) -> None:
-        """Add a run's violations to the tally's findings or warnings, once per invariant."""
+        """Add a run's violations to the tally, once per invariant."""
         tally = self.tally
         tally.exempted.update(review.exempted_in(record, tally.mask))
         tally.match_patterns(record)
         tally.doubt_images(record)
         for symptom in schedules.fault_free_symptoms(record, is_first=record is self._runs[0]):
-            known = tally.warnings if symptom.is_warning else tally.findings
+            known = tally.undecided if symptom.weight is Weight.UNDECIDED else tally.findings
             if all(finding.invariant != symptom.invariant for finding in known):
-                known.append(Failure.of(symptom, record))
+                tally.exempted.update(symptom.exempted)
+                add = tally.observe if symptom.weight is Weight.NOTE else known.append
+                add(Failure.of(symptom, record))
 
     def _compare(self, runs: list[JudgedRecord]) -> None:
         """Mask the fields that vary between the passing fault-free runs, and report any races."""
@@ -477,7 +480,8 @@ class Baseline:
         if not (symptom := race_in(pair)) or not (repeated or real_time):
             return False
         divergence = self.tally.mask.divergence(record, expected, symptom.differences)
-        (self.tally.findings if repeated else self.tally.warnings).append(
+        # If all long runs agree, a run in real time has only ended too early.
+        (self.tally.findings.append if repeated else self.tally.observe)(
             Failure.of(
                 symptom, record, repeats=bool(repeated), divergence=divergence, reference=expected
             )

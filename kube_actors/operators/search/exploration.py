@@ -16,10 +16,10 @@ from kube_actors.host.features import NETWORK_NAMESPACES
 from kube_actors.operators.judge import (
     Cause,
     Failure,
+    Gap,
     Mask,
     RunResult,
     Tally,
-    index_of_cause,
     review,
     schedules,
 )
@@ -36,7 +36,7 @@ from kube_actors.operators.plan import (
 )
 from kube_actors.operators.report import Verdict, notes
 from kube_actors.operators.run_cache import Cache
-from kube_actors.operators.search.acceptance import conclude, count_new, read_accepted
+from kube_actors.operators.search.acceptance import accepted_ids, conclude, count_new
 from kube_actors.operators.search.baseline import Baseline
 from kube_actors.operators.search.checkpoints import SEED, Checkpoints, can_fork, worthwhile_steps
 from kube_actors.operators.search.confirmation import Attempt, Outcome
@@ -65,7 +65,6 @@ def search(
     budget: int = 1000,
     findings_max: int = 5,
     jobs: int | None = 1,
-    strict: bool = False,
     progress: Progress = lambda verdict, planned: None,
     option: str = "--",
     expired: Callable[[], bool] = lambda: False,
@@ -81,12 +80,11 @@ def search(
             points. The points likeliest to reveal a bug are tried first.
         inject: Make one run with exactly these faults, using the first of ``seeds`` if given. If
             the operator no longer reaches a fault's injection point, that fault is tried at each of
-            its other injection points.
+            its other injection points. A fault that is injected nowhere counts as not tested.
         budget: The maximum number of runs with faults, not counting the reruns of a failure.
         findings_max: Stop after this many findings.
         jobs: The number of forked processes. None means one per core; two per core for a command
             with its own network; and four per core in real time, where a run mostly waits.
-        strict: Turn warnings into findings.
         progress: Called after each run with faults, with the verdict so far and the number of
             planned runs. For a finding that needs no fault, it is called with 0 planned runs.
         option: The prefix of the options in replay commands.
@@ -98,7 +96,7 @@ def search(
         InvalidTest: The test cannot be run.
     """
     points, seeds = _parse_points(inject), list(islice(seeds, budget))
-    accepted_ids = read_accepted(accepted)
+    known_ids = accepted_ids(accepted)
     run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
     baseline = Baseline(
         test, jobs or default_jobs(test), run_cache, lambda tally: progress(Verdict.of(tally), 0)
@@ -107,22 +105,29 @@ def search(
     if baseline.usable:
         steps = len(test.steps)
         tally.possible, tally.pruned = find_points(tally.fault_free, steps, test.faults)
-        runs, timed_out = _Runs(baseline, findings_max, progress, accepted_ids), False
+        runs, timed_out, is_cut = _Runs(baseline, findings_max, progress, known_ids), False, False
         if points:
             runs.make([_injection_plan(points, seeds[0] if seeds else 0, option)])
             if unreached := {point.fault for point in set(points) - tally.covered}:
                 runs.try_everywhere(unreached, option, budget)
-            # A fix may remove every request that the fault could hit, and its test must then pass.
-            wanted_faults = tally.runs > 1
+            tally.named_faults = frozenset(point.fault for point in points)
+            wanted_faults = False
         else:
             plans = _plans(test, tally, seeds, explore, option)
             runs.make(plans, budget, expired)
             wanted_faults = bool(plans and budget)
             tally.is_exhaustive = explore is True and tally.runs == len(plans)
-            timed_out = tally.missed == tally.runs < min(len(plans), budget) and expired()
+            timed_out = tally.runs < min(len(plans), budget) and expired()
+            if wanted_faults and (explore is True or len(seeds) > 1):
+                tally.named_faults = test.named_faults
+                tally.is_complete = tally.runs == len(plans)
+            # A search for any bug may end at any time, but not one that is to check a claim.
+            is_open = len(seeds) == budget or (explore is True and not (test.expect or test.always))
+            is_cut = timed_out and not is_open
         note_gap(tally, test, wanted_faults=wanted_faults, timed_out=timed_out)
+        tally.gap = tally.gap or (Gap.CUT_SHORT if is_cut else None)
     tally.notes += run_cache.notes
-    conclude(tally, accepted_ids, strict=strict, searched=baseline.usable)
+    conclude(tally, known_ids, searched=baseline.usable)
     tally.lines = test.operator.lines_missed() if baseline.jobs == 1 else ""
     return Verdict.of(tally)
 
@@ -312,7 +317,7 @@ class _Runs:
         """Count a run in the tally, and group its violations by cause.
 
         A new cause counts only if it was confirmed, and the fault-free runs do not explain it.
-        Unconfirmed violations become warnings.
+        Unconfirmed violations stay undecided.
         """
         tally = self._tally
         record = outcome.record
@@ -331,8 +336,8 @@ class _Runs:
             if outcome.recovery_s:
                 tally.slow.append(outcome.recovery_s)
             for finding in outcome.unconfirmed:
-                if not any(known.cause.explains(finding.cause) for known in tally.warnings):
-                    tally.warnings.append(self._with_run_details(finding, plan))
+                if not any(known.cause.explains(finding.cause) for known in tally.undecided):
+                    tally.undecided.append(self._with_run_details(finding, plan))
         if not findings:
             tally.exempted.update(attempt.exempted(record))
         indexes = [self._add_finding(finding, plan) for finding in findings]
@@ -355,13 +360,11 @@ class _Runs:
         if self._baseline.excuses(finding.record):
             return []
         findings = []
-        if finding.faults:
-            error, warning = self._baseline.path_dependence(finding.record)
-            if error:
-                findings.append(evolve(error, revealed_by=finding.faults))
-            if warning and index_of_cause(self._tally.warnings, warning) is None:
-                warning = evolve(warning, revealed_by=finding.faults)
-                self._tally.warnings.append(self._with_run_details(warning, plan))
+        if finding.faults and (earlier := self._baseline.path_dependence(finding.record)):
+            if earlier.symptom.is_finding:
+                findings.append(evolve(earlier, revealed_by=finding.faults))
+            else:
+                self._tally.observe(earlier)
         return findings + self._remaining(finding)
 
     def _remaining(self, finding: Failure) -> list[Failure]:

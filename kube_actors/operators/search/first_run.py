@@ -12,7 +12,7 @@ from kube_actors.operators.judge import (
     reruns,
 )
 from kube_actors.operators.plan import OperatorTest, extended, initial_timing, late_watch_s, variant
-from kube_actors.operators.record import WARNINGS, Timing
+from kube_actors.operators.record import NON_FATAL, Timing
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.search.confirmation import confirm_fault_free
 from kube_actors.operators.search.single_run import check_start, run_once
@@ -52,6 +52,11 @@ def make_first_run(
     mask = evolve(mask, varying_lines=varying.varying_lines).learn_standing(first)
     if first.leaks and not first.failed_invariants:
         first, mask = _without_standing_objects(cache, test, first, mask)
+    if reruns.has_leak(first) and not first.failed_invariants:
+        timing = extended(test, first.timing or initial_timing(test))
+        if slow := set(reruns.exempted_by_rerun(first, _first_run(cache, test, mask, timing))):
+            exempted |= slow
+            del first.symptoms["no-leak"]
     if "idempotent" in first.symptoms:
         timing = evolve(first.timing or initial_timing(test), final_wait_s=test.settle_s)
         later = _first_run(cache, test, mask=mask, timing=timing)
@@ -119,6 +124,6 @@ def relaxed(test: OperatorTest, record: JudgedRecord) -> OperatorTest | None:
             if record.hot_loop or not record.wrote:
                 return None
             test.without |= {name, *_CONSEQUENCES[name]}
-        elif name not in WARNINGS:
+        elif name not in NON_FATAL:
             return None
     return test

@@ -14,7 +14,7 @@ from kube_actors.operators.plan import (
     initial_timing,
     variant,
 )
-from kube_actors.operators.record import WARNINGS, NamespacesDenied, Timing
+from kube_actors.operators.record import NON_FATAL, NamespacesDenied, Timing
 from kube_actors.operators.report import describe_missing_mounts, describe_start_failure
 from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.stand_ins import Script, skeleton
@@ -31,7 +31,7 @@ def run_once(
     timing: Timing | None = None,
     schedule: int = 0,
 ) -> JudgedRecord:
-    """Run a test once, up to its first violation that is more than a warning.
+    """Run a test once, up to its first violation that leaves no final state to compare.
 
     Args:
         test: The operator and its scenario.
@@ -55,7 +55,7 @@ def run_once(
 def check_start(test: OperatorTest, first: JudgedRecord) -> None:
     """Raise InvalidTest if the first fault-free run shows that the operator cannot start."""
     denials = [remark for remark in first.remarks if isinstance(remark, NamespacesDenied)]
-    failed = [each for name, each in first.symptoms.items() if name not in WARNINGS]
+    failed = [each for name, each in first.symptoms.items() if name not in NON_FATAL]
     if denials and failed and "alive" not in first.symptoms and _needs_mounts(test):
         raise StartFailure(describe_missing_mounts(failed[0], denials[0]))
     if "alive" in first.symptoms and first.symptoms["alive"].step != 0:

@@ -9,7 +9,6 @@ test itself, and ``patience`` tells it from a test that gave the operator too li
 from kube_actors.operators.suite.record import FAULTS, Point, check_fault, parse_point
 from kube_actors.operators.suite.report import (
     describe,
-    finding_of,
     page,
     terminal_lines,
     verdict_of,
@@ -28,7 +27,6 @@ __all__ = [
     "Tally",
     "check_fault",
     "describe",
-    "finding_of",
     "page",
     "parse_point",
     "prepared",

@@ -39,7 +39,7 @@ class Bug:
         recurrence: The runs with the symptom, and all runs with the same plan.
         differences: What was written that is never written without the fault.
         given_s: The symptom stayed when the operator got this long to recover; 0 if unknown.
-        is_warning: The symptom may be intended, or may have gone with more time.
+        is_undecided: The symptom is rare, or may have gone with more time or a restart.
     """
 
     symptom: Symptom
@@ -47,7 +47,7 @@ class Bug:
     recurrence: tuple[int, int]
     differences: tuple[str, ...] = ()
     given_s: float = 0.0
-    is_warning: bool = False
+    is_undecided: bool = False
 
 
 @frozen
@@ -57,7 +57,12 @@ class Varies:
     run: Run
 
 
-Conclusion = Bug | Exemption | Varies
+@frozen
+class Unrestartable:
+    """The test also fails if the operator is restarted before it has done anything."""
+
+
+Conclusion = Bug | Exemption | Varies | Unrestartable
 
 
 def is_tests_own(run: Run, call: Call) -> Steps[bool | None]:
@@ -73,8 +78,9 @@ def examine(
     failed: Run, symptom: Symptom, baselines: Sequence[Run], without: Collection[str]
 ) -> Steps[Conclusion]:
     """Decide about the symptom of a run, given the test's fault-free runs."""
-    if exemption := (yield from _blame_test(failed, symptom)):
-        return exemption
+    is_own = yield from _has_hit_test(failed, symptom)
+    if is_own:
+        return judge.OWN_REQUEST
     if failed.hit:
         control = yield Plan()
         if control.outcome.failure:
@@ -89,46 +95,49 @@ def examine(
         return has_fault and (is_alike or symptom in judge.symptoms_of(run, baselines, without))
 
     surplus = judge.surplus(failed, baselines) if failed.hit else []
-    if not is_same(failed):
+    if not is_same(failed):  # The last run without the fault has the symptom too.
         return judge.NOT_CONFIRMED
     unusual = judge.unusual_values(failed, baselines) if failed.hit else []
     if symptom.invariant == "suite" and failed.hit and not surplus:
         if judge.fails_with_watch(failed):
-            return judge.OWN_WATCH
+            return judge.OWN_REQUEST
         is_damaged = unusual or judge.lacks_creation(failed, baselines[0])
         if judge.only_counts(failed) and not is_damaged:
             return judge.COUNTS
     given_s = yield from _give_time(failed, symptom, baselines, may_reorder=not surplus)
     if given_s is None or (symptom.invariant == "finalizers" and not given_s):
         return judge.IMPATIENT
-    reruns: list[bool] = []
-    while sum(reruns) < _RERUNS_NEEDED:
-        if reruns.count(False) > _RERUNS_MAX - _RERUNS_NEEDED:
-            return judge.NOT_CONFIRMED
-        reruns.append(is_same((yield failed.plan)))
+    reruns: list[Run] = []
+    repeats = 0
+    while repeats < _RERUNS_NEEDED and len(reruns) - repeats <= _RERUNS_MAX - _RERUNS_NEEDED:
+        reruns.append((yield failed.plan))
+        repeats += is_same(reruns[-1])
+    if not (repeats or any(run.outcome.failure for run in reruns)):
+        return judge.NOT_CONFIRMED
     if (yield from _fails_at_any_restart(failed)):
-        return judge.NO_RESTART
-    is_certain = symptom.invariant == "quiescence" or bool(failed.hit and (given_s or surplus))
-    recurrence = 1 + sum(reruns), 1 + len(reruns)
+        return Unrestartable()
+    failure = failed.outcome.failure
+    has_panicked = failure is not None and failure.message.startswith("panic: ")
+    is_lasting = symptom.invariant == "quiescence" or bool(given_s or surplus) or has_panicked
+    is_certain = is_lasting and repeats == _RERUNS_NEEDED and is_own is not None
+    recurrence = 1 + repeats, 1 + len(reruns)
     differences = (*surplus, *unusual)
-    return Bug(symptom, failed, recurrence, differences, given_s, is_warning=not is_certain)
+    return Bug(symptom, failed, recurrence, differences, given_s, is_undecided=not is_certain)
 
 
-def _blame_test(failed: Run, symptom: Symptom) -> Steps[Exemption | None]:
-    """Return an exemption if the fault, or a fault-free hot loop, was at the test's own request."""
+def _has_hit_test(failed: Run, symptom: Symptom) -> Steps[bool | None]:
+    """Find out whether the test sent the request with the fault or in a hot loop; None: unknown."""
     call = failed.hit or (judge.hot_loop(failed) if symptom.invariant == "quiescence" else None)
     if not call or call.kind.verb == EVENT or call.is_from_pod:
-        return None
+        return False
     if judge.quotes_fault(failed):
-        return judge.OWN_REQUEST
+        return True
     is_own = yield from is_tests_own(failed, call)
-    if is_own is None:
-        return judge.NOT_CONFIRMED
     point = failed.plan.point
     if not is_own and point and point.fault != ERROR:
         # The test's client may have timed out during the delay.
-        is_own = judge.quotes_fault((yield Plan(point._replace(fault=ERROR))))
-    return judge.OWN_REQUEST if is_own else None
+        return judge.quotes_fault((yield Plan(point._replace(fault=ERROR)))) or is_own
+    return is_own
 
 
 def _give_time(

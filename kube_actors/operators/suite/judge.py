@@ -32,12 +32,8 @@ _COUNTED: Final = re.compile(
 
 OWN_REQUEST: Final = Exemption(
     "own-request",
-    "The fault hit a request of the test itself: the test waits while that request is delayed, or "
-    "fails at once with the injected error.",
-)
-OWN_WATCH: Final = Exemption(
-    "own-watch",
-    "The test failed within a second of a watch's fault, so it reads that watch or its cache.",
+    "The fault hit a request or a watch of the test itself: the test waits while that request is "
+    "delayed, fails at once with the injected error, or fails within a second of a watch's fault.",
 )
 IMPATIENT: Final = Exemption(
     "impatient", "The operator recovers if it gets more time than the test gives it."
@@ -47,19 +43,17 @@ COUNTS: Final = Exemption(
     "The failed assertion is about Events, logs or the number of calls, and the operator made its "
     "write.",
 )
-NO_RESTART: Final = Exemption(
-    "no-restart", "The test also fails if the operator is restarted before it has done anything."
-)
 NOT_CONFIRMED: Final = Exemption(
-    "not-confirmed", "The test did not fail in the same way in two of three more runs."
+    "not-confirmed", "The test failed once, and then passed twice with the same fault."
 )
 STILL_FINDINGS: Final = {
-    OWN_REQUEST: "an injected error that the test quotes from a status or the operator's log",
-    OWN_WATCH: "an object too many, from a stale cache",
+    OWN_REQUEST: (
+        "an injected error that the test quotes from a status or the operator's log; an object too "
+        "many, from a stale cache"
+    ),
     IMPATIENT: f"a failure that outlasts {PATIENCE_S:.0f} s, or 75 s of real time",
     COUNTS: "an object too many or too few; a number or a phase that no fault-free run wrote",
-    NO_RESTART: "a crash at a later request, if the test survives the first",
-    NOT_CONFIRMED: "the next failure of that kind, which is examined anew",
+    NOT_CONFIRMED: "a failure that recurs twice; one that recurs once counts as not tested",
 }
 """Each exemption of ``--suite``, with the most similar observations that it does not excuse."""
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 from typing import Final
 
-from kube_actors.campaign import CampaignVerdict, Ending, Finding, NextCommand, RunSummary
+from kube_actors.campaign import CampaignVerdict, Finding, NextCommand, RunSummary
 from kube_actors.campaign.redaction import truncated
 from kube_actors.campaign.report import Block, Code, Report, Section, Table, Text
 from kube_actors.campaign.suite import Failure
@@ -86,7 +86,7 @@ def _evidence(found: Found) -> Iterator[str]:
         if run.hit and run.hit.kind.verb != EVENT and not judge.retry_of(run):
             yield "the request was not repeated before the test ended"
         yield f"the same happens if the operator gets {bug.given_s:.0f} s to recover"
-    elif bug.is_warning and run.hit:
+    elif bug.is_undecided and run.hit:
         waited_s = judge.failed_s(run) - run.hit.at_s
         yield f"the run failed {waited_s:.1f} s after the fault, and could not be made to last"
     same, runs = bug.recurrence
@@ -101,7 +101,7 @@ def _replay(found: Found, commands: Commands) -> str:
 
 def _details(group: Sequence[Found]) -> list[str]:
     first, *others = group
-    lines = [*_evidence(first), f"id: {first.id}"]
+    lines = list(_evidence(first))
     for found in others:
         if not (found.point and found.bug.run.hit):
             continue  # Only bugs with a fault share a group.
@@ -124,16 +124,19 @@ def finding_of(group: Sequence[Found], commands: Commands) -> Finding:
         faults=(str(found.point),) if found.point else (),
         replay=_replay(found, commands),
         details=tuple(_details(group)),
+        ids=tuple(each.id for each in group),
     )
 
 
 def _labelled(tally: Tally) -> Iterator[tuple[str, Sequence[Found]]]:
     yield from ((f"{number:2}.", group) for number, group in enumerate(tally.findings, 1))
-    yield from (("warning:", group) for group in tally.warnings)
+    yield from (("undecided:", group) for group in tally.undecided)
     yield from (("accepted:", group) for group in tally.accepted_findings)
 
 
 def _left_out(name: str, left_out: LeftOut) -> str:
+    if left_out.is_skipped:
+        return f"`{name}` is skipped, or is expected to fail"
     result = "sometimes fails" if left_out.has_passed else "fails"
     reason = truncated(" ".join(left_out.failure.message.split()), 160)
     place = f"{_place(left_out.failure)}: " if left_out.failure.location else ""
@@ -151,11 +154,12 @@ def terminal_lines(tally: Tally, commands: Commands) -> Iterator[str]:
     yield from _earlier(tally)
     yield Evidence(injected=tally.faults).lines()[0]
     for label, group in _labelled(tally):
-        yield ""
-        yield f"{label} {group[0].bug.symptom.invariant}: {describe(group[0])}"
         if label != "accepted:":
+            yield ""
+            yield f"{label} {group[0].bug.symptom.invariant}: {describe(group[0])}"
             yield from (f"    {line}" for line in _details(group))
             yield f"    replay: {_replay(group[0], commands)}"
+            yield f"    id: {group[0].id}"
 
 
 def _earlier(tally: Tally) -> Iterator[str]:
@@ -168,24 +172,45 @@ def _headline(tally: Tally) -> str:
     faults = tally.faults.total()
     if tally.findings:
         return f"{_count(len(tally.findings), 'finding')} in {_count(faults, 'run')} with faults"
-    if not tally.is_inconclusive:
-        bug = "new bug" if tally.accepted_findings else "bug"
-        warnings = f", but {_count(len(tally.warnings), 'warning')}" if tally.warnings else ""
-        return f"no {bug} in {_count(faults, 'run')} with faults{warnings}"
-    if tally.left_out and not tally.passed:
-        return "nothing was tested: no test passes without faults"
-    if tally.passed and tally.passed <= tally.silent:
-        return (
-            "nothing was tested: no test that has run makes a request to a cluster of kube_actors"
+    bug = "new bug" if tally.accepted_findings else "bug"
+    return "" if tally.is_inconclusive else f"no {bug} in {_count(faults, 'run')} with faults"
+
+
+def _untested(tally: Tally) -> Iterator[str]:
+    """Yield a line for each thing that the user asked for, and that was not tested."""
+    if tally.is_inconclusive and not tally.findings:
+        yield _why_inconclusive(tally)
+    elif tally.missing_faults and not tally.findings:
+        yield (
+            f"no run injected {', '.join(sorted(tally.missing_faults))} into the operator "
+            "(search for longer, or leave the fault out)"
         )
-    if tally.ending is Ending.INTERRUPTED:
-        return "nothing was tested"
-    if not faults:
-        return "nothing was tested: no run reached a fault; check --inject, --fault and --time"
+    for found, *_ in tally.undecided:
+        yield f"{describe(found)}, but the operator may not be to blame (accept {found.id} if so)"
+    if failing := [name for name, each in tally.left_out.items() if not each.is_skipped]:
+        names = ", ".join(f"`{name}`" for name in failing[:_LISTED_MAX])
+        more = ", …" * (len(failing) > _LISTED_MAX)
+        yield f"{_count(len(failing), 'test')} that failed without faults: {names}{more}"
+
+
+def _why_inconclusive(tally: Tally) -> str:
+    if tally.left_out and not tally.passed:
+        return "no test passes without faults"
+    if tally.passed and tally.passed <= tally.silent:
+        return "no test that has run makes a request to a cluster of kube_actors"
+    if not tally.faults:
+        return "no run reached a fault (check --inject, --fault and --time)"
     return (
-        "nothing was tested: no fault is known to have hit an operator, as when the tests call "
-        "Reconcile themselves and start no manager"
+        "no fault is known to have hit an operator, as when the tests call Reconcile themselves "
+        "and start no manager"
     )
+
+
+def _not_measured(tally: Tally) -> Iterator[str]:
+    if skipped := sum(each.is_skipped for each in tally.left_out.values()):
+        yield f"not measured: {_count(skipped, 'test')} that the suite skips"
+    for name in sorted(tally.unrestartable):
+        yield f"not measured: crashes in `{name}`, which fails after any restart of the operator"
 
 
 def _runs(tally: Tally, findings: Sequence[Finding]) -> Iterator[RunSummary]:
@@ -206,20 +231,19 @@ def _runs(tally: Tally, findings: Sequence[Finding]) -> Iterator[RunSummary]:
 def verdict_of(tally: Tally, commands: Commands, error: str = "") -> CampaignVerdict:
     """Return the verdict of a search, which ``error`` may have ended."""
     findings = [finding_of(group, commands) for group in tally.findings]
-    left_out = len(tally.left_out)
-    not_measured = [f"not measured: {_count(left_out, 'test')} that failed without faults"]
     return CampaignVerdict(
         _headline(tally),
         runs=list(_runs(tally, findings)),
         findings=findings,
         exemptions=tally.exempted,
-        not_measured=not_measured if left_out else [],
+        not_measured=list(_not_measured(tally)),
         searched=tally.searched,
         evidence=Evidence(injected=tally.faults),
         notes=[*_earlier(tally), *sorted(tally.notes)],
         ending=tally.ending,
         error=error,
-        untested=["the operator under faults"] if tally.is_inconclusive else [],
+        accepted=[finding_of(group, commands) for group in tally.accepted_findings],
+        untested=list(_untested(tally)),
         suggestion=_next_command(tally, commands),
     )
 
@@ -247,6 +271,7 @@ def page(tally: Tally, verdict: CampaignVerdict, commands: Commands) -> Report:
         parts: list[Block] = [
             Code("\n".join(_details(group))),
             Code(_replay(found, commands), "Replay", copy=True),
+            Code("\n".join(each.id for each in group), "Id, for --accepted", copy=True),
             Table(("time", "request", "changes", "status"), list(_rows(found.bug.run))),
             _output(found.bug.run.outcome.texts),
         ]

@@ -19,7 +19,7 @@ from kube_actors.campaign.suite import Outcome, SuiteError, TestCase, build, lis
 from kube_actors.cluster import cluster_directory
 from kube_actors.host import HelperDied
 from kube_actors.operators.suite import judge
-from kube_actors.operators.suite.confirmation import Bug, Varies
+from kube_actors.operators.suite.confirmation import Bug, Unrestartable, Varies
 from kube_actors.operators.suite.points import find_candidates
 from kube_actors.operators.suite.progress import Progress
 from kube_actors.operators.suite.record import ERROR, FAULTS, Plan, Point, Run
@@ -132,7 +132,9 @@ class Search:
                 self._schedule.add(name, self._tests[name].group, profile)
         if not self._schedule.best():  # The last search was complete, so start again.
             self._schedule = Schedule(self._settings.faults)
-        self.tally.earlier = sum(len(each.tried) for each in self._schedule.profiles.values())
+        tried = [point for each in self._schedule.profiles.values() for point in each.tried]
+        self.tally.earlier = len(tried)
+        self.tally.missing_faults -= {point.fault for point in tried}
 
     def _has_profile(self, test: TestCase) -> bool:
         return any(each.name in self._schedule.profiles for each in (test, *test.containers))
@@ -301,9 +303,13 @@ class Search:
         if isinstance(conclusion, Varies):
             self._leave_out(task.test, conclusion.run.outcome)
             return
-        if task.point and result.faulted and result.faulted.hit:
+        if isinstance(conclusion, Unrestartable):
+            tally.unrestartable.add(name)
+        elif task.point and result.faulted and result.faulted.hit:
             tally.injected.setdefault(name, Counter())[task.point.fault] += 1
             tally.has_operator |= bool(result.is_operators)
+            if conclusion != judge.OWN_REQUEST and result.is_operators is not False:
+                tally.missing_faults.discard(task.point.fault)
             if result.is_operators is False:
                 self._schedule.profiles[name].own.add((task.point.kind, task.point.nth))
         elif not task.point:
@@ -316,10 +322,10 @@ class Search:
             tally.exempted.append(judge.exempted(conclusion, name, task.point))
         elif isinstance(conclusion, Bug):
             found = Found(name, conclusion)
-            certain = {each.id for each in tally.found if not each.bug.is_warning}
+            certain = {each.id for each in tally.found if not each.bug.is_undecided}
             if found.id not in certain:
                 tally.found = [*(each for each in tally.found if each.id != found.id), found]
-            if task.point and not conclusion.is_warning:
+            if task.point and not conclusion.is_undecided:
                 self._schedule.settled.add((task.point.fault, task.point.kind))
 
     def _count(self) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from attrs import Factory, define, frozen
 
 from kube_actors.campaign import Ending, Exempted, Share
-from kube_actors.campaign.suite import Failure
+from kube_actors.campaign.suite import SKIPPED, Failure
 from kube_actors.operators.suite.confirmation import Bug
 from kube_actors.operators.suite.record import Point
 
@@ -45,6 +45,11 @@ class LeftOut:
     has_passed: bool
     output: tuple[str, ...] = ()
 
+    @property
+    def is_skipped(self) -> bool:
+        """True if the suite itself skips the test, or expects it to fail."""
+        return self.failure.message == SKIPPED and not self.has_passed
+
 
 @define
 class Tally:
@@ -52,17 +57,18 @@ class Tally:
 
     Attributes:
         tests: The names of the tests that the command selects.
+        missing_faults: The faults that the user has named, and that have hit no operator yet.
         injected: The number of faults that hit a request, by the test and then by the fault.
         passed: The tests that have passed without faults.
         silent: Those of them that made no request at which a fault can be injected.
         has_operator: Some fault has been shown to hit a request of the operator.
-        lost: The tests of which a run was lost, with the reason.
+        unrestartable: The tests that fail after any restart of the operator.
         earlier: The number of points that earlier commands have tried.
     """
 
     tests: list[str]
     accepted: Collection[str] = ()
-    strict: bool = False
+    missing_faults: set[str] = Factory(set)
     found: list[Found] = Factory(list)
     exempted: list[Exempted] = Factory(list)
     left_out: dict[str, LeftOut] = Factory(dict)
@@ -70,7 +76,7 @@ class Tally:
     passed: set[str] = Factory(set)
     silent: set[str] = Factory(set)
     has_operator: bool = False
-    lost: dict[str, str] = Factory(dict)
+    unrestartable: set[str] = Factory(set)
     runs: int = 0
     earlier: int = 0
     searched: list[Share] = Factory(list)
@@ -80,14 +86,14 @@ class Tally:
     @property
     def findings(self) -> list[list[Found]]:
         """The bugs that fail the search, in groups that probably have one cause."""
-        failing = (each for each in self.found if self.strict or not each.bug.is_warning)
+        failing = (each for each in self.found if not each.bug.is_undecided)
         return _grouped([each for each in failing if each.id not in self.accepted])
 
     @property
-    def warnings(self) -> list[list[Found]]:
-        """The bugs that fail only a strict search, in groups."""
-        mild = (each for each in self.found if each.bug.is_warning and not self.strict)
-        return _grouped([each for each in mild if each.id not in self.accepted])
+    def undecided(self) -> list[list[Found]]:
+        """The failures that may or may not be bugs, in groups. They count as not tested."""
+        doubtful = (each for each in self.found if each.bug.is_undecided)
+        return _grouped([each for each in doubtful if each.id not in self.accepted])
 
     @property
     def accepted_findings(self) -> list[list[Found]]:

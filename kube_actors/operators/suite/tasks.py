@@ -3,9 +3,9 @@
 from collections.abc import Collection, Generator, Sequence
 from typing import TypeVar
 
-from attrs import Factory, define, frozen
+from attrs import Factory, define, evolve, frozen
 
-from kube_actors.campaign.suite import TestCase
+from kube_actors.campaign.suite import SKIPPED, Failure, TestCase, is_skipped
 from kube_actors.operators.suite import judge
 from kube_actors.operators.suite.confirmation import Bug, Conclusion, Varies, examine, is_tests_own
 from kube_actors.operators.suite.kinds import EVENT
@@ -87,7 +87,7 @@ class _Worker:
             return
         self._examine(run, self._baselines)
         if result.conclusion == judge.OWN_REQUEST:
-            result.is_operators = False
+            result.is_operators = None if run.hit.kind.verb == EVENT else False
         elif run.hit.kind.verb == EVENT or isinstance(result.conclusion, Bug):
             result.is_operators = True
         elif task.seeks_operator:
@@ -129,6 +129,9 @@ class _Worker:
         limit_s += plan.hold.seconds if plan.hold else 0
         test, has_kubeconfig = self._task.test, bool(self._has_kubeconfig)
         run = run_test(test, plan, self._clusters, limit_s, has_kubeconfig=has_kubeconfig)
+        if not run.outcome.failure and is_skipped(test, run.outcome):
+            failure = Failure(SKIPPED, run.outcome.duration_s)
+            run = evolve(run, outcome=evolve(run.outcome, failure=failure))
         self.result.runs += 1
         self.result.cost_s += run.cost_s
         self.result.notes.update(run.notes)

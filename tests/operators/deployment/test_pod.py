@@ -101,7 +101,7 @@ def test_a_webhook_that_never_answers_is_a_finding() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_an_optional_webhook_that_never_answers_is_a_warning() -> None:
+def test_an_optional_webhook_that_never_answers_misses_the_goal() -> None:
     objects = rendered()
     for hook in objects["MutatingWebhookConfiguration"]["webhooks"]:
         hook["failurePolicy"] = "Ignore"

@@ -1,4 +1,4 @@
-"""A test warns of an operator's pod that a cluster would never start."""
+"""A test reports an operator's pod that a cluster would never start."""
 
 from typing import Any
 
@@ -53,7 +53,7 @@ async def operator() -> None:
     await anyio.sleep_forever()
 
 
-def warning(*objects: Any) -> str:
+def obstacle(*objects: Any) -> str:
     deployment = read_deployment(list(objects), namespace="shop")
     test = OperatorTest(Program(operator), deployment=deployment, without=["idempotent", "alive"])
     violations = run_once(test, 0).violations
@@ -75,10 +75,10 @@ def warning(*objects: Any) -> str:
         ),
     ],
 )
-def test_an_operator_pod_that_could_not_start_gets_a_warning_with_the_reason(
+def test_an_operator_pod_that_could_not_start_gets_a_finding_with_the_reason(
     objects: Any, reason: str
 ) -> None:
-    assert reason in warning(*objects)
+    assert reason in obstacle(*objects)
 
 
 @pytest.mark.parametrize(
@@ -100,5 +100,5 @@ def test_an_operator_pod_that_could_not_start_gets_a_warning_with_the_reason(
         [workload(container=OWN_NAME), core("ResourceQuota", "one", hard={"pods": "1"})],
     ],
 )
-def test_an_operator_pod_that_could_start_gets_no_warning(objects: Any) -> None:
-    assert warning(*objects) == ""
+def test_an_operator_pod_that_could_start_gets_no_finding(objects: Any) -> None:
+    assert obstacle(*objects) == ""

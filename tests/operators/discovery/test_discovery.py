@@ -195,7 +195,7 @@ api(MAPS, {"metadata": {"name": "done"}}), time.sleep(9999)
 
 def test_saved_config_replaces_discovery_and_flags_override_it() -> None:
     repository({"h.py": HANDLERS})
-    _, first = run("--save-config", "--dry-run", "--strict", "--env", "A=1", "--", "-v")
+    _, first = run("--save-config", "--dry-run", "--explore", "--env", "A=1", "--", "-v")
     _, again = run("--dry-run")
     assert again.splitlines() == ["options from kube-actors-test.yaml", first.splitlines()[-1]]
     _, changed = run("--dry-run", "--env", "B=2", "--from", "deploy")

@@ -11,7 +11,11 @@ from kube_actors.faults import Traced
 from kube_actors.operators import Change, Key, Mask, Moment, Record, Remark, redact_secret
 from kube_actors.operators.judge.goal import unfinished_work
 from kube_actors.operators.judge.losses import loss
-from kube_actors.operators.judge.paths import compare_paths
+from kube_actors.operators.judge.paths import (
+    compare_paths,
+    has_other_objects,
+    judge_path_dependence,
+)
 from kube_actors.operators.judge.permissions import forbidden_at_start
 from kube_actors.operators.plan.definition import given_values
 from kube_actors.operators.plan.timing import learn_timing
@@ -193,17 +197,18 @@ def test_real_time_runs_do_not_match_objects_by_their_generated_names(
 def test_a_difference_caused_by_a_stuck_deletion_is_not_a_second_finding() -> None:
     changed = run((SECRET, {"metadata": {"deletionTimestamp": "now"}}))
     changed.supplied = {SECRET}
-    assert tuple(map(len, compare_paths(changed, run((SECRET, {})), Mask()))) == (0, 1)
+    assert has_other_objects(changed, run((SECRET, {})))
 
 
-@pytest.mark.parametrize(("supplied", "counts"), [({SECRET}, (0, 1)), (set(), (1, 0))])
-def test_user_object_lost_in_a_cascading_delete_is_only_a_warning(
-    supplied: Any, counts: Any
-) -> None:
+@pytest.mark.parametrize("supplied", [{SECRET}, set()])
+def test_runs_are_not_comparable_if_only_one_has_lost_an_object_of_the_user(supplied: Any) -> None:
     changed, direct = run((SECRET, {}), (SECRET, None)), run((SECRET, {}))
     changed.moments.insert(0, Moment(0, 1, StepTaken("remove it", is_deletion=True)))
     direct.supplied = supplied
-    assert tuple(map(len, compare_paths(changed, direct, Mask()))) == counts
+    assert has_other_objects(changed, direct) == bool(supplied)
+    # A run with a fault that hides the deletion must not be excused.
+    *_, mask = judge_path_dependence(direct, changed, direct, Mask())
+    assert bool(mask.compare(direct, changed)) == bool(supplied)
 
 
 def test_a_missing_subtree_of_fields_is_reported_as_one_difference() -> None:

@@ -113,12 +113,12 @@ def restarted(before, after, *, created_in=1):
         (["token"], 0, False),
     ],
 )
-def test_replacing_a_password_is_a_finding_but_replacing_a_certificate_is_a_warning(
+def test_replacing_a_password_is_a_finding_but_replacing_a_certificate_is_a_note(
     keys, created_in, is_finding
 ):
     record = restarted(*(dict.fromkeys(keys, value) for value in "ab"), created_in=created_in)
     (symptom,) = Expectations(None, Mask(), 1).judge(record).symptoms.values()
-    assert (symptom.invariant, symptom.is_warning) == ("idempotent", not is_finding)
+    assert (symptom.invariant, symptom.is_finding) == ("idempotent", is_finding)
 
 
 def test_a_password_that_a_crash_replaces_is_a_finding_although_its_value_varies():
@@ -135,7 +135,7 @@ def test_a_password_that_a_crash_replaces_is_a_finding_although_its_value_varies
     ("writes", "expect", "is_idle"),
     [([status(phase="Done")], (), True), ([data()], (), False), ([status()], "widget/a", False)],
 )
-def test_a_passing_verdict_warns_if_the_operator_wrote_only_to_objects_that_the_user_created(
+def test_a_passing_verdict_notes_if_the_operator_wrote_only_to_objects_that_the_user_created(
     writes, expect, is_idle
 ):
     record = evolve(writing((WIDGET, {}), *writes), supplied={WIDGET})
@@ -194,14 +194,14 @@ def test_a_generated_config_map_value_may_differ_between_runs_but_may_not_be_emp
     assert [bool(mask.compare(writing(data(token=each)), expected)) for each in ("c", "")] == [0, 1]
 
 
-def test_an_update_that_regenerates_a_password_is_a_warning():
+def test_an_update_that_regenerates_a_password_is_a_finding():
     direct = passwords_by_step("x")
     mask = Mask().learn(direct, passwords_by_step("y"))
     kept, renewed = (
         updates.TwoWays(passwords_by_step(*values), [], direct, []).judge(mask)
         for values in ("a", "ab")
     )
-    assert (kept, renewed.is_warning) == (None, True)
+    assert (kept, renewed.is_finding) == (None, True)
     assert renewed.kind is SymptomType.REGENERATED_VALUE
 
 

@@ -70,13 +70,13 @@ def test_periodic_rollouts_count_as_unfinished_work_but_a_single_burst_does_not(
     assert [unmet.kind for unmet in unfinished_work(record, 1)] == signs
 
 
-def test_a_rollout_triggered_by_an_operator_restart_gets_an_idempotence_warning():
+def test_a_rollout_triggered_by_an_operator_restart_is_a_finding():
     record = writing(stamped(1))
     change = Change(200, SERVER, record.end[SERVER], {"metadata": {}, **stamped(9)[1]})
     record.moments += [Moment(9, 2, RestartRequested()), Moment(9, 2, change)]
     record.incidents.append(Incident(IncidentType.RESTART_AWAITED, position=len(record.moments)))
     (symptom,) = Expectations(None, Mask(), 1).judge(record).symptoms.values()
-    assert (symptom.invariant, symptom.is_warning) == ("idempotent", True)
+    assert (symptom.invariant, symptom.is_finding) == ("idempotent", True)
 
 
 def holding(texts):

@@ -30,12 +30,12 @@ def test_an_ignore_pattern_that_matches_nothing_gets_a_did_you_mean_suggestion(
 ) -> None:
     verdict = verdict_with(pattern)
     assert verdict.unmatched_patterns == {pattern: meant}
-    assert repr(meant) in verdict.advice[0]
+    assert repr(meant) in verdict.untested[0]
     assert not verdict_with(meant).unmatched_patterns
 
 
 @pytest.mark.parametrize("pattern", ["configmaps.data.early", "*.size"])
-def test_an_ignore_pattern_that_matches_at_any_time_in_a_run_causes_no_warning(
+def test_an_ignore_pattern_that_matches_at_any_time_in_a_run_is_not_listed(
     pattern: str,
 ) -> None:
     assert not verdict_with(pattern).unmatched_patterns
@@ -44,5 +44,6 @@ def test_an_ignore_pattern_that_matches_at_any_time_in_a_run_causes_no_warning(
 def test_an_ignore_pattern_may_match_a_field_that_appears_only_under_a_fault() -> None:
     verdict = verdict_with("widgets.status.attempts")
     assert verdict.unmatched_patterns == {"widgets.status.attempts": ""}
+    assert (verdict.passed, evolve(verdict, is_complete=True).passed) == (True, False)
     verdict.match_patterns(writing(status(attempts=2)))
     assert not verdict.unmatched_patterns

@@ -57,7 +57,7 @@ def search_drift(repairs: str, **options: Any) -> Verdict:
 
 
 def exemptions(verdict: Verdict) -> set[str]:
-    return {each.exemption.name for each in verdict.exemptions} & {"slow", "never-repaired"}
+    return {each.exemption.name for each in verdict.exemptions} & {"slow", "by-design"}
 
 
 def test_drift_that_only_an_operator_restart_repairs_is_a_finding() -> None:
@@ -68,7 +68,7 @@ def test_drift_that_only_an_operator_restart_repairs_is_a_finding() -> None:
     assert (symptom.kind, symptom.subject) == (SymptomType.ONLY_RESTART_REPAIRS, "")
     assert (str(symptom.key), symptom.count) == ("configmaps default/one", 130)
     assert [run.scenario for run in finding.also] == ["drift-edit:configmaps"]
-    assert (verdict.warnings, verdict.runs, exemptions(verdict)) == ([], 0, set())
+    assert (verdict.observations, verdict.runs, exemptions(verdict)) == ([], 0, set())
 
 
 @pytest.mark.parametrize(
@@ -76,15 +76,14 @@ def test_drift_that_only_an_operator_restart_repairs_is_a_finding() -> None:
 )
 def test_an_operator_that_repairs_its_objects_passes(repairs: str, exempted: set[str]) -> None:
     verdict = search_drift(repairs, with_faults=False)
-    assert (verdict.passed, verdict.warnings, exemptions(verdict)) == (True, [], exempted)
+    assert (verdict.passed, verdict.observations, exemptions(verdict)) == (True, [], exempted)
     assert (verdict.scenarios[0], verdict.comparisons) == (2, {"drift": 2})
 
 
-def test_an_operator_that_never_repairs_drift_passes_with_one_warning() -> None:
+def test_a_config_map_that_is_made_only_once_is_a_note() -> None:
     verdict = search_drift("never", with_faults=False)
-    (warning,) = verdict.warnings
-    assert (verdict.passed, warning.invariant, len(warning.also)) == (True, "drift", 1)
-    assert exemptions(verdict) == {"never-repaired"}
+    assert (verdict.passed, [each.invariant for each in verdict.observations]) == (True, ["drift"])
+    assert exemptions(verdict) == {"by-design"}
 
 
 def scenarios_of(*writes: tuple[Key, Any], supplied: Any = (), **options: Any) -> list[Scenario]:

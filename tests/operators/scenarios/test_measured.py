@@ -73,6 +73,7 @@ def test_path_independence_is_not_measured_if_updating_and_creating_give_differe
     verdict = search_update(notes_the_first_size)
     assert {each.obstacle for each in verdict.unmeasured} == {Obstacle.OTHER_SPEC}
     assert "change:spec.size" in verdict.not_measured[0]
+    assert verdict.for_campaign().exit_code == 2
     assert "path-independence" not in verdict.evidence.checked
 
 

@@ -77,19 +77,17 @@ def test_a_field_removal_that_the_operator_ignores_violates_path_independence() 
 @pytest.mark.system
 @pytest.mark.parametrize(
     ("bug", "counts"),
-    [("creates-only", (0, 1)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
+    [("creates-only", (1, 0)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
 )
 @pytest.mark.usefixtures("no_workloads")
-def test_an_ignored_update_is_a_finding_if_the_operator_applies_other_updates(
-    bug: str, counts: Any
-) -> None:
+def test_an_ignored_update_is_a_finding_unless_it_needs_a_server(bug: str, counts: Any) -> None:
     test = widgets(bug, example=widget(size=3, colour="red"))
     verdict = search_scenarios(test, scenarios="change:spec.colour*", with_faults=False)
-    assert (len(verdict.findings), len(verdict.warnings)) == counts
+    assert (len(verdict.findings), len(verdict.undecided)) == counts
 
 
 @pytest.mark.system
-def test_injecting_faults_does_not_turn_an_ignored_update_warning_into_a_finding() -> None:
+def test_no_fault_is_blamed_for_an_update_that_the_operator_ignores() -> None:
     async def create_pods() -> None:
         async with connect() as client:
             while True:
@@ -110,8 +108,9 @@ def test_injecting_faults_does_not_turn_an_ignored_update_warning_into_a_finding
     test = OperatorTest(program, settle_s=10, faults=["kill:operator"], **options)
     verdict = search_scenarios(test, scenarios="change:spec.colour*")
     assert verdict.runs > 0
-    assert verdict.findings == []
-    assert [warning.invariant for warning in verdict.warnings] == ["path-independence"]
+    assert [(each.invariant, each.faults) for each in verdict.findings] == [
+        ("path-independence", ())
+    ]
 
 
 HANDLERS = """
@@ -137,10 +136,9 @@ def test_kopf_handler_with_a_late_or_obsolete_retry_is_not_a_finding(folder: Pat
     scenarios = ("add:spec.colour*", "rollback:*")
     verdict = search_scenarios(test, scenarios=scenarios, with_faults=False)
     assert verdict.findings == []
-    idle, warning = verdict.warnings
+    (idle,), (note,) = verdict.undecided, verdict.observations
     assert first_goal(idle).kind is UnmetType.ONLY_BOOKKEEPING
-    assert (warning.scenario, warning.also) == ("rollback:spec.colour", ())
-    assert warning.symptom.doubt is Doubt.NOT_RETRIED
+    assert (note.scenario, note.symptom.doubt) == ("rollback:spec.colour", Doubt.NOT_RETRIED)
 
 
 NEEDS_DATABASE = """
@@ -157,7 +155,7 @@ async def stop(spec, **_):
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_finalizer_blocked_by_an_unreachable_server_is_only_a_warning(
+def test_finalizer_blocked_by_an_unreachable_server_is_undecided(
     folder: Path,
 ) -> None:
     (folder / "o.py").write_text(NEEDS_DATABASE)
@@ -166,7 +164,7 @@ def test_finalizer_blocked_by_an_unreachable_server_is_only_a_warning(
     test = OperatorTest(program, setup=CRD, example=widget(size=3), schedules=1, settle_s=10)
     verdict = search_scenarios(test, scenarios="add:*", with_faults=False)
     assert verdict.findings == []
-    assert [warning.invariant for warning in verdict.warnings] == ["goal", "finalizers"]
+    assert [each.invariant for each in verdict.undecided] == ["goal", "finalizers"]
 
 
 @pytest.mark.system
@@ -211,7 +209,7 @@ def test_the_time_budget_stops_the_search_and_the_coverage_summary_says_so() -> 
 @pytest.mark.usefixtures("no_workloads")
 def test_a_correct_operator_passes_every_scenario_with_faults() -> None:
     verdict = search_scenarios(widgets(env={"REPAIRS": "1"}), time_s=3000, budget=80)
-    assert (verdict.findings, verdict.warnings, verdict.runs) == ([], [], 80)
+    assert (verdict.passed, verdict.runs) == (True, 80)
 
 
 OFFLINE = """
@@ -228,14 +226,14 @@ async def dial(**_):
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
-def test_update_blocked_by_an_unreachable_server_is_only_a_warning(folder):
+def test_update_blocked_by_an_unreachable_server_is_undecided(folder):
     (folder / "o.py").write_text(OFFLINE)
     program = Program(folder / "o.py")
     program.linger_s = 4
     test = OperatorTest(program, setup=CRD, example=widget(size=3), schedules=1, settle_s=10)
     verdict = search_scenarios(test, scenarios="remove:*", with_faults=False)
     assert verdict.findings == []
-    assert verdict.warnings[-1].symptom.doubt is Doubt.OFFLINE
+    assert verdict.undecided[-1].symptom.doubt is Doubt.OFFLINE
 
 
 def test_an_example_file_must_contain_a_custom_resource() -> None:

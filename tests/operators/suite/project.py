@@ -160,6 +160,11 @@ class TestOrder:
     def test_broken(self):
         assert self.wait_for_secrets() == "<b>never</b>"
 
+    def test_skipped(self):
+        import pytest
+
+        pytest.skip()
+
     def test_every_other_time(self):
         with Path("runs").open("a") as runs:
             runs.write("x")

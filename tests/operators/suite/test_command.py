@@ -70,7 +70,7 @@ def test_a_dropped_error_is_found_replayed_accepted_and_passes_when_fixed(search
     assert search(*replay, "--accepted", "known", FLAW="drops-error").code == 0
 
     fixed = search(*found.command_after("after a fix"))
-    assert (fixed.code, fixed.data["warnings"]) == (0, []), fixed.output
+    assert fixed.code == 0, fixed.output
     assert "own-request" in fixed.output
 
 
@@ -90,7 +90,7 @@ def test_a_dropped_error_is_found_replayed_accepted_and_passes_when_fixed(search
 def test_a_correct_operator_is_not_blamed_for_its_test(search, test, point, flaw, exemption):
     done = search(*inject(test, point), FLAW=flaw)
     assert f"exempted: 1 ({exemption} 1)" in done.output
-    assert done.data["findings"] == done.data["warnings"] == []
+    assert done.data["findings"] == []
     # A search whose only fault hit the test has not tested the operator.
     assert done.code == (2 if exemption == "own-request" else 0)
 
@@ -138,6 +138,22 @@ def test_tests_that_fail_or_vary_without_faults_are_left_out(search, tmp_path):
     page = (tmp_path / "out" / "report.html").read_text()
     assert "&lt;b&gt;never" in page
     assert "<b>never" not in page
+
+
+@pytest.mark.parametrize(
+    ("more", "words", "code", "text"),
+    [
+        ("broken", (), 2, "not tested: 1 test that failed without faults"),
+        ("skipped", (), 0, "not measured: 1 test that the suite skips"),
+        ("absent", ("--fault", "crash-after"), 2, "not tested: no run injected crash-after"),
+    ],
+)
+def test_a_search_passes_only_if_it_tested_what_was_asked_for(search, more, words, code, text):
+    suite = f"{PYTEST} -k 'test_secret or {more}'"
+    done = search("--suite", suite, "--fault", "api-status:429", *words)
+    assert (done.code, text in done.output, "no bug in" in done.output) == (code, True, True), (
+        done.output
+    )
 
 
 def test_a_test_that_needs_an_earlier_test_runs_with_its_file(search):

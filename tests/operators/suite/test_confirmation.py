@@ -5,7 +5,8 @@ from functools import partial
 import pytest
 from attrs import evolve
 
-from kube_actors.operators.suite import judge
+from kube_actors.campaign.suite import Failure, Line, Outcome, TestCase, is_skipped
+from kube_actors.operators.suite import Found, Tally, judge, verdict_of
 from kube_actors.operators.suite.confirmation import Varies, examine, is_tests_own
 from kube_actors.operators.suite.kinds import NO_EFFECT
 from kube_actors.operators.suite.record import ERROR, PATIENCE_S, Plan, Point
@@ -41,7 +42,7 @@ def decide(failed=FAILED, *, probe=None, control=PASSED, patient=never_retries, 
 
 def test_a_write_that_is_never_repeated_is_a_finding():
     bug = decide()
-    assert (bug.is_warning, bug.given_s, bug.recurrence) == (False, PATIENCE_S, (3, 3))
+    assert (bug.is_undecided, bug.given_s, bug.recurrence) == (False, PATIENCE_S, (3, 3))
 
 
 @pytest.mark.parametrize("end", [{"duration_s": 999}, {"fails_at": 999}])
@@ -70,9 +71,36 @@ def test_a_test_that_also_fails_without_the_fault_is_left_out():
     assert isinstance(decide(control=run(fails_at=5)), Varies)
 
 
-@pytest.mark.parametrize("rerun", [PASSED, run(*CALLS, plan=FAULT, fails_at=12, line=2)])
-def test_a_failure_that_does_not_repeat_is_no_finding(rerun):
-    assert decide(rerun=rerun) == judge.NOT_CONFIRMED
+def test_a_failure_that_does_not_repeat_is_no_finding():
+    assert decide(rerun=PASSED) == judge.NOT_CONFIRMED
+
+
+def test_a_test_that_keeps_failing_elsewhere_is_undecided():
+    bug = decide(rerun=run(*CALLS, plan=FAULT, fails_at=12, line=2))
+    assert (bug.is_undecided, bug.recurrence) == (True, (1, 3))
+
+
+@pytest.mark.parametrize(("message", "code"), [("unable to start", 2), ("panic: nil map", 1)])
+def test_an_exit_at_a_fault_never_passes(message, code):
+    failed = evolve(FAILED, outcome=Outcome(1, 2.1, Failure(message, 2.1)))
+    bug = decide(failed, patient=lambda plan: evolve(failed, plan=plan))
+    tally = Tally(["a"], found=[Found("a", bug)])
+    assert verdict_of(tally, lambda *_: "").exit_code == code
+    assert verdict_of(evolve(tally, accepted=[tally.found[0].id]), lambda *_: "").passed
+
+
+@pytest.mark.parametrize(
+    ("results", "expected"),
+    [
+        ("--- SKIP: TestA", True),
+        ("--- PASS: TestA|--- SKIP: TestA/one", True),
+        ("--- PASS: TestA|--- SKIP: TestA/one|--- PASS: TestA/two", False),
+        ("no newline--- PASS: TestA (0.00s)", False),
+    ],
+)
+def test_a_go_test_that_only_skips_has_not_passed(results, expected):
+    outcome = Outcome(0, 1, output=tuple(Line(0, text) for text in results.split("|")))
+    assert is_skipped(TestCase("TestA", "go", (), ""), outcome) == expected
 
 
 def retries_late(plan, *, leaves_damage=False):
@@ -93,20 +121,20 @@ def test_a_failure_that_outlasts_a_late_retry_is_a_finding(survives_delay):
 
     conclusion = decide(patient=partial(retries_late, leaves_damage=True), probe=without_fault)
     if survives_delay:
-        assert (conclusion.is_warning, conclusion.given_s) == (False, PATIENCE_S)
+        assert (conclusion.is_undecided, conclusion.given_s) == (False, PATIENCE_S)
     else:
         assert conclusion == judge.IMPATIENT
 
 
 def test_an_operator_that_the_test_has_stopped_got_no_time():
     bug = decide(patient=lambda plan: evolve(never_retries(plan), has_operator_stopped=True))
-    assert (bug.is_warning, bug.given_s) == (True, 0)
+    assert (bug.is_undecided, bug.given_s) == (True, 0)
 
 
 @pytest.mark.parametrize(("fails_at", "line"), [(12, 1), (340, 2)])
-def test_without_proof_that_the_operator_had_time_a_failure_is_a_warning(fails_at, line):
+def test_without_proof_that_the_operator_had_time_a_failure_is_undecided(fails_at, line):
     bug = decide(patient=lambda plan: run(*CALLS, plan=plan, fails_at=fails_at, line=line))
-    assert (bug.is_warning, bug.given_s) == (True, 0)
+    assert (bug.is_undecided, bug.given_s) == (True, 0)
 
 
 @pytest.mark.parametrize(
@@ -135,7 +163,10 @@ def test_an_object_too_many_needs_no_more_time():
     failed = run(*CALLS, call(4, CREATE), call(4, CHILD), plan=FAULT, fails_at=12)
     elsewhere = run(*CALLS, call(4, CREATE), plan=FAULT, fails_at=12, line=2)
     bug = decide(failed, patient=lambda plan: run(*CALLS, plan=plan, fails_at=12), rerun=elsewhere)
-    assert (bug.is_warning, bug.differences) == (False, ("`create jobs` succeeded 2 times, not 1",))
+    assert (bug.is_undecided, bug.differences) == (
+        False,
+        ("`create jobs` succeeded 2 times, not 1",),
+    )
 
 
 @pytest.mark.parametrize(
