@@ -19,7 +19,9 @@ FAILING = WIDGET, {"metadata": {"annotations": HANDLER}}
 
 
 def requesting(record: Record, verb: str, resource: str, code: int) -> Record:
-    record.moments.append(Moment(0, 1, Traced(at_s=0, verb=verb, resource=resource, code=code)))
+    record.moments.append(
+        Moment(0, 1, Traced(at_s=0, verb=verb, resource=resource, name="a", code=code))
+    )
     return record
 
 
@@ -44,6 +46,18 @@ def logging_error(record: Record) -> Record:
 )
 def test_unfinished_work_is_a_finding_unless_the_test_may_lack_something(record, weight):
     assert schedules.unreached_goal(record, 1).weight is weight
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+@pytest.mark.parametrize("steps", [1, 2])
+def test_a_rejected_update_in_any_step_is_a_finding_unless_its_object_is_replaced(
+    steps, is_replaced
+):
+    record = requesting(writing(data()), "update", "jobs", 422)
+    if is_replaced:
+        requesting(requesting(record, "delete", "jobs", 200), "create", "jobs", 201)
+    symptom = schedules.unreached_goal(record, steps)
+    assert (symptom and symptom.weight) is (None if is_replaced else Weight.FINDING)
 
 
 @pytest.mark.parametrize(

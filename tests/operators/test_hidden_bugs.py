@@ -74,7 +74,7 @@ def mirror(steps: list[Any], *, is_correct: bool = False) -> Verdict:
 
     program = Program(main)
     program.linger_s = 10
-    options = {"settle_s": 5, "schedules": 1, "without": ["idempotent", "no-leak"]}
+    options = {"settle_s": 5, "schedules": 1, "without": "idempotent"}
     return search(OperatorTest(program, setup=source("old"), steps=steps, **options))
 
 

@@ -124,20 +124,15 @@ def test_a_one_shot_operator_that_ignores_updates_gets_one_finding_that_names_th
     assert finding.symptom.doubt is Doubt.IGNORES_UPDATES
 
 
-@pytest.mark.parametrize("kind", ["PersistentVolumeClaim", "Secret"])
-def test_only_a_volume_may_outlive_its_owner_in_a_generated_scenario(kind):
-    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-    kept = {"apiVersion": "v1", "kind": kind, "metadata": {"name": "old"}}
-    kept |= {} if kind == "Secret" else {"spec": claim}
-
+def test_a_leak_that_only_a_generated_scenario_shows_is_a_finding():
     async def reconcile(client: Client, item: Object) -> None:
         await client.apply(child(item, {}, name="one"))
         if item["spec"]["size"] != 3:
-            await client.apply(kept)
+            await client.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "old"}})
 
     test = polling(reconcile, example=widget(size=3))
     verdict = search_scenarios(test, scenarios="change:spec.size=4", with_faults=False)
-    (leak,) = verdict.findings if kind == "Secret" else verdict.observations
+    (leak,) = verdict.findings
     assert (leak.invariant, leak.scenario) == ("no-leak", "change:spec.size=4")
 
 

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import Any
 
 import orjson
+from attrs import evolve
 
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted
@@ -45,7 +46,8 @@ _PROBE = re.compile(r"GET \S+/customresourcedefinitions\S* -> APIForbiddenError"
 _INTO_PODS = ("pods/exec", "pods/attach", "pods/portforward", "pods/proxy", "services/proxy")
 _PORT = re.compile(r":\d+$")
 _OWNERS_MAX = 4
-_REJECTED = ("400", "403", "405", "409", "413", "415", "422")
+_INVALID = ("400", "405", "413", "415", "422")
+_REJECTED = (*_INVALID, "403", "409")
 """The status codes that blame a request, and not an absent object or a server."""
 _WAITING = re.compile(r"(?i)wait|pending|missing|not ?(found|ready)|error|fail|invalid|cannot")
 
@@ -59,7 +61,7 @@ def unmet_goals(record: Record, steps: int) -> list[Unmet]:
         if key in changed
         for problem in (*_failing_handlers(key, obj), *_readiness_problems(key, obj))
     ]
-    problems += _failing_requests(record, steps)
+    problems += _failing_requests(record, steps, steps)
     if steps and not record.wrote:
         problems.append(Unmet(UnmetType.NO_WRITE))
     after_scenario = (index for index, moment in enumerate(record.moments) if moment.step > steps)
@@ -112,6 +114,8 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
     ready: the failing request is then taken to be optional.
     """
     problems = unmet_goals(record, steps)
+    earlier = _failing_requests(record, 1, steps)  # A later step, such as a deletion, hides them.
+    problems += (unmet for unmet in earlier if unmet.message in _INVALID)
     problems += _unready_real_pods(record, {unmet.key for unmet in problems})
     if problems or not _all_ready(record):
         problems += endless_retries(record, steps)[:1]
@@ -365,14 +369,18 @@ def _readiness_problems(key: Key, obj: Object) -> Iterator[Unmet]:
         yield Unmet(UnmetType.BAD_PHASE, key, str(phase))
 
 
-def _failing_requests(record: Record, steps: int) -> Iterator[Unmet]:
-    """Name the writes that were rejected in the last step, and did not succeed later."""
-    requests = [
-        moment.what
-        for moment in record.moments
-        if moment.step == steps and isinstance(moment.what, Traced)
-    ]
-    last_writes = {line.about: line for line in requests if is_write(line)}
+def _failing_requests(record: Record, first_step: int, last_step: int) -> Iterator[Unmet]:
+    """Name the writes that were rejected in these steps, and did not succeed later.
+
+    An operator may also replace an immutable object, after its update was rejected.
+    """
+    last_writes: dict[str, Traced] = {}
+    for _, step, line in record.moments:
+        if first_step <= step <= last_step and isinstance(line, Traced) and is_write(line):
+            last_writes[line.about] = line
+            if (line.verb, line.code) == ("create", 201):
+                for verb in ("update", "patch"):
+                    last_writes.pop(evolve(line, verb=verb).about, None)
     for line in last_writes.values():
         if line.code >= 400 and line.code not in (404, 409):
             yield Unmet(UnmetType.FAILING_REQUEST, None, line.about, str(line.code))

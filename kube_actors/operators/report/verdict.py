@@ -195,7 +195,7 @@ class Verdict(Tally[WordedFailure]):
         return [
             f"steps: {'; '.join(step.text for step in test.steps) or 'none'}",
             f"fault-free runs: {self.fault_free_runs}; compared: {compared or 'nothing'}",
-            _ONLY_STATUS if compared and self.lacks_main_job and not self.gap else "",
+            _ONLY_STATUS if self.passed and self.fault_free.wrote and self.lacks_main_job else "",
             notes.waits(timing) if timing else "",
             notes.Advice(f"not checked: {', '.join(sorted(test.without))}") if test.without else "",
         ]
