@@ -15,7 +15,7 @@ from typing import Final
 from attrs import Factory, frozen
 
 from kube_actors.campaign import Ending, Exemption, Lost, Share, WorkerPool, suggestion
-from kube_actors.campaign.suite import Outcome, SuiteError, TestCase, build, list_tests
+from kube_actors.campaign.suite import SKIPPED, Outcome, SuiteError, TestCase, build, list_tests
 from kube_actors.cluster import cluster_directory
 from kube_actors.host import HelperDied
 from kube_actors.operators.suite import judge
@@ -293,7 +293,8 @@ class Search:
         if has_passed or test.name not in self._tried_containers:
             output = tuple(outcome.texts[-200:])
             self.tally.left_out[test.name] = LeftOut(outcome.failure, has_passed, output)
-        if not (has_passed or self._settings.point) and test.container:
+        is_skipped = outcome.failure.message == SKIPPED
+        if not (has_passed or is_skipped or self._settings.point) and test.container:
             if test.container.name not in self._tried_containers:
                 self._unprofiled.insert(0, test.container)
             self._tried_containers.add(test.container.name)
