@@ -110,7 +110,9 @@ def test_a_non_root_user_can_run_an_operator_image_and_find_its_crash_recovery_b
     user = as_user(home, has_subordinate_ids=not is_mended)
     user += ["env", f"KUBE_ACTORS_IMAGES={home}/store"]
     options = ("--example=../sample.yaml", f"--env=MENDED={'1' * is_mended}", *CRASH)
-    code, output = search(*options, "--operator-image" if is_mended else "--runtime=oci", user=user)
+    # A simulated node lacks the image of the operator's pod, which may not be pulled.
+    options += ("--operator-image", "--without=goal") if is_mended else ("--runtime=oci",)
+    code, output = search(*options, user=user)
     assert code == (0 if is_mended else 1), output
     assert "simulated" not in output
     if not is_mended:
