@@ -323,7 +323,7 @@ def test_an_error_names_the_option_that_the_user_typed(words, message):
         ("steps: [a]", "did you mean step"),
         ("from: absent", "does not exist"),
         (r'step: "wait\xa05m"', "no-break space"),
-        ("strict: 1", "true or false"),
+        ("explore: 1", "true or false"),
         ("nodes: [1]", "a string or a number"),
     ],
 )
