@@ -172,7 +172,7 @@ def test_a_server_that_exits_without_a_fault_fails_until_that_is_accepted(tmp_pa
     first = chaos_run(f"{words} --update-accepted")
     assert (first.exit_code, "FAILED crash of deployment/web" in first.stdout) == (1, True)
     second = chaos_run(words)
-    assert (second.exit_code, "accepted: crash: without any" in second.stdout) == (0, True)
+    assert (second.exit_code, "accepted: crash of deployment/" in second.stdout) == (0, True)
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ from itertools import chain, cycle
 import anyio
 import pytest
 
+from kube_actors.campaign import finding_id
 from kube_actors.campaign.suite import Failure, Outcome, TestCase
 from kube_actors.chaos.run.health import RunStopped
 from kube_actors.chaos.run.suite import Suite, _missing_pass
@@ -51,7 +52,7 @@ def write_app(path, broken_s):
     path.write_text("\n---\n".join(map(json.dumps, objects)))
 
 
-def run_suite(directory, selection, broken_s):
+def run_suite(directory, selection, broken_s, *more):
     write_app(directory / "web.yaml", broken_s)
     (directory / "test_smoke.py").write_text(TESTS)
     pytest_words = f"PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 {shlex.quote(sys.executable)} -m pytest"
@@ -67,7 +68,7 @@ def run_suite(directory, selection, broken_s):
         "container-exit",
         "--sweep-only",
     )
-    return run_command(directory, *options)
+    return run_command(directory, *options, *more)
 
 
 @pytest.mark.system("kubectl")
@@ -82,10 +83,11 @@ def test_a_test_that_keeps_failing_fails_the_recovery(tmp_path, name, broken_s, 
 
 @pytest.mark.system("kubectl")
 def test_tests_that_cannot_pass_twice_are_left_out_and_the_others_still_count(tmp_path):
-    code, output = run_suite(tmp_path, "login or never or once", 9999)
+    (tmp_path / "accepted").write_text(finding_id("suite", "test test_smoke.py::test_never", ""))
+    code, output = run_suite(tmp_path, "login or never or once", 9999, "--accepted=accepted")
     assert (code, "of test test_smoke.py::test_login" in output) == (1, True), output
-    assert "`test_smoke.py::test_never` is left out: before any fault it fails at" in output
-    assert "`test_smoke.py::test_once` is left out: at its second run" in output
+    assert "accepted: suite of test test_smoke.py::test_never: it fails at test_smoke.py:" in output
+    assert "not tested: the test `test_smoke.py::test_once`, which fails at its second" in output
 
 
 @pytest.mark.system

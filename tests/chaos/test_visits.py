@@ -186,20 +186,21 @@ def test_a_site_counts_as_down_while_its_database_is_down_over_http_and_https(tm
     ]
     fault = {"fault": "pause", "targets": ["pod[app=db]"], "for_s": 20}
     code, output = chaos_run(tmp_path, manifests, fault)
-    assert code == 0, output
+    assert code == 1, output
     for expected in (
+        "runs failed (reachable)",
         "web is down whenever db is",
         "secure is down whenever db is",
         "requests got status 500",
         "load: web got HTTP GET /\n",
         "load: secure got HTTPS GET /\n",
         "load: api got HTTP GET / (status 502 before any fault too)",
-        "warning: api gave only errors to visitors before any fault",
+        "FAILED reachable of api before any fault",
         "load: db got only TCP connections, without requests",
     ):
         assert expected in output, output
     assert "api is" not in output
-    assert output.count("gave only errors") == 1
+    assert output.count("FAILED reachable") == 1
 
 
 @pytest.mark.system("nft")

@@ -110,7 +110,9 @@ def test_a_non_root_user_can_run_an_operator_image_and_find_its_crash_recovery_b
     user = as_user(home, has_subordinate_ids=not is_mended)
     user += ["env", f"KUBE_ACTORS_IMAGES={home}/store"]
     options = ("--example=../sample.yaml", f"--env=MENDED={'1' * is_mended}", *CRASH)
-    code, output = search(*options, "--operator-image" if is_mended else "--runtime=oci", user=user)
+    # A simulated node lacks the image of the operator's pod, which may not be pulled.
+    options += ("--operator-image", "--without=goal") if is_mended else ("--runtime=oci",)
+    code, output = search(*options, user=user)
     assert code == (0 if is_mended else 1), output
     assert "simulated" not in output
     if not is_mended:
@@ -129,18 +131,11 @@ def test_real_pods_are_not_replaced_by_simulated_ones_if_an_image_is_missing() -
 def test_a_charts_sample_resource_is_tested_even_if_a_sidecars_image_is_missing() -> None:
     options = ("--scenario=steps", "--runs=0", "--set=sidecar=none:1", "--json")
     code, output = search("--operator-image", "--discover", *options)
-    assert code == 0, output
+    assert code == 2, output
     assert "apply widget/offered" in output
     assert "the sidecar proxy is not run, as the image none:1 could not be fetched" in output
     assert "the test ran without the sidecar proxy" in output
-    assert re.search("\nverdict: .*, but an image was missing", output)
-
-
-def test_a_missing_sidecar_image_fails_the_test_in_strict_mode() -> None:
-    options = ("--operator-image", "--step=../sample.yaml", "--runs=0", "--set=sidecar=none:1")
-    code, output = search(*options, "--strict")
-    assert code == 1, output
-    assert "goal: an image is missing, so the test ran without the sidecar proxy\n" in output
+    assert "\nverdict: not tested: goal: an image is missing" in output
 
 
 @pytest.mark.parametrize("has_other_ids", [False, True])

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from kube_actors.campaign.exemptions import Exempted, exemptions_to_data
+from kube_actors.campaign.finding import Finding
 from kube_actors.campaign.verdict import CampaignVerdict, Ending
 from kube_actors.faults import Evidence
 
@@ -51,9 +52,13 @@ def last_lines(verdict: CampaignVerdict, files: Iterable[str] = ()) -> list[str]
 def accepted_lines(verdict: CampaignVerdict) -> list[str]:
     """Return a line for each accepted finding."""
     return [
-        f"accepted: {each.property}: {each.text.partition('\n')[0]} ({', '.join(each.ids)})"
+        f"accepted: {_check_of(each)}: {each.text.partition('\n')[0]} ({', '.join(each.ids)})"
         for each in verdict.accepted
     ]
+
+
+def _check_of(finding: Finding) -> str:
+    return f"{finding.property} of {finding.object}" if finding.object else finding.property
 
 
 def to_data(verdict: CampaignVerdict) -> dict[str, Any]:

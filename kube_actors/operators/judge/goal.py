@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import Any
 
 import orjson
+from attrs import evolve
 
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted
@@ -19,8 +20,9 @@ from kube_actors.operators.judge.exemptions import OPTIONAL
 from kube_actors.operators.judge.permissions import forbidden_at_start
 from kube_actors.operators.judge.retries import endless_retries, is_still_retried
 from kube_actors.operators.judge.rollouts import rollouts
+from kube_actors.operators.judge.symptoms import Weight
 from kube_actors.operators.judge.unmet import Unmet, UnmetType
-from kube_actors.operators.judge.work import real_work
+from kube_actors.operators.judge.work import has_done_main_job, real_work
 from kube_actors.operators.record import (
     NOISE,
     Key,
@@ -44,6 +46,10 @@ _PROBE = re.compile(r"GET \S+/customresourcedefinitions\S* -> APIForbiddenError"
 _INTO_PODS = ("pods/exec", "pods/attach", "pods/portforward", "pods/proxy", "services/proxy")
 _PORT = re.compile(r":\d+$")
 _OWNERS_MAX = 4
+_INVALID = ("400", "405", "413", "415", "422")
+_REJECTED = (*_INVALID, "403", "409")
+"""The status codes that blame a request, and not an absent object or a server."""
+_WAITING = re.compile(r"(?i)wait|pending|missing|not ?(found|ready)|error|fail|invalid|cannot")
 
 
 def unmet_goals(record: Record, steps: int) -> list[Unmet]:
@@ -55,7 +61,7 @@ def unmet_goals(record: Record, steps: int) -> list[Unmet]:
         if key in changed
         for problem in (*_failing_handlers(key, obj), *_readiness_problems(key, obj))
     ]
-    problems += _failing_requests(record, steps)
+    problems += _failing_requests(record, steps, steps)
     if steps and not record.wrote:
         problems.append(Unmet(UnmetType.NO_WRITE))
     after_scenario = (index for index, moment in enumerate(record.moments) if moment.step > steps)
@@ -108,6 +114,8 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
     ready: the failing request is then taken to be optional.
     """
     problems = unmet_goals(record, steps)
+    earlier = _failing_requests(record, 1, steps)  # A later step, such as a deletion, hides them.
+    problems += (unmet for unmet in earlier if unmet.message in _INVALID)
     problems += _unready_real_pods(record, {unmet.key for unmet in problems})
     if problems or not _all_ready(record):
         problems += endless_retries(record, steps)[:1]
@@ -118,6 +126,55 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
         Unmet(UnmetType.FORBIDDEN, subject=request) for request in forbidden_at_start(record)
     )
     return list(dict.fromkeys(problems))
+
+
+def weigh(unmet: Unmet, record: Record, *, has_checks: bool) -> Weight:
+    """Decide whether a sign of unfinished work is the operator's fault, or may be the test's.
+
+    ``has_checks`` says that the user has stated the final state, for which the operator may need
+    no write.
+    """
+    match unmet.kind:
+        case UnmetType.ENDLESS_ROLLOUT | UnmetType.INVALID_OWNER:
+            return Weight.FINDING
+        case UnmetType.FAILING_REQUEST if unmet.message in _REJECTED:
+            is_into_pod = any(resource in unmet.subject for resource in _INTO_PODS)
+            return Weight.UNDECIDED if is_into_pod else Weight.FINDING
+        case UnmetType.FAILING_HANDLER | UnmetType.LOGGED_GIVING_UP if not _lacks_something(record):
+            return Weight.FINDING
+        case UnmetType.FORBIDDEN:  # It was denied at the start, and not needed later.
+            return Weight.NOTE
+        case UnmetType.NO_WRITE | UnmetType.ONLY_BOOKKEEPING if has_checks:
+            return Weight.NOTE
+        case UnmetType.LOGGED_LAST if has_checks or _all_ready(record) or _lost_race(record):
+            return Weight.NOTE
+    return Weight.UNDECIDED
+
+
+def is_blocked(record: Record, steps: int) -> bool:
+    """Check whether an operator only edited the user's objects, and seems to wait for something.
+
+    Without such a sign, writing a status is taken to be the operator's whole job.
+    """
+    if has_done_main_job(record, steps) or _all_ready(record):
+        return False
+    statuses = (obj.get("status") for key, obj in record.end.items() if is_custom(key))
+    values = (str(value) for status in statuses for _, value in fields_of(status))
+    return _lacks_something(record) or any(map(_WAITING.search, values))
+
+
+def _lacks_something(record: Record) -> bool:
+    """Check whether the operator failed to reach a server, or looked for an absent object."""
+    present = {change.key for change in record.changes}
+    absent = (line for line in record.lines if (line.verb, line.code) == ("get", 404))
+    return bool(outside_calls(record)) or any(
+        line.resource not in ("", *NOISE) and key_of(line) not in present for line in absent
+    )
+
+
+def _lost_race(record: Record) -> bool:
+    """Check whether a write met a conflict, after which a retry may find nothing left to do."""
+    return any(line.code == 409 for line in record.lines if line.resource not in NOISE)
 
 
 def _endless_rollouts(record: Record, steps: int) -> Iterator[Unmet]:
@@ -312,14 +369,18 @@ def _readiness_problems(key: Key, obj: Object) -> Iterator[Unmet]:
         yield Unmet(UnmetType.BAD_PHASE, key, str(phase))
 
 
-def _failing_requests(record: Record, steps: int) -> Iterator[Unmet]:
-    """Name the writes that were rejected in the last step, and did not succeed later."""
-    requests = [
-        moment.what
-        for moment in record.moments
-        if moment.step == steps and isinstance(moment.what, Traced)
-    ]
-    last_writes = {line.about: line for line in requests if is_write(line)}
+def _failing_requests(record: Record, first_step: int, last_step: int) -> Iterator[Unmet]:
+    """Name the writes that were rejected in these steps, and did not succeed later.
+
+    An operator may also replace an immutable object, after its update was rejected.
+    """
+    last_writes: dict[str, Traced] = {}
+    for _, step, line in record.moments:
+        if first_step <= step <= last_step and isinstance(line, Traced) and is_write(line):
+            last_writes[line.about] = line
+            if (line.verb, line.code) == ("create", 201):
+                for verb in ("update", "patch"):
+                    last_writes.pop(evolve(line, verb=verb).about, None)
     for line in last_writes.values():
         if line.code >= 400 and line.code not in (404, 409):
             yield Unmet(UnmetType.FAILING_REQUEST, None, line.about, str(line.code))

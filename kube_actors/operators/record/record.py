@@ -31,14 +31,10 @@ INVARIANTS: Mapping[str, str] = {
     "alive": "the operator starts and does not crash-loop",
     "progress": "without faults the operator acts on the scenario, and has its permissions",
     "goal": "without faults the operator finishes its work, or else a pass means little",
-    "current-image": "Docker and Podman answer, so that no pod runs an outdated image",
     "internal-error": "kube_actors itself works; this is not your operator's bug, please report it",
 }
-WARNINGS = ("idempotent", "no-leak", "goal", "current-image")
-"""The invariants whose violation is only a warning.
-
-Such a violation may be intended, and still leaves a final state to compare between runs.
-"""
+NON_FATAL = ("idempotent", "no-leak", "goal")
+"""The invariants whose violation does not end a run, and leaves a final state to compare."""
 SAFETY = ("always", "no-loss", "no-secret-logged", "internal-error")
 """The safety invariants: waiting longer cannot undo their violation."""
 NOISE = ("events", "leases")
@@ -220,7 +216,6 @@ class Record:
         has_coarse_jumps: Whether long clock jumps may have made the operator's timers fire seconds
             late, so that the run proves nothing.
         images: The IDs of the real images that its pods ran, by name; None if pods are simulated.
-        image_doubts: Why Docker or Podman may have a newer build of an image, by name.
         pod_refusals: The times at which the operator failed to connect to a real pod or Service.
         incidents: The observations besides ``moments``, such as the end of each wait.
         secret_lines: The ``line_digests`` of each Secret value, by the value's hash.
@@ -243,7 +238,6 @@ class Record:
     logged_names: tuple[SecretValue, ...] = field(default=(), kw_only=True)
     supplied: set[Key] = field(factory=set, kw_only=True, repr=False)
     images: dict[str, str] | None = field(default=None, kw_only=True, repr=False)
-    image_doubts: dict[str, str] = field(factory=dict, kw_only=True, repr=False)
     pod_refusals: list[float] = field(factory=list, kw_only=True, repr=False)
     has_coarse_jumps: bool = field(default=False, kw_only=True)
     incidents: list[Incident] = field(factory=list, kw_only=True, repr=False)

@@ -42,15 +42,12 @@ _SYMPTOMS: Mapping[SymptomType | IncidentType, str] = {
         "the number of {s.key} varies without faults ({listed}), so these objects are not "
         "compared; if that is intended, pass --ignore '{s.key.resource}(count)'"
     ),
-    SymptomType.STALE_IMAGE: "the image {s.subject} may be outdated: {s.detail}",
     SymptomType.UPDATE_DIFFERS: "{s.differences[0]} as after direct creation",
     SymptomType.UPDATE_STUCK: "{goals}, unlike after direct creation",
     SymptomType.ONLY_RESTART_REPAIRS: (
         "only a restart of the operator repairs its {s.key.resource}: {damage} for {s.count} s"
     ),
-    SymptomType.NEVER_REPAIRED: (
-        "not even a restart repairs the operator's objects, which may be intended: {damage}"
-    ),
+    SymptomType.NEVER_REPAIRED: ("not even a restart repairs the operator's objects: {damage}"),
 }
 """The template for each kind of symptom. A kind that is not listed prints its ``subject``."""
 _DOUBTS: Mapping[Doubt, str] = {
@@ -66,7 +63,10 @@ _DOUBTS: Mapping[Doubt, str] = {
     Doubt.IN_USE: (
         "another of your objects refers to this object, so the operator may keep it on purpose"
     ),
-    Doubt.IGNORES_UPDATES: "the operator ignores most updates, which may be intended",
+    Doubt.IGNORES_UPDATES: (
+        "the operator ignores most updates: if that is intended, make the fields immutable, "
+        "or pass --without path-independence"
+    ),
 }
 _ONLY_THIS_SCHEDULE = "another fault-free schedule passed, so this is a race"
 _GOALS_MAX = 3

@@ -141,11 +141,6 @@ class RealPods:
                         self._images[container["image"]] = is_real + digest
             if self._has_pull():
                 await self._await_pulls()
-            self._record.image_doubts |= {
-                name: status.message
-                for name, status in self._statuses(lambda pod: True)
-                if status.state is ImageState.PRESENT and status.message
-            }
             # A node that only asks Docker or Podman for an image does not say so.
             with anyio.move_on_after(4 * _LOOK_S if self.are_changing() else None):
                 await changed.wait()

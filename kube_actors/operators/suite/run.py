@@ -67,9 +67,6 @@ class _StandIns:
             merged["PATH"] = f"{scripts}{os.pathsep}{path}"
         return merged
 
-    def closing_notes(self) -> list[str]:
-        return []
-
 
 def run_test(
     test: TestCase, plan: Plan, clusters: Clusters, limit_s: float, *, has_kubeconfig: bool

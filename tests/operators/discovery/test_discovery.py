@@ -195,7 +195,7 @@ api(MAPS, {"metadata": {"name": "done"}}), time.sleep(9999)
 
 def test_saved_config_replaces_discovery_and_flags_override_it() -> None:
     repository({"h.py": HANDLERS})
-    _, first = run("--save-config", "--dry-run", "--strict", "--env", "A=1", "--", "-v")
+    _, first = run("--save-config", "--dry-run", "--explore", "--env", "A=1", "--", "-v")
     _, again = run("--dry-run")
     assert again.splitlines() == ["options from kube-actors-test.yaml", first.splitlines()[-1]]
     _, changed = run("--dry-run", "--env", "B=2", "--from", "deploy")
@@ -323,7 +323,7 @@ def test_an_error_names_the_option_that_the_user_typed(words, message):
         ("steps: [a]", "did you mean step"),
         ("from: absent", "does not exist"),
         (r'step: "wait\xa05m"', "no-break space"),
-        ("strict: 1", "true or false"),
+        ("explore: 1", "true or false"),
         ("nodes: [1]", "a string or a number"),
     ],
 )

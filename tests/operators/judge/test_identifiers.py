@@ -40,9 +40,6 @@ RELEASED = {
     "no-loss-08b7345c": Symptom("no-loss", SymptomType.LOSS, key=CONFIG, loss=Loss(CONFIG, 2, 1)),
     "goal-0aa8c6fc": Symptom("goal", SymptomType.UNMET_GOALS, goals=(UNREADY,)),
     "goal-4e1d9344": Symptom("goal", SymptomType.UNCOMPARED_WORK, names=("jobs", "pods")),
-    "current-image-a6ba6156": Symptom(
-        "current-image", SymptomType.STALE_IMAGE, "shop", "Docker does not answer"
-    ),
     "path-independence-1fa57825": Symptom(
         "path-independence", SymptomType.UPDATE_STUCK, goals=(FAILED,), doubt=Doubt.IGNORES_UPDATES
     ),
