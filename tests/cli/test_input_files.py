@@ -127,4 +127,4 @@ def test_a_simulation_of_nothing_does_not_pass_silently() -> None:
     with pytest.raises(ValueError, match="at least one scenario and one seed"):
         run_campaign(["raft-3"], range(0), clock=float)
     done = CliRunner().invoke(main, ["sim", "shrink", "1", "--scenario=raft-3", "--schedule=-"], "")
-    assert "warning: <stdin> has no faults" in done.stderr
+    assert "note: <stdin> has no faults" in done.stderr
