@@ -158,6 +158,7 @@ def test_a_service_whose_target_port_matches_no_container_port_is_not_tested():
         *exposed(app("probed", container=probe), ports=other),
         *exposed(app("silent", container={"ports": []}), ports=other),
         *exposed(app("undeclared", container={"ports": [], **probe})),
+        *exposed(app("headless"), ports=other, clusterIP="None"),
         *app("right"),
     ]
     result = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=right]")), 0)

@@ -51,6 +51,8 @@ def judge_reachability(record: Record) -> Observations:
 def _has_undeclared_port(service: str, record: Record) -> bool:
     """Check whether a Service's targetPorts match no port that its scripted pods name."""
     app = record.application
+    if app.spec_of(service).get("clusterIP") == "None":
+        return False  # Its clients get the pods' addresses, and no port is mapped.
     targets = {
         port.get("targetPort", port["port"]) for port in app.spec_of(service).get("ports", ())
     }
