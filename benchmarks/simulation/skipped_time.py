@@ -64,7 +64,7 @@ def measure(checkout: Path, directory: Path, options: list[str], cut_s: float | 
         first_s = marker.stat().st_mtime - began_s if marker.exists() else None
     print(output, file=sys.stderr)
     was_cut = process.returncode in (130, -signal.SIGINT)  # Perhaps before it had any result.
-    if not (was_cut or (process.returncode in (0, 1) and output)):
+    if not (was_cut or re.search("(?m)^verdict: ", output)):
         sys.exit(f"the command of {checkout} failed with exit code {process.returncode}")
     rows = [Row("whole command", took_s, "s")]
     if first_s is not None:

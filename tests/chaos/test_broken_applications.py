@@ -202,3 +202,27 @@ def test_what_was_asked_for_and_not_tested_exits_with_2(manifests, options, unte
     data = json.loads(result.stdout)
     assert (result.exit_code, data["passed"]) == (2, False)
     assert [untested in line for line in data["untested"]] == [True]
+
+
+def test_pods_that_fit_on_no_node_of_the_test_cluster_are_not_accused(tmp_path):
+    manifests = app("web", pod={"nodeSelector": {"pool": "web"}})
+    (path := tmp_path / "app.yaml").write_text("\n---\n".join(map(json.dumps, manifests)))
+    result = chaos_run(f"-f {path} --jobs 1 --no-skip-idle --recover 20s")
+    assert (result.exit_code, "--config" in result.output) == (2, True), result.output
+
+
+@pytest.mark.parametrize(("status", "failures"), [(500, ["reachable"]), (200, [])])
+def test_a_program_on_virtual_time_must_serve_more_than_its_probe(status, failures):
+    async def serve(container):
+        async def answer(scope, receive, send):
+            if scope["type"] == "http":
+                code = 200 if scope["path"] == "/ready" else status
+                await send({"type": "http.response.start", "status": code})
+                await send({"type": "http.response.body", "body": b"ok"})
+
+        await container.serve(answer, 80)
+
+    probe = {"readinessProbe": {"httpGet": {"port": 80, "path": "/ready"}}}
+    images = {"images": {"web": serve}}
+    plan = plan_of(app("web", container=probe), faults.PodKill("pod/*"), cluster=images)
+    assert [each.invariant for each in chaos.run_once(plan, 0).violations] == failures

@@ -24,9 +24,9 @@ def store(template="data", replicas=1):
     return app("db", replicas, "StatefulSet", container, volumeClaimTemplates=claims)
 
 
-def site(claim):
+def site(claim, mount=MOUNT):
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]
-    objects = app("web", container=MOUNT, pod={"volumes": volumes}, strategy={"type": "Recreate"})
+    objects = app("web", container=mount, pod={"volumes": volumes}, strategy={"type": "Recreate"})
     header = {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}
     return [*objects, header | {"metadata": {"name": claim}, "spec": CLAIM}]
 
@@ -35,10 +35,11 @@ def site(claim):
     ("old", "new", "lost"),
     [
         (site("precious"), site("other"), ["persistentvolumeclaim/default/precious"]),
+        (site("precious"), site("precious", {}), ["persistentvolumeclaim/default/precious"]),
         (site("precious"), site("precious"), []),
         (store(replicas=1), store(replicas=2), []),
     ],
-    ids=["renamed", "kept", "scaled"],
+    ids=["renamed", "unmounted", "kept", "scaled"],
 )
 def test_a_claim_that_an_upgrade_leaves_without_a_pod_is_named(old, new, lost, tmp_path):
     for name, objects in (("old.yaml", old), ("new.yaml", new)):
@@ -57,6 +58,7 @@ def pod(is_read_only=False):
     volume = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
     spec = {"containers": [{"name": "main", "volumeMounts": [mount]}], "volumes": [volume]}
     return {
+        "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {"name": "a", "namespace": "default", "uid": "1"},
         "spec": spec,
@@ -70,7 +72,7 @@ def claim(**metadata):
         "namespace": "default",
         "creationTimestamp": "1970-01-01T00:00:00Z",
     } | metadata
-    return [{"kind": "PersistentVolumeClaim", "metadata": metadata}]
+    return [{"kind": "PersistentVolumeClaim", "metadata": metadata, "spec": {}}]
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ from kube_actors.chaos.record import (
     Traffic,
 )
 from kube_actors.chaos.search import conclude
-from tests.chaos.judge.records import PLAN, outcome
+from tests.chaos.judge.records import PLAN, injected, outcome
 from tests.chaos.judge.test_chains import SITE, failing, of_site, pod_kill, site_and_stores
 from tests.chaos.test_causes import WEB, application, kill, record_of
 
@@ -232,6 +232,14 @@ def test_an_id_accepts_a_finding_under_its_own_fault_only():
     plan = evolve(PLAN, accepted=result.ids[0])
     assert outcome(plan, replaced(SLOW)) == []
     assert outcome(plan, killed("aa")) == ["outage"]
+
+
+def test_a_harmless_fault_before_an_accepted_outage_is_not_accepted_with_it():
+    harmless = injected(faults.RolloutRestart("deployment/default/other"))
+    both = evolve(killed("aa"), injections=(harmless, *killed("aa").injections))
+    (result,), _ = judged(both)
+    plan = evolve(PLAN, accepted=result.ids[0])
+    assert (outcome(plan, both), outcome(plan, replaced(SLOW))) == ([], ["outage"])
 
 
 def test_a_warning_is_printed_with_the_first_run_that_has_it_and_not_before_the_verdict():

@@ -20,6 +20,7 @@ from tests.support.transcripts import check_transcript
 
 TRANSCRIPTS = Path(__file__).with_name("transcripts")
 READY = {"readinessProbe": {"tcpSocket": {"port": 80}}}
+MISSPELT_PORT = {"readinessProbe": {"tcpSocket": {"port": "htp"}}}
 SLOW_START = {"simulate.kube-actors.dev/ready-s": "5"}
 SCENARIOS = {
     "pass": (app("web", 2), "--fault pod-kill --duration 20"),
@@ -29,7 +30,7 @@ SCENARIOS = {
         app("web", 2, container=READY, annotations=SLOW_START, strategy={"type": "Recreate"}),
         "--fault rollout-restart --sweep-only --max-outage 1s --report out",
     ),
-    "failed-start": (app("web", pod={"nodeSelector": {"disk": "fast"}}), "--recover 20s"),
+    "failed-start": (app("web", container=MISSPELT_PORT), "--recover 20s"),
     "unchecked-limit": (app("web", 2), "--fault pod-kill --sweep-only --max-drain 1m"),
 }
 

@@ -37,6 +37,7 @@ def test_a_rolling_upgrade_is_tried_with_a_rollback_and_with_a_crash(upgrade):
     assert done.exit_code == 0, done.output
     assert "upgrade: recovered\n  rollback: recovered\n" in done.output
     assert "upgrade with a crash of web-*: recovered" in done.output
+    assert "container crashed" not in done.output
     plain, crashed = (read_record(Path(f"out/run-{number}.json.gz")) for number in (1, 2))
 
     def images(record):
@@ -81,7 +82,7 @@ def test_a_failed_rollback_is_a_finding(upgrade):
 
 
 def test_an_old_version_that_does_not_start_is_named_and_replayed(upgrade):
-    done = upgrade(web(1, pod={"nodeSelector": {"no": "node"}}), web(2))
+    done = upgrade(web(1, pod={"serviceAccountName": "absent"}), web(2))
     assert (done.exit_code, "upgrade: FAILED" in done.output) == (1, True), done.output
     assert "the version of --upgrade-from did not start" in done.output
     assert '"fault": "upgrade"' in done.output.partition("replay:")[2]
@@ -108,6 +109,35 @@ def test_a_renamed_service_fails_its_clients(upgrade, renamed):
         new[index]["metadata"] = {"name": "shop"}
     done = upgrade(web(1), new)
     assert (done.exit_code, "puts another Service" in done.output) == (1, True), done.output
+
+
+def test_a_service_that_drops_its_port_fails_its_clients(upgrade):
+    new = web(1)
+    new[1]["spec"]["ports"] = [{"port": 8080, "targetPort": 80}]
+    done = upgrade(web(1), new)
+    assert (done.exit_code, "to port 80 fail after the upgrade" in done.output) == (1, True)
+
+
+@pytest.mark.parametrize(("version", "code"), [(2, 2), (1, 0)])
+def test_an_upgrade_whose_strategy_keeps_the_old_pods_is_not_tested(upgrade, version, code):
+    old, new = (
+        web(n, kind="StatefulSet", updateStrategy={"type": "OnDelete"}) for n in (1, version)
+    )
+    done = upgrade(old, new)
+    assert (done.exit_code, "replaced no pod" in done.output) == (code, bool(code)), done.output
+
+
+def test_an_accepted_refusal_does_not_hide_another(upgrade):
+    def settings(name, value):
+        header = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
+        return header | {"data": {"a": value}, "immutable": True}
+
+    old = [*web(1), settings("first", "x"), settings("second", "x")]
+    options = "--fault upgrade --no-remedies --accepted accepted.txt"
+    upgrade(old, [*old[:2], settings("first", "y"), old[3]], f"{options} --update-accepted")
+    again = upgrade(old, [*old[:2], settings("first", "y"), old[3]], options)
+    assert (again.exit_code, "upgrade: failed as accepted" in again.output) == (0, True)
+    assert upgrade(old, [*old[:3], settings("second", "y")], options).exit_code == 1
 
 
 def test_a_renamed_port_is_no_outage(upgrade):

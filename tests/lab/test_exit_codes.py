@@ -99,12 +99,15 @@ def test_each_fault_of_a_schedule_must_be_injected(at_s, target, passes):
     assert run_seeds(protocol, [0], setup, schedule=schedule).passed == passes
 
 
-@pytest.mark.parametrize(("name", "bugs"), [("Noisy", 1), ("MixesKeys", 1), ("RaisesTwice", 2)])
-def test_each_bug_is_accepted_once_for_all_seeds(name, bugs):
+@pytest.mark.parametrize(
+    ("name", "bugs", "expected"), [("Noisy", 1, 0), ("MixesKeys", 1, 0), ("RaisesTwice", 2, 2)]
+)
+def test_each_bug_is_accepted_once_for_all_seeds(name, bugs, expected):
+    """An accepted exception that ends most runs leaves the protocol untested."""
     for _ in range(bugs):
         assert lab_run(f"{name} --runs 6 --accepted known --update-accepted")[0] == 1
     code, data = lab_run(f"{name} --seeds 10..13 --accepted known")
-    assert (code, data["runs"], len(data["accepted"])) == (0, 4, bugs)
+    assert (code, data["runs"], len(data["accepted"])) == (expected, 4, bugs)
 
 
 def test_an_accepted_invariant_hides_no_later_violation_of_the_same_run():

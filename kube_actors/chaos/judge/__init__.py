@@ -51,8 +51,8 @@ from kube_actors.chaos.judge.identity import (
     READINESS_CHECKS,
     crashes_behind,
     crashes_of_unready_pods,
+    id_of,
     identity_of,
-    reported_ids,
     workloads_of,
 )
 from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES
@@ -115,7 +115,7 @@ __all__ = [
     "RepeatedValues",
     "Untested",
     "has_measured",
-    "reported_ids",
+    "id_of",
     "crash_finding",
     "is_accepted",
 ]

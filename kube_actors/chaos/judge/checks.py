@@ -28,7 +28,7 @@ CHECKS: Final[Mapping[str, str]] = {
     "rollback": "The rollback after `--upgrade-from` passes the same checks as the upgrade.",
     "lost-claim": (
         "No upgrade or rollback deletes a PersistentVolumeClaim that a pod could write to, or "
-        "leaves it without a pod. A StatefulSet may lose replicas."
+        "leaves it unmounted. A StatefulSet may lose replicas."
     ),
     "lost-writes": "With `--client` or `--requests`, every pod has every acknowledged write.",
     "duplicate-writes": "No read has a written value more than once.",

@@ -28,35 +28,32 @@ def judge_claims(record: Record) -> Iterator[RunFinding]:
             yield RunFinding("lost-claim", name, record.end_s, LostClaim(is_deleted=False))
 
 
-def _claims_of(namespace: str, spec: Object) -> dict[str, str]:
-    """Map the names of a pod's volumes to the names of their claims."""
-    return {
+def _mounts(namespace: str, spec: Object) -> Iterator[tuple[str, Object]]:
+    """Yield each mount of a claim in a pod's containers, with the name of the claim."""
+    claims = {
         volume["name"]: f"persistentvolumeclaim/{namespace}/{source['claimName']}"
         for volume in spec.get("volumes", ())
         if (source := volume.get("persistentVolumeClaim"))
     }
+    for container in containers_of(spec):
+        for mount in (*container.get("volumeMounts", ()), *container.get("volumeDevices", ())):
+            if mount["name"] in claims:
+                yield claims[mount["name"]], mount
 
 
 def _written_claims(pods: Iterable[Object]) -> set[str]:
-    written = set()
-    for pod in pods:
-        spec = pod["spec"]
-        claims = _claims_of(pod["metadata"]["namespace"], spec)
-        for container in containers_of(spec):
-            for mount in (*container.get("volumeMounts", ()), *container.get("volumeDevices", ())):
-                if mount["name"] in claims and not mount.get("readOnly"):
-                    written.add(claims[mount["name"]])
-    return written
+    mounts = (each for pod in pods for each in _mounts(pod["metadata"]["namespace"], pod["spec"]))
+    return {claim for claim, mount in mounts if not mount.get("readOnly")}
 
 
 def _claims_in_use(record: Record) -> set[str]:
-    """Return the claims of the final pods, and of those that a workload would create."""
+    """Return the claims that the final pods mount, or those that a workload would create."""
     used: set[str] = set()
     for plural in ("pods", "deployments", "statefulsets", "cronjobs"):
         for obj in record.objects.get(plural, ()):
             pod = obj["spec"].get("jobTemplate", obj)["spec"].get("template", obj)
             if not obj["metadata"].get("deletionTimestamp"):
-                used.update(_claims_of(obj["metadata"]["namespace"], pod["spec"]).values())
+                used.update(dict(_mounts(obj["metadata"]["namespace"], pod["spec"])))
     return used
 
 

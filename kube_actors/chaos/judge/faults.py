@@ -9,7 +9,7 @@ from kube_actors.chaos.judge.findings import Lack, Observations, Untested
 from kube_actors.chaos.judge.own_events import is_probe_under_fault, pod_of
 from kube_actors.chaos.plan import CORRUPTION, Plan
 from kube_actors.chaos.record import Exit, Hit, Record, Withheld
-from kube_actors.faults import Fault, parse_selectors
+from kube_actors.faults import Fault, Upgrade, parse_selectors
 
 _ENDING: Final = (
     "kill",
@@ -23,6 +23,7 @@ _ENDING: Final = (
 """The faults that end containers without deleting their pod."""
 _ROUNDING_S: Final = 1e-6
 """Tolerance for rounding: on virtual time, a fault and the exit that it causes are simultaneous."""
+_KILLED: Final = 137
 _NOTICE_S: Final = 10.0
 """How long a restarted node may take, after the fault, to notice that its containers have ended."""
 
@@ -109,6 +110,8 @@ def _has_kubelet_end(hit: Hit, ended: Exit, record: Record) -> bool:
 
 
 def _ends(hit: Hit, ended: Exit) -> bool:
+    if isinstance(hit.fault, Upgrade) and hit.fault.crash:
+        return ended.name.startswith(hit.fault.crash) and ended.code == _KILLED
     is_aimed = hit.fault.name in _ENDING and not {ended.pod, ended.node}.isdisjoint(hit.targets)
     is_meant = getattr(hit.fault, "container", "") in ("", ended.container)
     has_existed = ended.created_s <= hit.end_s and hit.begin_s <= ended.seen_s + _ROUNDING_S

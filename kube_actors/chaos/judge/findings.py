@@ -247,6 +247,8 @@ class Lack(Enum):
 
     ROOM = auto()
     """A rollout's new pod fits on no node."""
+    NEW_POD = auto()
+    """An upgrade changed a workload whose strategy keeps its old pods."""
     PAGE = auto()
     """A Service gave only status 400 or 404."""
     PORT = auto()
@@ -302,7 +304,7 @@ class Unstartable:
     """A container that the simulation does not support, or that the machine cannot run."""
 
     container: str
-    cause: Literal["unsupported", "not created", "not installed", "not provided"]
+    cause: Literal["unsupported", "not created", "not installed", "not provided", "no node"]
     message: str
 
 

@@ -1,11 +1,12 @@
 """Decides which findings of different runs show the same failure, and which crashes explain one."""
 
 import re
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterator, Sequence
+from itertools import combinations, islice
 from typing import Final
 
 from kube_actors.campaign import finding_id
-from kube_actors.chaos.judge.causes import final_obstacles
+from kube_actors.chaos.judge.causes import Diagnosis, final_obstacles
 from kube_actors.chaos.judge.findings import (
     DeadEnd,
     FailedJob,
@@ -20,6 +21,7 @@ from kube_actors.chaos.record import (
     CheckFails,
     Exit,
     FailingTest,
+    Hit,
     HookFails,
     NoFirstResponse,
     NotReady,
@@ -61,35 +63,49 @@ def identity_of(finding: RunFinding, record: Record, verdict: RunVerdict) -> Has
     return check, _kind_of(finding, record), crashes
 
 
-def ids_of(finding: RunFinding, record: Record) -> tuple[str, ...]:
-    """Return a finding's ids: one for each kind of fault that preceded it, and one for none.
+def id_of(finding: RunFinding, record: Record, diagnoses: Sequence[Diagnosis]) -> str:
+    """Return the id of a finding under its faults; "" for a failed start, which tests nothing."""
+    return next(ids_that_accept(finding, record, diagnoses), "")
 
-    The first id is that for no fault. Any of them accepts the finding, since a run with further
-    faults may show the same bug. A failed start has no id, because nothing was tested then.
+
+def ids_that_accept(
+    finding: RunFinding, record: Record, diagnoses: Sequence[Diagnosis]
+) -> Iterator[str]:
+    """Yield a finding's own id, and then its ids under fewer kinds of fault.
+
+    A bug that some faults cause also shows in a run that has further faults.
     """
     detail = finding.detail
     if isinstance(detail, InRollback) and record.rollback:
-        return ids_of(detail.finding, record.rollback)[1:]
+        yield from islice(ids_that_accept(detail.finding, record.rollback, ()), 1)
+        return
     if isinstance(detail, Stop) and detail.phase == "start" and not record.has_cut_first_start:
-        return ()
+        return
     problem = detail.problem if isinstance(detail, Stop) else detail
     parts = [_lasting_name(finding.object, record)]
     match problem:
-        case CheckFails(text) | Violation(text=text) | DeadEnd(reason=text):
+        case CheckFails(text) | HookFails(text) | Violation(text=text) | DeadEnd(reason=text):
             parts += _without_numbers(text)
         case Property(message=message):
             parts.append(message)
         case Exit(container=container, code=code):
             parts += [container, str(code)]
-    earlier = (hit for hit in record.hits if hit.begin_s <= finding.time_s)
-    faults = () if isinstance(problem, Exit) else sorted({hit.fault.name for hit in earlier})
-    return tuple(finding_id(finding.invariant, *parts, fault) for fault in ("", *faults))
+    faults = sorted({hit.fault.name for hit in _faults_behind(finding, record, diagnoses)})
+    for count in range(len(faults), -1, -1):
+        for kinds in combinations(faults, count):
+            yield finding_id(finding.invariant, *parts, "+".join(kinds))
 
 
-def reported_ids(finding: RunFinding, record: Record) -> tuple[str, ...]:
-    """Return the ids that accept a finding under the run's faults, and under no others."""
-    ids = ids_of(finding, record)
-    return ids if isinstance(finding.detail, InRollback) else ids[1:] or ids
+def _faults_behind(
+    finding: RunFinding, record: Record, diagnoses: Sequence[Diagnosis]
+) -> Sequence[Hit]:
+    """Return the faults that caused an outage, or else those that preceded the finding."""
+    if isinstance(finding.detail, Exit):
+        return ()
+    for each in diagnoses if finding.invariant in LIMIT_CHECKS else ():
+        if each.subject == finding.object and each.faults:
+            return each.faults
+    return [hit for hit in record.hits if hit.begin_s <= finding.time_s]
 
 
 def _lasting_name(name: str, record: Record) -> str:

@@ -30,8 +30,8 @@ from kube_actors.chaos.judge.findings import (
     WrongWrites,
 )
 from kube_actors.chaos.judge.missing_objects import find_unprovided
-from kube_actors.chaos.plan import REQUEST_S, UPGRADE, Plan, name_of
-from kube_actors.chaos.record import Exit, HookFails, NoFirstResponse, Record, Stop
+from kube_actors.chaos.plan import REQUEST_S, UNSCHEDULABLE, UPGRADE, Plan, name_of
+from kube_actors.chaos.record import Exit, HookFails, NoFirstResponse, NotReady, Record, Stop
 from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.runtimes import Property
 
@@ -64,6 +64,10 @@ _OF_DATA: Final = (
     StaleReads,
     LostClaim,
 )
+_NEEDS_OTHER_NODES: Final = re.compile(
+    r"Insufficient |Too many pods|anti-affinity rules|free ports|topology spread|affinity/selector"
+)
+"""The scheduler's reasons that more nodes, larger nodes or their labels would remove."""
 _BLIND_S: Final = 5.0
 """A stall of the load generator must last this long to invalidate a passing run."""
 _STARVED_S_MIN: Final = 1.0
@@ -91,7 +95,8 @@ def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> 
     if unprovided := find_unprovided(plan, record):
         return unprovided
     if record.stop and findings[0].invariant in ("start", "recovery", UPGRADE):
-        return unstartable(record) or _starved_until(record.stop, record) or _lacking(record)
+        unstarted = unstartable(record) or _without_node(record.stop)
+        return unstarted or _starved_until(record.stop, record) or _lacking(record)
     causes = [_stall_at(found, record) or _starved_past(found, record) for found in findings]
     return causes[0] if all(causes) else None
 
@@ -172,6 +177,15 @@ def unstartable(record: Record) -> Unstartable | None:
                     return Unstartable(name, "not installed", " | ".join(ended.lines))
                 if line := next(filter(_NO_MODULE.fullmatch, ended.lines), ""):
                     return Unstartable(name, "not installed", line)
+    return None
+
+
+def _without_node(stop: Stop) -> Unstartable | None:
+    """Find a pod that did not start only because the test cluster has no suitable node."""
+    pod = stop.problem.pod if isinstance(stop.problem, NotReady) else None
+    is_pending = pod and stop.phase == "start" and pod.state == UNSCHEDULABLE
+    if pod and is_pending and _NEEDS_OTHER_NODES.search(pod.message):
+        return Unstartable(pod.name, "no node", pod.message)
     return None
 
 

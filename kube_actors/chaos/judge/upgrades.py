@@ -8,6 +8,7 @@ from kube_actors.chaos.judge.causes import pods_at
 from kube_actors.chaos.judge.exemptions import REFUSED_UPGRADE
 from kube_actors.chaos.judge.findings import (
     BrokenOldPods,
+    DeadEnd,
     InRollback,
     Lack,
     Observations,
@@ -22,9 +23,13 @@ from kube_actors.chaos.plan import (
     REQUEST_S,
     TERMINATING,
     UPGRADE,
+    Application,
     Plan,
     asks_for_upgrade,
+    can_roll,
     count_ready,
+    ingress_routes,
+    main_port,
 )
 from kube_actors.chaos.record import TIMED_OUT, WAITED, HookFails, Record
 
@@ -50,6 +55,29 @@ def excuse_upgrade(plan: Plan, record: Record) -> Exempted | Untested | None:
         case HookFails(pods=pods) if (pods and plan.scripts_real_pods) or unstartable(record):
             return Untested(Lack.PROGRAM, stop.object)
     return None
+
+
+def judge_new_version(record: Record) -> Observations:
+    """Find the ports that an upgrade took from their clients, and the pods that it left alone."""
+    if record.stop or not any(hit.fault.name == UPGRADE for hit in record.hits):
+        return []
+    found: Observations = []
+    app, objects = Application.of(record.objects), record.objects
+    # An Ingress is upgraded with its Service, and is judged by itself.
+    routed = {route.service for route in ingress_routes(objects)}
+    for name in sorted((record.traffic.keys() & app.specs.keys()) - routed):
+        old = main_port(name, record.application.spec_of(name), objects)
+        if old and all(each["port"] != old["port"] for each in app.specs[name].get("ports", ())):
+            reason = f"to port {old['port']} fail after the upgrade, which drops that port"
+            end = DeadEnd(name, reason, "keep the port until its clients have moved")
+            found.append(RunFinding(UPGRADE, name, record.end_s, end))
+    for name, workload in app.workloads.items():
+        status = workload.object.get("status", {})
+        is_updated = status.get("updatedReplicas") or status.get("updatedNumberScheduled")
+        is_held = workload.strategy and not can_roll(workload.object)
+        if is_held and workload.pods and not is_updated:
+            found.append(Untested(Lack.NEW_POD, name))
+    return found
 
 
 def findings_of_rollback(upgrade: Sequence[RunFinding], rollback: RunVerdict) -> list[RunFinding]:

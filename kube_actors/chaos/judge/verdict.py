@@ -7,7 +7,7 @@ from attrs import evolve
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
-from kube_actors.chaos.judge.causes import diagnose
+from kube_actors.chaos.judge.causes import Diagnosis, diagnose
 from kube_actors.chaos.judge.claims import judge_claims
 from kube_actors.chaos.judge.disk_points import excuse_at_points
 from kube_actors.chaos.judge.disks import (
@@ -35,14 +35,19 @@ from kube_actors.chaos.judge.findings import (
     WrongWrites,
 )
 from kube_actors.chaos.judge.histories import INVALID_HISTORY, judge_operations, judge_pods_history
-from kube_actors.chaos.judge.identity import ids_of
+from kube_actors.chaos.judge.identity import ids_that_accept
 from kube_actors.chaos.judge.jobs import judge_jobs
 from kube_actors.chaos.judge.machine_trouble import find_starvation, find_trouble
 from kube_actors.chaos.judge.missing_objects import judge_cron_jobs
 from kube_actors.chaos.judge.outages import OUTAGE
 from kube_actors.chaos.judge.reachability import judge_reachability
 from kube_actors.chaos.judge.rollouts import judge_rollouts
-from kube_actors.chaos.judge.upgrades import excuse_upgrade, findings_of_rollback, judge_old_pods
+from kube_actors.chaos.judge.upgrades import (
+    excuse_upgrade,
+    findings_of_rollback,
+    judge_new_version,
+    judge_old_pods,
+)
 from kube_actors.chaos.judge.writes import judge_reads, judge_writes
 from kube_actors.chaos.plan import ROLLBACK, UPGRADE, Limits, Plan
 from kube_actors.chaos.record import (
@@ -94,6 +99,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         *judge_claims(record),
         *of_rollouts,
         *judge_old_pods(plan, record),
+        *judge_new_version(record),
         *judge_availability(plan, record, diagnoses),
         *judge_reachability(record),
         *_unusable_checks(record),
@@ -131,7 +137,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         findings += findings_of_rollback(findings, rollback)
         untested += rollback.untested
         exempted += rollback.exempted
-    accepted = [each for each in findings if is_accepted(each, plan, record)]
+    accepted = [each for each in findings if is_accepted(each, plan, record, diagnoses)]
     return RunVerdict(
         tuple(each for each in findings if each not in accepted),
         trouble,
@@ -150,9 +156,12 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     )
 
 
-def is_accepted(finding: RunFinding, plan: Plan, record: Record) -> bool:
+def is_accepted(
+    finding: RunFinding, plan: Plan, record: Record, diagnoses: Sequence[Diagnosis] = ()
+) -> bool:
     """Check whether the user has accepted a finding by one of its ids."""
-    return any(each in plan.accepted for each in ids_of(finding, record))
+    ids = ids_that_accept(finding, record, diagnoses) if plan.accepted else ()
+    return any(each in plan.accepted for each in ids)
 
 
 def _distinct(findings: Sequence[RunFinding]) -> list[RunFinding]:

@@ -8,7 +8,7 @@ from typing import Any
 from attrs import Factory, define, evolve, field
 
 from kube_actors._base.compat_hooks import accepts_old_results
-from kube_actors.chaos.judge import RunFinding, RunVerdict, reported_ids
+from kube_actors.chaos.judge import RunFinding, RunVerdict, id_of
 from kube_actors.chaos.judge.causes import pods_at, signals_of
 from kube_actors.chaos.plan import Plan, PodState, disk_points_of
 from kube_actors.chaos.record import Exit, Record
@@ -47,10 +47,15 @@ def _evidence(result: "Result") -> Evidence:
     return evidence
 
 
+def _ids(finding: RunFinding, result: "Result") -> tuple[str, ...]:
+    own = id_of(finding, result.record, result.verdict.diagnoses)
+    return (own,) if own else ()
+
+
 def _accepted(result: "Result") -> list[tuple[Violation, tuple[str, ...]]]:
     record, verdict = result.record, result.verdict
     return [
-        (wording.violation_of(each, record, verdict), reported_ids(each, record))
+        (wording.violation_of(each, record, verdict), _ids(each, result))
         for each in verdict.accepted
     ]
 
@@ -141,7 +146,7 @@ class Result:
     """The longest wait of the pods for a processor, and the warning about that wait."""
     rollback = _View(lambda run: wording.describe_rollback(run.record, run.verdict))
     """How the rollback after the run's upgrade went; empty if there was none."""
-    ids = _View(lambda run: [reported_ids(each, run.record) for each in run.verdict.findings])
+    ids = _View(lambda run: [_ids(each, run) for each in run.verdict.findings])
     """The ids of each of the ``violations``."""
     accepted = _View(_accepted)
     """The violations that the user has accepted, each with its ids."""

@@ -60,6 +60,8 @@ class RunLog:
         outcome = "passed"
         if result.violation:
             outcome = "FAILED"
+        elif result.accepted:
+            outcome = "failed as accepted"
         elif result.group and result.not_measured:
             outcome = "not measured"
         elif result.group and result.injected and not result.refused_starts:

@@ -45,6 +45,8 @@ _DATA_LACKS: Final = {
 _LACKS: Final = {
     Lack.ROOM: "the end of the rollout of {}: the test cluster has no room for its new pod; raise "
     "--nodes, or give larger nodes in --config",
+    Lack.NEW_POD: "the upgrade of {}, which replaced no pod: OnDelete, a partition or a pause "
+    "holds its rollout",
     Lack.PAGE: "{}, which gave only status 400 or 404; name a page that works with --probe, or "
     "use --exclude",
     Lack.PORT: "{}, whose scripted pods declare only other ports than its targetPort; correct "

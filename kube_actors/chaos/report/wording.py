@@ -38,6 +38,7 @@ from kube_actors.chaos.judge import (
 )
 from kube_actors.chaos.plan import (
     READY,
+    ROLLBACK,
     Application,
     pods_by_workload,
     state_of,
@@ -174,8 +175,11 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             assert verdict.rollback is not None
             return f"in the rollback, {_finding(inner, record.rollback, verdict.rollback)}"
         case LostClaim(is_deleted):
-            fate = "was deleted, with its data" if is_deleted else "has no pod any more"
-            return f"the claim {fate}; keep its name, or move its data to the new claim"
+            fate = "was deleted, with its data" if is_deleted else "is no longer mounted"
+            advice = "keep its name and its mount, or move its data"
+            if record.group == ROLLBACK.group:
+                advice = "if only the new version needs that data, accept this finding"
+            return f"the claim {fate}; {advice}"
         case MissingObject(message):
             return f"its pods could not start: {message}; add that, or mark the reference optional"
         case HookDeadlock(hooks, waited_s):
@@ -412,6 +416,11 @@ def describe_trouble(trouble: Stall | Starvation | Unstartable) -> str:
         case Unstartable(name, "unsupported", message):
             advice = "pass --skip-idle to run the program as a real process instead"
             return f"{name} cannot run on virtual time: {message}; {advice}"
+        case Unstartable(name, "no node", message):
+            return (
+                f"not tested: {name} fits on no node of the test cluster ({message}); raise "
+                "--nodes, or give nodes with the sizes and labels of your cluster in --config"
+            )
         case Unstartable(name, "not provided", message):
             return (
                 f"not tested: the pod {name} waits for what a hook or a controller may provide, "

@@ -138,7 +138,6 @@ async def explore_services(
             if plan.real_time:
                 tasks.start_soon(explore, name)
             else:
-                # On virtual time this sends nothing, and extra tasks would change the run's
-                # scheduling.
+                # On virtual time, waiting costs nothing.
                 await explore(name)
     return dict(sorted(found.items()))

@@ -97,14 +97,18 @@ class Visitor:
     async def explore(
         self, pods: Mapping[Backend, Object], host: str, paths: Sequence[str], patience_s: float
     ) -> Visit:
-        """Find the pages that the healthy pods answer. Only real pods get HTTP requests.
+        """Find the pages that the healthy pods answer. Only real pods get them as load.
+
+        A program on virtual time is visited only here, and only if its probes speak HTTP, since
+        steady requests would make each run many times slower.
 
         ``host`` is the Service's public name, or "", and ``paths`` are its public paths.
         """
         backends = [
             backend
             for backend in pods
-            if backend.kind == REAL and backend.port
+            if backend.port
+            if backend.kind == REAL or declared_scheme(pods[backend], backend.port)
             if not await self._dialer.send(backend)
         ]
         if not backends:
@@ -134,7 +138,10 @@ class Visitor:
             failures |= {first.path: failure} if failure else {}
         answered = {page.path for page in pages}
         unanswered = tuple(page.path for page in wanted if page.path not in answered)
-        return Visit(tuple(pages), uses_tls, unanswered, why_unusable(pages, failures, paths))
+        failure = why_unusable(pages, failures, paths)
+        if backends[0].kind == PROGRAM:
+            return Visit(failure=failure)
+        return Visit(tuple(pages), uses_tls, unanswered, failure)
 
     async def try_probe(
         self,

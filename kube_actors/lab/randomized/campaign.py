@@ -433,6 +433,8 @@ class _Campaign:
         if self._undecided:
             yield f"the history was too hard to check in these seeds: {_listed(self._undecided)}"
         yield from self._profile.errors
+        if 2 * self._cut_short > summary.seeds + summary.variants:
+            yield "an accepted exception ended most runs before their checks; fix it first"
 
     def _notes(self) -> Iterator[str]:
         """Yield a sentence for each limit of the coverage that the user did not ask about."""

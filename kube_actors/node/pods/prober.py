@@ -112,7 +112,7 @@ class Prober:
             return
         now = self._clock.now()
         scripted = self._runtime.scripted_probe(probe.container_id, kind, now)
-        if scripted is None:
+        if scripted is None or probe.spec.lacks_port:  # No script hides an error of the manifest.
             probe.flying = True
             self._tasks.start_soon(self._ask, entry, name, probe)
             return

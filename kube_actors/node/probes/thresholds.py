@@ -15,7 +15,10 @@ from kube_actors.node.runtimes import ProbeKind
 
 @frozen
 class ProbeSpec:
-    """A container's probe with Kubernetes' defaults filled in; ``action`` is the probe itself."""
+    """A container's probe with Kubernetes' defaults filled in; ``action`` is the probe itself.
+
+    With ``lacks_port``, it names a port that the container does not have, so it can never succeed.
+    """
 
     kind: ProbeKind
     action: dict[str, Any]
@@ -24,6 +27,7 @@ class ProbeSpec:
     timeout_s: float
     success_threshold: int
     failure_threshold: int
+    lacks_port: bool = False
 
 
 @frozen
@@ -52,6 +56,7 @@ def probe_of(container: dict[str, Any], kind: ProbeKind) -> ProbeSpec | None:
     probe = container.get(_FIELDS[kind])
     if not probe:
         return None
+    _, port, _ = _question(probe, container)
     return ProbeSpec(
         kind=kind,
         action=probe,
@@ -60,6 +65,7 @@ def probe_of(container: dict[str, Any], kind: ProbeKind) -> ProbeSpec | None:
         timeout_s=float(probe.get("timeoutSeconds") or 1),
         success_threshold=int(probe.get("successThreshold") or 1),
         failure_threshold=int(probe.get("failureThreshold") or 3),
+        lacks_port=isinstance(port, str) and not port.isdecimal(),
     )
 
 

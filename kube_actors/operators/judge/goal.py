@@ -364,6 +364,8 @@ def _readiness_problems(key: Key, obj: Object) -> Iterator[Unmet]:
                 reason = str(waiting.get("message") or waiting.get("reason") or "")
                 yield Unmet(UnmetType.NOT_STARTING, key, message=reason)
                 return
+    if (key.group, key.resource) == ("", "persistentvolumeclaims"):
+        return  # A claim is Pending until a pod needs it, and that pod then shows any problem.
     phase = status.get("phase") or status.get("state")
     if str(phase).lower() in _BAD_PHASES:
         yield Unmet(UnmetType.BAD_PHASE, key, str(phase))
