@@ -30,7 +30,6 @@ nav:
       - Operate a cluster: [operations.md, observability.md, etcd.md]
   - Explanation:
       - concepts.md
-      - operator-verdicts.md
       - simulated-network.md
       - security.md
       - public-software.md
@@ -43,7 +42,7 @@ nav:
           - experiments/epaxos.md
           - experiments/kubernetes.md
   - Reference:
-      - Commands: [cli.md, run-reference.md, chaos-reference.md, operator-reference.md, lab-reference.md, campaigns.md]
+      - Commands: [cli.md, run-reference.md, chaos-reference.md, lab-reference.md, campaigns.md]
       - reference.md
       - low-level.md
       - fault-reference.md

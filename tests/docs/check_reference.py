@@ -19,7 +19,7 @@ _EXAMPLES = {
     "path-independence": "A CPU request that is removed from the spec stays in the Deployment.",
     "drift": (
         "The operator does not watch its Services, so a deleted Service returns only at the next "
-        "start. See [drift](operator-scenarios.md#drift)."
+        "start."
     ),
     "no-loss": (
         "A stale view makes the operator delete a new Database's data. Creating the data again "
@@ -49,7 +49,7 @@ def _table(head: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
     lines = [f"| {' | '.join(head)} |", f"|{'---|' * len(head)}"]
     for name, *texts in rows:
         # The operators' reasons are printed in the terminal, so their flags have no backquotes.
-        cells = (escaped(re.sub(r"(?<= )--[a-z-]+", r"`\g<0>`", text)) for text in texts)
+        cells = (escaped(re.sub(r"(?<= )--[a-z-]+(?![a-z`-])", r"`\g<0>`", text)) for text in texts)
         lines.append(f"| `{name}` | {' | '.join(cells)} |")
     return "\n".join(lines)
 
@@ -78,7 +78,7 @@ def page() -> str:
         "[add checks, or turn them off](operator-scenarios.md#add-or-relax-checks).",
         _table(("Check", "It requires that", "A bug that it finds"), oracles),
         "## Exemptions of an operator",
-        "[How operator testing works](operator-verdicts.md) explains the terms in this table.",
+        "[What is compared](operator-scenarios.md#what-is-compared) explains these terms.",
         _table(("Exemption", "Reason", "Still a finding"), exemptions),
         "## Exemptions of a suite",
         "These apply to [`test --suite`](operator-suites.md#what-is-a-finding).",
