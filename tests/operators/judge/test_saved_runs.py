@@ -1,7 +1,7 @@
 """Runs of public operators are judged again from their records, without a cluster.
 
-``saved/`` has runs of the operators in ``docs/public-software.md``: kopf's example 02, those of
-flugel-it and Sainadh086, and synator. The expected ids are those of release ed526687.
+``saved/`` has runs of the operators in ``benchmarks/public-operators.md``: kopf's example 02, those
+of flugel-it and Sainadh086, and synator. The expected ids are those of release ed526687.
 """
 
 import gzip
