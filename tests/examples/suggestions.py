@@ -70,7 +70,6 @@ STAND_INS = {
 }
 _INSTALLS = "`.ci/installed` installs the package, from a git URL and from a wheel"
 LEFT_OUT = {
-    "pip install .": _INSTALLS,
     "pip install git+URL": _INSTALLS,
     "pip install pytest 'kube-actors[operators] @ git+URL'": _INSTALLS,
     "python -m venv .venv && . .venv/bin/activate": _INSTALLS,
