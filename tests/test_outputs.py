@@ -258,23 +258,24 @@ def test_a_maelstrom_log_holds_one_run_and_the_users_file_stays(write):
 
 @pytest.mark.system
 @pytest.mark.parametrize("name", ["a.svg", "a.png", "a.pdf"])
-def test_a_plot_destroys_no_other_figure(name, write, caplog):
+def test_a_plot_destroys_no_other_figure(name, write):
     from matplotlib.figure import Figure
 
-    output, path = FILES[f"lab compare --plot {name}"], Path(name)
-    Figure().savefig(name)
+    output = FILES[f"lab compare --plot {name}"]
+    Figure((7.5, 3)).savefig(name)
     before = contents()
     assert write(output).startswith(f"error: --plot: {name} cannot be written")
     assert contents() == before
-    Figure((7.5, 3)).savefig(name)  # As earlier releases drew it.
-    old = path.read_bytes()
-    printed = write(output)
+
+
+@pytest.mark.system
+def test_a_figure_that_cannot_be_marked_is_kept_as_a_copy(write, caplog):
+    path = Path("a.eps")
+    path.write_text(FOREIGN)
+    printed = write(Output(FILES["lab compare --plot a.svg"].line.replace("a.svg", "a.eps")))
     (copy,) = contents().keys() - {path}
-    assert copy.read_bytes() == old != path.read_bytes()
+    assert copy.read_text() == FOREIGN != path.read_text()
     assert f"kept as {copy}" in printed + caplog.text
-    path.write_bytes(path.read_bytes() + b"\n")
-    assert "cannot be written" not in write(output)
-    assert contents().keys() == {path, copy}
 
 
 @pytest.mark.parametrize("name", ["m1.key", "m1.crt"])

@@ -8,12 +8,12 @@ import click
 
 from kube_actors.api import MalformedQuantity, parse_quantity
 from kube_actors.api.manifest import InvalidConfiguration
-from kube_actors.api.schedules import duration_s
 from kube_actors.apiserver.audit import AuditConfig, AuditFlags
 from kube_actors.apiserver.oidc import TokenIssuer, load_issuers
 from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.parameters import reject_given
 from kube_actors.scheduler import SchedulerConfiguration, load_scheduler
+from kube_actors.serialization import go_duration_s
 
 LEAST_BYTES = 1 << 20
 
@@ -34,7 +34,7 @@ def quota_of(text: str) -> int:
 def event_ttl_of(text: str) -> float:
     """Parse ``--event-ttl`` into seconds (0: Events never expire). Raises UsageError."""
     with suppress(ValueError):
-        if (ttl_s := duration_s(text)) >= 0:
+        if (ttl_s := go_duration_s(text)) >= 0:
             return ttl_s
     raise click.UsageError(
         f"--event-ttl takes a duration such as 90s, 30m or 1h30m, or 0 for no expiry, not {text!r}"

@@ -1,6 +1,5 @@
 """Compiled KWOK stages: matching, weight, delay and patch rendering. Pure."""
 
-import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
@@ -17,7 +16,7 @@ from kube_actors.api.cel.admission import Expression
 from kube_actors.api.manifest import InvalidConfiguration, decode_yaml
 from kube_actors.kwok.spec import Match, Patch, StageSpec, ValueFrom
 from kube_actors.kwok.template_functions import TemplateFunctions
-from kube_actors.serialization import StrictConverter
+from kube_actors.serialization import StrictConverter, go_duration_s
 
 Query = Callable[[Object], list[Any]]
 """A compiled query: returns its non-null results, or an empty list if the object lacks the path."""
@@ -26,8 +25,6 @@ _TYPE = ("kwok.x-k8s.io/v1alpha1", "Stage")
 _BOUNDARY = StrictConverter(camel=True)
 _ENVIRONMENT = Environment({"self": Variable(DYN)})
 _COST_MAX = 1_000_000
-_UNITS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
-_AMOUNT = rf"(\d+\.?\d*)({'|'.join(_UNITS)})"
 
 
 def read_stages(objects: Iterable[Object]) -> dict[str, StageSpec]:
@@ -178,8 +175,8 @@ def _cel(text: str) -> Query:
 def _seconds(found: list[Any], now_s: float, otherwise_ms: int | None) -> float | None:
     """Parse a Go duration, or a timestamp as the seconds until then."""
     for text in map(str, found[:1]):
-        if len(text) < 64 and re.fullmatch(f"0|(?>({_AMOUNT})+)", text):
-            return sum(float(number) * _UNITS[unit] for number, unit in re.findall(_AMOUNT, text))
+        with suppress(ValueError):
+            return go_duration_s(text)
         with suppress(ValueError):
             return datetime.fromisoformat(text).timestamp() - now_s
     return None if otherwise_ms is None else otherwise_ms / 1000

@@ -9,7 +9,7 @@ from attrs import evolve
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import is_quantity, parse_quantity
-from kube_actors.api.schedules import duration_s
+from kube_actors.serialization import go_duration_s
 
 SIGNALS = {
     "nodefs.available": ("ephemeral-storage", "DiskPressure"),
@@ -63,7 +63,7 @@ def read_soft_thresholds(text: str, periods: str, pod_grace_s: float) -> tuple[T
     after_s = {}
     for each in periods.split(",") if periods else ():
         signal, _, period = (word.strip() for word in each.partition("="))
-        if signal not in SIGNALS or (seconds := duration_s(period)) < 0:
+        if signal not in SIGNALS or (seconds := go_duration_s(period)) < 0:
             raise ValueError(f"{each!r} is not SIGNAL=PERIOD with one of {', '.join(SIGNALS)}")
         after_s[SIGNALS[signal][0]] = seconds
     found = read_thresholds(text)

@@ -61,6 +61,8 @@ from kube_actors.serialization.terminal import printable
 from kube_actors.serialization.trust import trusting
 from kube_actors.serialization.units import (
     Duration,
+    go_duration_ns,
+    go_duration_s,
     in_unit,
     parse_duration,
     parse_percentage,
@@ -109,6 +111,8 @@ __all__ = [
     "needs_yaml_quotes",
     "parse_document",
     "parse_documents",
+    "go_duration_ns",
+    "go_duration_s",
     "parse_duration",
     "parse_json",
     "parse_percentage",

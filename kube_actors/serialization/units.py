@@ -1,5 +1,6 @@
 """Numbers with units, as users write them in files and flags: ``30s``, ``1h30m``, ``20%``."""
 
+import json
 import re
 from datetime import timedelta
 from typing import Any, Final
@@ -9,17 +10,46 @@ from kube_actors.serialization.errors import Malformed, shown
 Duration = float | str | timedelta
 """Seconds, or a text such as ``5m``."""
 
-_UNITS_S: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
+_UNITS_NS: Final = {
+    "ns": 1,
+    "us": 10**3,
+    "\N{MICRO SIGN}s": 10**3,
+    "\N{GREEK SMALL LETTER MU}s": 10**3,
+    "ms": 10**6,
+    "s": 10**9,
+    "m": 60 * 10**9,
+    "h": 3600 * 10**9,
+}
 _NUMBER: Final = r"[0-9]{1,20}(?:\.[0-9]{0,20})?|\.[0-9]{1,20}"
-_PART: Final = rf"({_NUMBER}) ?({'|'.join(_UNITS_S)})"
+_PART: Final = re.compile(rf"({_NUMBER})({'|'.join(_UNITS_NS)})")
+_DURATION: Final = re.compile(rf"[+-]?(?:0|(?:{_PART.pattern})+)")
+_CHARACTERS_MAX: Final = 200
+
+
+def go_duration_ns(text: str) -> int:
+    """Parse a duration as Go's ``time.ParseDuration`` does. Raises ValueError with its message."""
+    if len(text) > _CHARACTERS_MAX or not _DURATION.fullmatch(text):
+        quoted = json.dumps(text[:_CHARACTERS_MAX], ensure_ascii=False)
+        raise ValueError(f"time: invalid duration {quoted}")
+    total_ns = 0
+    for number, unit in _PART.findall(text):
+        whole, _, fraction = number.partition(".")
+        total_ns += int(whole + fraction) * _UNITS_NS[unit] // 10 ** len(fraction)
+    return -total_ns if text[0] == "-" else total_ns
+
+
+def go_duration_s(text: str) -> float:
+    """Return ``go_duration_ns`` in seconds."""
+    return go_duration_ns(text) / 10**9
 
 
 def parse_duration(text: str) -> float:
-    """Return the seconds of a duration such as ``500ms`` or ``-1h30m``. Raises Malformed."""
-    if not re.fullmatch(rf"[+-]?(?:{_PART}){{1,7}}", text):
-        raise Malformed("", f"expected a number or a duration such as 30s or 5m, got {shown(text)}")
-    total_s = sum(float(number) * _UNITS_S[unit] for number, unit in re.findall(_PART, text))
-    return round(-total_s if text[0] == "-" else total_s, 9)
+    """Return the seconds of a duration such as ``500 ms`` or ``1h30m``. Raises Malformed."""
+    try:
+        return go_duration_s(re.sub(r"(?<=[0-9.]) (?=[^0-9.])", "", text))
+    except ValueError:
+        problem = f"expected a number or a duration such as 30s or 5m, got {shown(text)}"
+        raise Malformed("", problem) from None
 
 
 def seconds_of[Absent: (float, None)](duration: Duration | Absent) -> float | Absent:

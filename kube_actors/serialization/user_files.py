@@ -4,7 +4,7 @@ UTF-8, UTF-16 and UTF-32 are read with or without a byte order mark, and every l
 a line feed. Pipes and devices are read like files. Every failure is an ``InputError``.
 """
 
-import codecs
+import json
 import os
 import sys
 from collections.abc import Collection
@@ -20,20 +20,6 @@ STDIN = Path("<stdin>")
 """The path that stands for standard input; the command line maps ``-`` to it."""
 
 _CHUNK_BYTES = 1 << 20
-# UTF-32 comes first because its little-endian mark begins with that of UTF-16.
-_MARKS = (
-    (codecs.BOM_UTF32_LE, "utf-32-le"),
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
-# Without a mark, the zero bytes around the first ASCII characters give the encoding, as in YAML.
-_ZEROS: dict[tuple[bool, ...], str] = {
-    (False, True, True, True): "utf-32-le",
-    (True, True, True, False): "utf-32-be",
-    (False, True, False, True): "utf-16-le",
-    (True, False, True, False): "utf-16-be",
-}
 
 
 class InputError(ValueError):
@@ -88,13 +74,13 @@ def decode_text(data: bytes | str, source: str | Path = "") -> str:
     if isinstance(data, str):
         text = data
     else:
-        marked = (encoding for mark, encoding in _MARKS if data.startswith(mark))
-        encoding = next(marked, None) or _ZEROS.get(tuple(not b for b in data[:4]), "utf-8")
+        encoding = json.detect_encoding(data)  # YAML has the same rule.
         try:
             text = data.decode(encoding)
         except UnicodeDecodeError as error:
-            line = _line_feeds(data[: error.start].decode(encoding)).count("\n") + 1
-            problem = f"byte {data[error.start]:#04x} is not valid {encoding.upper()}"
+            valid = error.object[: error.start].decode(error.encoding)
+            line = _line_feeds(valid).count("\n") + 1
+            problem = f"byte {error.object[error.start]:#04x} is not valid {error.encoding.upper()}"
             raise InputError(source, f"{problem}; save the file as UTF-8 text", line) from None
     # Concatenated files carry their marks at the start of later lines.
     text = _line_feeds(text).lstrip("\ufeff").replace("\n\ufeff", "\n")

@@ -6,7 +6,8 @@ from random import Random
 import pytest
 from cronsim import CronSim
 
-from kube_actors.api.schedules import BadSchedule, duration_s, parse_schedule, zone_of
+from kube_actors.api.schedules import BadSchedule, parse_schedule, zone_of
+from kube_actors.serialization import go_duration_s
 
 NEXT = [
     ("*/5 * * * *", "2026-01-01T00:01", "2026-01-01T00:05"),
@@ -120,7 +121,7 @@ def test_durations_are_read_as_go_reads_them() -> None:
         "1m0s": 60,
         "2µs": 2e-6,
     }
-    assert {text: duration_s(text) for text in known} == known
+    assert {text: go_duration_s(text) for text in known} == known
     for text in ("", "1", "s", "-", "1d", "1s ", "1.2.3s", "٣s", "1s" * 200):
         with pytest.raises(ValueError, match="time: invalid duration"):
-            duration_s(text)
+            go_duration_s(text)

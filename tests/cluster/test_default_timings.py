@@ -8,7 +8,6 @@ import attrs
 import pytest
 
 from kube_actors import Timings
-from kube_actors.api.schedules.durations import duration_s
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.endpoints.streaming.connection import IDLE_S
 from kube_actors.apiserver.verbs.admission.webhooks import REQUEST_S
@@ -24,6 +23,7 @@ from kube_actors.node.runtimes.cri.engine import CALL_S
 from kube_actors.node.serving.usage import WINDOW_S
 from kube_actors.scheduler import queue
 from kube_actors.scheduler.configuration.process import _TIMES_S
+from kube_actors.serialization import go_duration_s
 from tests.support.programs import find_program
 
 
@@ -124,7 +124,8 @@ def test_defaults_are_those_of_kubernetes(program: str) -> None:
     command = [find_program(program) or program, "--help"]
     flags = _FLAG.findall(subprocess.check_output(command, text=True, stderr=subprocess.STDOUT))
     theirs = {
-        name: duration_s(text) if kind == "duration" else float(text) for name, kind, text in flags
+        name: go_duration_s(text) if kind == "duration" else float(text)
+        for name, kind, text in flags
     }
     ours = {name: set(values) for name, values in OURS[program].items()}
     assert ours == {name: {theirs[name]} for name in ours}

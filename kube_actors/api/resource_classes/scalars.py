@@ -1,12 +1,12 @@
 """The types that JSON holds as strings, and the JSON type of every supported type."""
 
 import base64
-import re
 import sys
 from collections.abc import Callable
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
+from fractions import Fraction
 from functools import lru_cache, partial
 from pathlib import PurePath
 from typing import Any, NamedTuple
@@ -15,20 +15,11 @@ from uuid import UUID
 
 from kube_actors.api.kinds import Object
 from kube_actors.api.resource_classes.fields import array_of, choices_of, is_record, mapping_of
+from kube_actors.serialization import go_duration_ns
 
 _PLAIN = {str: "string", int: "integer", float: "number", bool: "boolean"}
 _NUMBER = r"[0-9]+(?:\.[0-9]*)?|\.[0-9]+"
-_MICROSECONDS: dict[str, Any] = {
-    "ns": Decimal("0.001"),
-    "us": 1,
-    "µs": 1,
-    "ms": 1000,
-    "s": 10**6,
-    "m": 60 * 10**6,
-}
-_MICROSECONDS["h"] = 3600 * 10**6
-_PART = f"({_NUMBER})({'|'.join(_MICROSECONDS)})"
-_DURATION = f"^-?(0|({_PART})+)$"
+_DURATION = f"^-?(0|(({_NUMBER})(ns|us|µs|ms|s|m|h))+)$"
 _DECIMAL = f"^[-+]?(({_NUMBER})([eE][-+]?[0-9]+)?|Infinity)$"
 
 
@@ -45,11 +36,7 @@ def _string(**keywords: str) -> Object:
 
 
 def _read_duration(text: str) -> timedelta:
-    """Parse Go's spelling exactly; a float would lose the microseconds of a long duration."""
-    if not re.fullmatch(_DURATION, text):
-        raise ValueError(f"expected a duration such as 1h30m or 0.5s, got {text!r}")
-    total = sum(Decimal(count) * _MICROSECONDS[unit] for count, unit in re.findall(_PART, text))
-    return timedelta(microseconds=round(-total if text[0] == "-" else total))
+    return timedelta(microseconds=round(Fraction(go_duration_ns(text), 1000)))
 
 
 def _write_duration(value: timedelta) -> str:

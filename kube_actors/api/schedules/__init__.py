@@ -3,11 +3,8 @@
 Both follow Kubernetes' parser (robfig/cron). Python libraries follow Debian's cron, which accepts
 more syntax and runs a time skipped or repeated by DST once; the tests compare against one of them.
 Time zones come from the system, or else from the tzdata package.
-
-Go's durations are parsed here too.
 """
 
-from kube_actors.api.schedules.durations import duration_s
 from kube_actors.api.schedules.expressions import BadSchedule, parse_schedule, zone_of
 
-__all__ = ["BadSchedule", "duration_s", "parse_schedule", "zone_of"]
+__all__ = ["BadSchedule", "parse_schedule", "zone_of"]

@@ -8,7 +8,7 @@ from datetime import UTC, tzinfo
 
 from kube_actors.api.names import decimal_of
 from kube_actors.api.schedules.due_times import Every, Schedule
-from kube_actors.api.schedules.durations import duration_s
+from kube_actors.serialization import go_duration_s
 
 _MACROS = {
     "@yearly": "0 0 1 1 *",
@@ -73,7 +73,7 @@ def parse_schedule(text: str) -> Schedule | Every:
 
 def _every_s(text: str, whole: str) -> int:
     try:
-        return max(1, int(duration_s(text)))
+        return max(1, int(go_duration_s(text)))
     except ValueError as error:
         raise BadSchedule(f"failed to parse duration {whole}: {error}") from None
 

@@ -8,10 +8,10 @@ import attrs
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Cause, Kind, errors
-from kube_actors.api.schedules import duration_s
 from kube_actors.apiserver.decoding import decode_definition, media_type, options_of
 from kube_actors.apiserver.request import Request
 from kube_actors.apiserver.verbs.field_manager import MANAGER_BYTES_MAX
+from kube_actors.serialization import go_duration_s
 
 DEFINITION = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions"
 APPLY = "application/apply-patch+yaml"
@@ -135,7 +135,7 @@ def patch_types(kind: Kind) -> tuple[str, ...]:
 def timeout_s(request: Request) -> float:
     """Return ``?timeout=`` in seconds, infinite if unset; raises ``StatusError`` 400."""
     try:
-        requested_s = duration_s(request.query.get("timeout") or "0")
+        requested_s = go_duration_s(request.query.get("timeout") or "0")
     except ValueError as error:
         text = f"invalid timeout specified in the request URL - {error}"
         raise errors.bad_request(text) from None

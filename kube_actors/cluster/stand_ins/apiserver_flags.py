@@ -17,7 +17,6 @@ from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Address
-from kube_actors.api.schedules import duration_s
 from kube_actors.apiserver import ApiServerConfig, StaticToken
 from kube_actors.apiserver.admission import OPTIONAL_PLUGINS
 from kube_actors.apiserver.audit import AuditFlags
@@ -26,6 +25,7 @@ from kube_actors.apiserver.oidc import load_issuers
 from kube_actors.cluster.stand_ins.feature_gates import read_feature_gates, read_runtime_config
 from kube_actors.cluster.stand_ins.go_flags import parse_bool, split_flags
 from kube_actors.cluster.stand_ins.server import Refused
+from kube_actors.serialization import go_duration_s
 
 IGNORED: Final = (
     # Logs and profiles.
@@ -250,7 +250,7 @@ _SETTINGS: Final[dict[str, Callable[[_Unread], dict[str, Any]]]] = {
     "anonymous-auth": lambda flags: {
         "anonymous": parse_bool("--anonymous-auth", flags.text("anonymous-auth"))
     },
-    "event-ttl": lambda flags: {"event_ttl_s": duration_s(flags.text("event-ttl"))},
+    "event-ttl": lambda flags: {"event_ttl_s": go_duration_s(flags.text("event-ttl"))},
     "audit-policy-file": _audit,
     "audit-log-path": _audit,
 }

@@ -10,7 +10,6 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import BUILTIN, Kind, Object, StatusError, parse_quantity
-from kube_actors.api.schedules import duration_s
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.controllers.autoscaling.replicas import (
     NO_PODS,
@@ -26,6 +25,7 @@ from kube_actors.controllers.autoscaling.replicas import (
     wanted_replicas,
 )
 from kube_actors.controllers.loop import Discover, Fetch, Round, seconds
+from kube_actors.serialization import go_duration_s
 
 SOURCES = {
     "ContainerResource": "containerResource",
@@ -279,7 +279,7 @@ def _used(items: Sequence[Object], resource: str, container: str) -> dict[str, R
 
 def _window_s(item: Object) -> float:
     try:
-        return duration_s(item.get("window") or "0")
+        return go_duration_s(item.get("window") or "0")
     except ValueError:
         return 0.0
 

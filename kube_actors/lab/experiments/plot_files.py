@@ -1,14 +1,13 @@
 """Distinguishes the lab's plots from other matplotlib figures, which must not be overwritten.
 
-The lab's plots name their creator in the metadata. Plots of earlier releases lack that mark and are
-recognized only by their width, so a backup is made before such a plot is replaced.
+The lab's plots name their creator in the metadata. In a format that has no place for that mark, a
+backup is made before a file is replaced.
 """
 
 import hashlib
 import logging
 import os
 import re
-from importlib import import_module
 from pathlib import Path
 from typing import Final
 
@@ -25,7 +24,6 @@ from kube_actors.serialization import (
 
 logger = logging.getLogger(__name__)
 
-WIDTH_IN: Final = 7.5
 METADATA: Final[dict[str, dict[str, str | None]]] = {
     "svg": {"Creator": "kube-actors", "Date": None},
     "png": {"Creator": "kube-actors"},
@@ -35,21 +33,16 @@ METADATA: Final[dict[str, dict[str, str | None]]] = {
 _MARK: Final = re.compile(
     rb"<cc:Agent>\s*<dc:title>kube-actors<|tEXtCreator\0kube-actors|/Creator \(kube-actors\)"
 )
-_POINTS_PER_IN: Final = 72
-_METRES_PER_IN: Final = 0.0254
 
 
 def replaceable_plot(path: Path) -> FileKind:
     """Return the ``FileKind`` that an existing file at ``path`` must match to be overwritten.
 
-    This keeps a plot from replacing a figure that the lab did not draw. Needs matplotlib.
+    This keeps a plot from replacing a figure that the lab did not draw.
     """
     if (path.suffix[1:].lower() or "png") not in METADATA:
         return ANY_FILE
-    old = _content(path)
-    # With this setting, a plot is cropped to any width.
-    is_cropped = import_module("matplotlib").rcParams["savefig.bbox"] == "tight"
-    if _MARK.search(old) or is_cropped or abs(_width_in(old) - WIDTH_IN) < 0.02:
+    if _MARK.search(_content(path)):
         return output_kinds.PLOT
     return FileKind("a plot of kube-actors", EMPTY_FILE.pattern)
 
@@ -73,12 +66,3 @@ def _content(path: Path) -> bytes:
     path = expand_home(path)
     is_readable = os.path.isfile(path) and os.access(path, os.R_OK) and not is_stream(path)
     return path.read_bytes() if is_readable else b""
-
-
-def _width_in(figure: bytes) -> float:
-    """Return the width in inches of a PNG, SVG or PDF figure; 0 if it has none."""
-    if png := re.match(rb"\x89PNG.{8}IHDR(.{4}).*?pHYs(.{4})", figure, re.DOTALL):
-        pixels, per_metre = map(int.from_bytes, png.groups())
-        return pixels / per_metre / _METRES_PER_IN if per_metre else 0
-    points = re.search(rb'(?:<svg [^>]*width="|/MediaBox \[ 0 0 )(\d+(?:\.\d+)?)', figure)
-    return float(points[1]) / _POINTS_PER_IN if points else 0

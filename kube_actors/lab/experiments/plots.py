@@ -10,10 +10,11 @@ from typing import Any, Final
 from kube_actors._base.dependencies import require_extra
 from kube_actors.lab.experiments.estimates import Estimate
 from kube_actors.lab.experiments.line_plots import VERSUS, draw_lines, numeric_axis
-from kube_actors.lab.experiments.plot_files import METADATA, WIDTH_IN, write_plot
+from kube_actors.lab.experiments.plot_files import METADATA, write_plot
 from kube_actors.serialization import is_stream
 
 _POINTS_MAX: Final = 150
+_WIDTH_IN: Final = 7.5
 _STYLE: Final = {
     "font.size": 9,
     "pdf.fonttype": 42,  # Publishers refuse the default, Type 3.
@@ -55,7 +56,7 @@ def draw(
     bars = len(labels) if estimates - lines else 0
     with import_module("matplotlib").rc_context(_STYLE):
         height_in = max(2.8 if rows == 1 else 2.4 if lines else 1.8, 0.2 * bars + 1.2)
-        size = (WIDTH_IN, rows * height_in)
+        size = (_WIDTH_IN, rows * height_in)
         figure = import_module("matplotlib.figure").Figure(size, layout="constrained")
         figure.suptitle(title)
         legend: dict[str, Any] = {}

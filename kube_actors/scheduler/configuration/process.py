@@ -4,8 +4,7 @@ from typing import Literal
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import names
-from kube_actors.api.schedules import duration_s
-from kube_actors.serialization import Malformed
+from kube_actors.serialization import Malformed, go_duration_s
 
 _TIMES_S = {"leaseDuration": 15.0, "renewDeadline": 10.0, "retryPeriod": 2.0}
 _JITTER = 1.2
@@ -61,7 +60,7 @@ class Rate:
 def seconds(text: str, path: str) -> float:
     """Parse a Go duration into seconds; raises Malformed."""
     try:
-        found = duration_s(text)
+        found = go_duration_s(text)
     except ValueError:
         found = -1.0
     if found < 0:

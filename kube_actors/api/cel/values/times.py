@@ -10,6 +10,7 @@ from zoneinfo import ZoneInfo
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api.cel.errors import EvaluationError
+from kube_actors.serialization import go_duration_ns
 
 _SECOND = 10**9
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
@@ -53,10 +54,6 @@ class Timestamp:
         return f"{moment.replace(tzinfo=None).isoformat()}{_fraction(nanos)}Z"
 
 
-_UNITS = {"ns": 1, "us": 10**3, "µs": 10**3, "μs": 10**3, "ms": 10**6}
-_UNITS |= {"s": _SECOND, "m": 60 * _SECOND, "h": 3600 * _SECOND}
-_PART = re.compile(r"([0-9]*)(?:\.([0-9]*))?(ns|us|µs|μs|ms|s|m|h)")
-_DURATION = re.compile(rf"([+-]?)((?:{_PART.pattern})+)\Z")
 _TIMESTAMP = re.compile(
     r"([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2})"
     r"(?:[.,]([0-9]+))?(Z|[+-][0-9]{2}:[0-9]{2})\Z"
@@ -66,20 +63,10 @@ _TEXT_CHARS_MAX = 100
 
 def duration(text: str) -> Duration:
     """Parse a duration such as ``1h30m`` like Go's ``time.ParseDuration``; raises ValueError."""
-    if text in ("0", "+0", "-0"):
-        return Duration(0)
-    match = _DURATION.match(text) if len(text) <= _TEXT_CHARS_MAX else None
-    if match is None:
-        raise ValueError(f"invalid duration {text[:_TEXT_CHARS_MAX]}")
-    nanos = 0
-    for whole, fraction, unit in _PART.findall(match[2]):
-        if not whole and not fraction:
-            raise ValueError(f"invalid duration {text}")
-        nanos += int(whole or "0") * _UNITS[unit]
-        nanos += int(fraction or "0") * _UNITS[unit] // 10 ** len(fraction)
-    if nanos > _DURATION_MAX:
+    nanos = go_duration_ns(text)
+    if abs(nanos) > _DURATION_MAX:
         raise ValueError(f"invalid duration {text}")
-    return Duration(-nanos if match[1] == "-" else nanos)
+    return Duration(nanos)
 
 
 def timestamp(text: str) -> Timestamp:

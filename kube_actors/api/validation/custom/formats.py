@@ -6,8 +6,11 @@ An unknown format is not checked; the CRD's author gets a warning.
 import ipaddress
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from datetime import date
 from urllib.parse import urlsplit
+
+from kube_actors.serialization import go_duration_ns
 
 Check = Callable[[str], bool]
 _NUMBERS = {"integer": ("int32", "int64"), "number": ("float", "double")}
@@ -54,14 +57,14 @@ def _date_time(text: str) -> bool:
     return _date(day) and time is not None and time[1] <= "23" and max(time[2], time[3]) <= "59"
 
 
-_GO_DURATION = _matches(r"[-+]?(0|((\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h))+)")
 _UNITS = (("ns",), ("us", "µs"), ("ms",), ("s",), ("m",), ("h", "hr"), ("d",), ("w", "wk"))
 _WORDS = ("nano", "micro", "milli", "sec", "min", "hour", "day", "week")
 _SPOKEN = re.compile(r"\d+\s*([A-Za-zµ]+)")
 
 
 def _duration(text: str) -> bool:
-    if _GO_DURATION(text):
+    with suppress(ValueError):
+        go_duration_ns(text)
         return True
     units = (found.lower() for found in _SPOKEN.findall(text))
     return any(

@@ -101,7 +101,7 @@ class Fields:
             return default
         text = str(self.take(name, object))
         try:
-            duration_s = 0.0 if text == "0" else parse_duration(text)
+            duration_s = parse_duration(text)
         except Malformed:
             problem = f"expected a duration such as 1m30s, got {shown(text)}"
             raise self.error(name, problem) from None
