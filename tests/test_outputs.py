@@ -272,7 +272,7 @@ def test_a_plot_destroys_no_other_figure(name, write):
 def test_a_figure_that_cannot_be_marked_is_kept_as_a_copy(write, caplog):
     path = Path("a.eps")
     path.write_text(FOREIGN)
-    printed = write(Output(FILES["lab compare --plot a.svg"].line.replace("a.svg", "a.eps")))
+    printed = write(Output(COMPARE + " --plot={path}", path.name))
     (copy,) = contents().keys() - {path}
     assert copy.read_text() == FOREIGN != path.read_text()
     assert f"kept as {copy}" in printed + caplog.text
