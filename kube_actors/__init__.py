@@ -11,8 +11,6 @@ and this package itself. ``testing`` is the pytest plugin, and ``cli`` the comma
 from importlib.util import find_spec as _find_spec
 from typing import TYPE_CHECKING, Any
 
-from kube_actors._base import compat_finder as _compat_finder
-
 if TYPE_CHECKING:
     from kube_actors.api import StatusError
     from kube_actors.client import Client
@@ -59,8 +57,6 @@ _PACKAGES = {
     "StatusError": "api",
     "connect": "client.remote",
 }
-
-_compat_finder.install()
 
 
 def _load(name: str) -> Any:

@@ -283,7 +283,6 @@ async def test_values_of_a_related_type_are_accepted():
         (lambda c: c.client.list("podz"), "did you mean 'pods?'"),
         (lambda c: c.faults.kill("nodes/node-1"), "did you mean 'node/node-1'"),
         (lambda c: c.faults.partition("leader", 2), "groups takes a string or a list"),
-        (lambda c: c.faults.add("delay"), "rules takes a FaultRule"),
         (lambda c: c.faults.kil, "did you mean 'kill'"),
         (lambda c: c.pod("a").exec("ls -l"), r"command takes .* write \['ls', '-l'\]"),
         (lambda c: c.client.update(c.client.get("cm", "a")), "obj takes .* lacks an `await`"),

@@ -25,7 +25,6 @@ LAZY_PACKAGES = [
 
 NOT_NEEDED_TO_START = """
     cattrs dns google.protobuf h11 h2 html httpx jwt trio wsproto yaml zipfile zoneinfo
-    kube_actors._compat
     kube_actors.actor.tcp.network
     kube_actors.api.cel.functions
     kube_actors.api.cel.syntax

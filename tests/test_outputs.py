@@ -52,7 +52,7 @@ class Output(NamedTuple):
 def operator_report(path, cluster):
     found = finding(CRASH, wrote="pods")
     found.record.log = "the operator's log"
-    verdict = operators.Verdict(operators.Record(0), operators.Mask(), [found])
+    verdict = operators.Verdict(operators.JudgedRecord(0), operators.Mask(), [found])
     operators.write_report(verdict, os.path.dirname(path))
 
 

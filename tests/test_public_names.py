@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 
 import kube_actors
-from kube_actors._compat import moved_names
 from tests.test_dependencies import OPTIONAL
 
 ROOT = Path(__file__).parent.parent
@@ -33,12 +32,11 @@ LOOK = """
 import importlib, json, pydoc, re, sys
 blocked, packages = json.loads(sys.argv[1])
 sys.modules.update(dict.fromkeys(blocked))
-from kube_actors._compat import moved_names
 listed = {name: dir(importlib.import_module(name)) for name in packages}
 for name in packages:
     text, starred, hidden = pydoc.plain(pydoc.render_doc(sys.modules[name])), {}, []
     exec(f"from {name} import *", starred)
-    for each in set(sys.modules[name].__all__) - set(moved_names(name)):
+    for each in sys.modules[name].__all__:
         is_shown = re.search(rf"^    (class |async )?{each}\\b", text, re.MULTILINE)
         if not (each in listed[name] and each in starred and is_shown):
             hidden.append(each)
@@ -79,9 +77,7 @@ def test_only_connect_itself_needs_its_extra() -> None:
 def test_mypy_knows_every_name_and_rejects_others(tmp_path: Path) -> None:
     lines = []
     for number, package in enumerate(PUBLIC):
-        names = [
-            name for name in import_module(package).__all__ if name not in moved_names(package)
-        ]
+        names = import_module(package).__all__
         lines += [f"from {package} import {name} as {name}_{number}" for name in names]
         lines.append(f"from {package} import misspelt as misspelt_{number}")
     (tmp_path / "program.py").write_text("\n".join(lines))

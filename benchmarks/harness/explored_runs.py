@@ -1,23 +1,19 @@
 """Explores a mended example operator in the checkout on ``PYTHONPATH``; prints its number of runs.
 
-    python -P explored_runs.py NAME BUDGET
-
-It uses the names of the first release, so that it runs in every checkout.
+python -P explored_runs.py NAME BUDGET
 """
 
 import sys
-import warnings
-from importlib import import_module
 from pathlib import Path
+
+from kube_actors.operators import OperatorTest, Program, search
 
 
 def main(name: str, budget: int) -> None:
-    warnings.simplefilter("ignore", DeprecationWarning)
-    trials = import_module("kube_actors.trials")
     folder = Path(__file__).parents[2] / "examples" / "operators"
-    program = trials.Program(folder / f"{name}.py", {"MENDED": "1"})
-    test = trials.Trial(program, setup=folder / "setup.yaml", steps=[folder / "resize.yaml"])
-    verdict = trials.search(test, explore=True, budget=budget)
+    program = Program(folder / f"{name}.py", {"MENDED": "1"})
+    test = OperatorTest(program, setup=folder / "setup.yaml", steps=[folder / "resize.yaml"])
+    verdict = search(test, explore=True, budget=budget)
     assert not verdict.findings, verdict
     print(verdict.runs)
 

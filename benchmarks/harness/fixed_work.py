@@ -225,7 +225,7 @@ async def idle_lazily() -> None:
 
 
 def simulate(scenario: str, seeds: int) -> None:
-    from kube_actors.simulation import find_scenario
+    from kube_actors.selftest import find_scenario
 
     found = find_scenario(scenario)
     with timed(f"{seeds} seeds of {scenario}"):
@@ -241,7 +241,7 @@ def per_simulated_second(part: str, run: Callable[[int], float], seeds: int) -> 
 
 
 def sim_campaign(scenario: str, seeds: int) -> None:
-    from kube_actors.simulation import find_scenario
+    from kube_actors.selftest import find_scenario
 
     found = find_scenario(scenario)
     per_simulated_second(f"sim: {scenario}", lambda seed: found.run(seed).simulated_s, seeds)
@@ -261,7 +261,7 @@ def lab_campaign() -> None:
 
 def chaos_campaign() -> None:
     """Three Deployments with Services, under a written schedule that every release accepts."""
-    from kube_actors import faults, soak
+    from kube_actors import chaos, faults
 
     manifests: list[Any] = []
     for name in ("front", "cart", "db"):
@@ -279,8 +279,8 @@ def chaos_campaign() -> None:
         faults.Entry(70, faults.Partition("master/2"), 20),
         faults.Entry(110, faults.PodKill("1 of pod[app=cart]")),
     ]
-    plan = soak.Plan(manifests, schedule=faults.Schedule(entries))
-    per_simulated_second("chaos run", lambda seed: soak.run_once(plan, seed).end_s, 2)
+    plan = chaos.Plan(manifests, schedule=faults.Schedule(entries))
+    per_simulated_second("chaos run", lambda seed: chaos.run_once(plan, seed).end_s, 2)
 
 
 def operator_campaign() -> None:

@@ -18,7 +18,7 @@ from kube_actors.lab import Setup, compare, load_protocol, random_schedule, simu
 PROTOCOLS = ("raft", "multi-paxos", "viewstamped", "abd")
 RAFT_CAMPAIGN = """
 import sys, time
-from kube_actors.simulation import find_scenario
+from kube_actors.selftest import find_scenario
 scenario, seeds = find_scenario("raft-bench"), int(sys.argv[1])
 scenario.run(0)
 began_s = time.process_time()

@@ -77,7 +77,7 @@ async def in_pods(clients: int, connections: int, requests: int, http: bool = Fa
     async with kube_actors.Cluster(1, 2, images=images) as cluster:
         await cluster.client.apply(MANIFEST)
         await done.wait()
-        assert spent_s, await cluster.logs("default", "load")
+        assert spent_s, await cluster.pod("load").logs()
     return spent_s[0]
 
 

@@ -115,7 +115,7 @@ class QuietHour(ChaosRun):
                 self.messages[event["message"]] = event.get("count", 1)
         for pod in await client.items("pods"):
             found["restarts"] += sum(c["restartCount"] for c in pod["status"]["containerStatuses"])
-            log = await client.logs(pod["metadata"]["namespace"], pod["metadata"]["name"])
+            log = await client.pod(pod["metadata"]["name"], pod["metadata"]["namespace"]).logs()
             found["restarts"] += log.count("WORKER TIMEOUT")
         # Once a client has read the Leases, every renewal is written.
         if self.installation.plan.rate == 1:

@@ -28,7 +28,7 @@ ROOT = Path(__file__).parents[2]
 RATE = "injection points"
 COMMAND = """
 import pathlib, runpy, sys
-from kube_actors.operators.observer import Observer
+from kube_actors.operators.run.observer import Observer
 
 marker, remark = pathlib.Path(sys.argv.pop(1)), Observer.remark
 
@@ -94,7 +94,7 @@ def watcher(directory: str) -> list[str]:
     """Return the options for an operator that does nothing."""
     program = shutil.copy(find_program("kubectl") or "kubectl", f"{directory}/watcher")
     line = f"{program} get --raw '/api/v1/pods?watch=1'"
-    return ["--operator", line, "--jobs", "1", "--seeds", "0", "--schedules", "1"]
+    return ["--operator", line, "--jobs", "1", "--runs", "0", "--schedules", "1"]
 
 
 def main() -> None:

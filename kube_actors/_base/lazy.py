@@ -18,8 +18,6 @@ from importlib import import_module
 from types import MethodType, ModuleType
 from typing import Any
 
-from kube_actors._base.compat_hooks import old_names
-
 _FROZEN_BY_PYTHON_MAX = 1000
 """Python may start with a few hundred frozen objects; ``gc.freeze`` adds many thousands."""
 _sources: dict[str, dict[str, str]] = {}
@@ -32,16 +30,15 @@ def lazy_exports(
 ) -> tuple[Callable[[str], Any], Callable[[], list[str]]]:
     """Make a package's ``__getattr__`` and ``__dir__`` from the names that each module provides.
 
-    ``__getattr__`` also finds the names of earlier releases. Its results are not stored in the
-    package, so a patched function is forgotten with its patch.
+    The results of ``__getattr__`` are not stored in the package, so a patched function is forgotten
+    with its patch.
     """
-    old_name = old_names(package)
     sources = _sources[package] = {name: module for module in names for name in names[module]}
 
     def module_getattr(name: str) -> Any:
         module = sources.get(name)
         if module is None:
-            return old_name(name)
+            raise AttributeError(f"module {package!r} has no attribute {name!r}", name=name)
         if module == package:
             return import_module(f"{package}.{name}")
         if name.islower() and module not in sys.modules:

@@ -8,9 +8,6 @@ The top-level modules also cover names, quantities, taints, discovery documents,
 interning and caches.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.api import discovery, errors, names
 from kube_actors.api.addresses import (
     CNI_LABEL,
@@ -191,6 +188,3 @@ __all__ = [
     "unauthorized",
     "with_resources",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

@@ -67,7 +67,7 @@ class CampaignOptions:
         interrupted: True after Ctrl-C or SIGTERM. The command then ends with the code 130.
     """
 
-    def __init__(self, given: dict[str, Any], runs: int, bare_is_count: bool) -> None:
+    def __init__(self, given: dict[str, Any], runs: int, allows_no_runs: bool) -> None:
         self.time_s: float | None = given.get("time")
         self.jobs: int | None = given.get("jobs")
         if self.jobs and self.jobs > _JOBS_MAX:
@@ -79,7 +79,7 @@ class CampaignOptions:
         self.accepted_path: str | None = given.get("accepted")
         self._updates_accepted: bool = given.get("update_accepted", False)
         self.accepted = _read_accepted(self.accepted_path, creates=self._updates_accepted)
-        chosen = _choose_seeds(given["seed"], given["runs"], given["seeds"], bare_is_count)
+        chosen = _choose_seeds(given["seed"], given["runs"], given["seeds"], allows_no_runs)
         self.seeds_given = chosen is not None
         self.seeds = range(RUNS_MAX if self.time_s else runs) if chosen is None else chosen
         self._began_s = time.monotonic()
@@ -150,13 +150,13 @@ class CampaignOptions:
 
 
 def campaign_options(
-    *, runs: int, bare_is_count: bool = False, without: Sequence[str] = ("mutant",), **helps: str
+    *, runs: int, allows_no_runs: bool = False, without: Sequence[str] = ("mutant",), **helps: str
 ) -> Callable[[Command], Command]:
     """Add the shared options to a command, which gets them as ``campaign: CampaignOptions``.
 
     Args:
         runs: The default number of seeds; 0 if the command chooses its own runs.
-        bare_is_count: ``--seeds 20`` means twenty runs, and there may be no runs.
+        allows_no_runs: Accept ``--runs 0``.
         without: The options that the command does not have.
         **helps: Replaces the help text of the option with this name.
     """
@@ -171,7 +171,7 @@ def campaign_options(
         @redacted_output()
         def invoke(**given: Any) -> None:
             shared = {name: given.pop(name) for name in names}
-            campaign = CampaignOptions(shared, runs, bare_is_count)
+            campaign = CampaignOptions(shared, runs, allows_no_runs)
             if campaign.report:
                 make_report_directory(campaign.report)
             try:
@@ -244,40 +244,34 @@ def _read_accepted(path: str | None, *, creates: bool) -> frozenset[str]:
 
 
 def _choose_seeds(
-    seed: tuple[int, ...], runs: int | None, seeds: str | None, bare_is_count: bool
+    seed: tuple[int, ...], runs: int | None, seeds: str | None, allows_no_runs: bool
 ) -> Sequence[int] | None:
     if seeds is not None:
-        # With a count, `test` has always let --seed win.
-        if runs is not None or (seed and (".." in seeds or not bare_is_count)):
+        if runs is not None or seed:
             raise click.UsageError(
                 "--seeds lists all the seeds to run, so it cannot be combined with --seed or --runs"
             )
-        return seed or _parse_range(seeds, bare_is_count)
+        return _parse_range(seeds)
     if runs is None:
         return tuple(dict.fromkeys(seed)) or None
     if len(seed) > 1:
         raise click.UsageError(
             "--runs cannot be combined with several seeds: give one --seed as the first seed"
         )
-    if not runs and not bare_is_count:
+    if not runs and not allows_no_runs:
         raise click.UsageError("--runs 0 would check nothing: give at least 1")
     first = seed[0] if seed else 0
     return range(first, first + runs)
 
 
-def _parse_range(text: str, bare_is_count: bool) -> range:
+def _parse_range(text: str) -> range:
     from kube_actors.campaign import parse_seeds
 
     with as_usage_error(ValueError, prefix="--seeds: "):
         seeds = parse_seeds(text)
-    if ".." in text:
-        return seeds
-    number = seeds[0]
-    if not bare_is_count:
+    if ".." not in text:
         raise click.UsageError(
-            f"--seeds takes a range, such as 0..19: write --runs {number} for that many seeds, "
-            f"or --seed {number} for that seed alone"
+            f"--seeds takes a range, such as 0..19: write --runs {seeds[0]} for that many seeds, "
+            f"or --seed {seeds[0]} for that seed alone"
         )
-    if number > RUNS_MAX:
-        raise click.UsageError(f"--seeds: {number:,} runs are too many, at most {RUNS_MAX:,}")
-    return range(number)
+    return seeds

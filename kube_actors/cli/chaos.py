@@ -14,19 +14,6 @@ from kube_actors.cli.output import echo, echo_json
 from kube_actors.cli.parameters import InputPath, Number
 from kube_actors.cli.sections import SectionedGroup
 
-_VERBS = {
-    "kill": "Stop TARGET as a power cut does, until `revive` or `heal`.",
-    "revive": "Restart a killed TARGET with only the data that it had written to disk.",
-    "crash": "Crash TARGET as an exception would; its supervisor restarts it.",
-    "pause": "Freeze TARGET like SIGSTOP, until `resume` or `heal`.",
-    "resume": "Unfreeze a paused TARGET.",
-    "shutdown": "Shut a node down gracefully, until `revive` or `heal`.",
-    "partition": "Cut A off from B, or from everything. Write a group as A,B.",
-    "lose": "Drop a fraction of TARGET's messages: lose node/node-1 0.3",
-    "delay": "Delay TARGET's messages by some seconds: delay master/1 0.1",
-    "heal": "End all faults, including the rules of `chaos api`.",
-}
-
 
 class _OptionsFirst(SectionedGroup):
     """A group that hands the options before a subcommand's name on to that subcommand."""
@@ -46,7 +33,6 @@ class _OptionsFirst(SectionedGroup):
     sections={
         "Test manifests in a new cluster": ("run",),
         "Break a running cluster": ("list", "inject", "end", "heal", "api"),
-        "Shortcuts to inject and heal faults": [verb for verb in _VERBS if verb != "heal"],
     },
 )
 @kubeconfig_option
@@ -58,19 +44,14 @@ def chaos(**_: object) -> None:
     """
 
 
-def _verb(verb: str, meaning: str) -> None:
-    @chaos.command(verb, help=meaning, hidden=verb == "lose")
-    @kubeconfig_option
-    @click.argument("targets", nargs=-1, metavar="[TARGET]...")
-    def carry_out(kubeconfig: Kubeconfig, targets: tuple[str, ...]) -> None:
-        from kube_actors.cli.remote import request_json
+@chaos.command()
+@kubeconfig_option
+def heal(kubeconfig: Kubeconfig) -> None:
+    """End all faults, including the rules of `chaos api`."""
+    from kube_actors.cli.remote import request_json
 
-        response = request_json(kubeconfig, "chaos", {"verb": verb, "targets": list(targets)})
-        echo(f"{verb} {' '.join(response['targets'])}".strip())
-
-
-for _name, _meaning in _VERBS.items():
-    _verb(_name, _meaning)
+    request_json(kubeconfig, "chaos", {"verb": "heal"})
+    echo("heal")
 
 
 def _complete_fault(context: click.Context, parameter: click.Parameter, start: str) -> list[str]:

@@ -23,7 +23,7 @@ quick = click.option(
     ),
 )
 dashboard = click.option(
-    "--dashboard", "--page", is_flag=True, help="Serve the dashboard on loopback and print its URL."
+    "--dashboard", is_flag=True, help="Serve the dashboard on loopback and print its URL."
 )
 output = click.option(
     "-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format."

@@ -7,9 +7,6 @@ Requests go to the API servers as ``ApiRequest`` actor messages; nothing here ac
 Watches, the work queue and the event recorder are here too.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.client import messages
 from kube_actors.client.apply import MANAGER as APPLY_MANAGER
 from kube_actors.client.apply import apply_all, objects_of, read_manifest
@@ -43,11 +40,11 @@ from kube_actors.client.messages import (
     WatchBatch,
     WatchEvent,
 )
-from kube_actors.client.pod_handle import PodHandle
 from kube_actors.client.rate_limiter import RateLimitedTransport
 from kube_actors.client.servers import ServerList
 from kube_actors.client.streaming import (
     OpenSession,
+    PodHandle,
     PodStream,
     PodStreaming,
     ProxyResponse,
@@ -134,6 +131,3 @@ __all__ = [
     "status_of",
     "wait_for",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

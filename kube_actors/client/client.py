@@ -6,15 +6,14 @@ It adds pod subresources, ``apply`` and ``wait_for`` to the basic verbs. See ``V
 from collections.abc import Iterable, Sequence
 from typing import Any, Literal, Self, TypeVar, overload
 
-from kube_actors._base.compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.actor import Actor, Address, Metrics
 from kube_actors.api import BUILTIN, Kind, Kinds, Object
 from kube_actors.api.resource_classes import from_object
 from kube_actors.client.apply import Manifest, apply_all
 from kube_actors.client.jobs import Jobs
 from kube_actors.client.paths import object_path
-from kube_actors.client.pod_handle import PodHandle
 from kube_actors.client.servers import ServerList
+from kube_actors.client.streaming import PodHandle
 from kube_actors.client.targets import split_target
 from kube_actors.client.transport import FailoverTransport
 from kube_actors.client.verbs import Verbs, delete_options
@@ -49,9 +48,6 @@ class Client(Verbs, Jobs):
         namespace: Used when neither the call nor the object specifies a namespace.
     """
 
-    hurried = OldAttribute()
-
-    @accepts_old_keywords
     def __init__(
         self,
         actor: Actor,
@@ -76,7 +72,6 @@ class Client(Verbs, Jobs):
     def _api(self) -> Verbs:
         return self
 
-    @accepts_old_keywords
     @checked
     def with_timeouts(self, *, attempt_s: float, retry_s: float = 0.0) -> "Client":
         """Return a copy of this client with shorter timeouts, for callers that must fail fast.

@@ -11,7 +11,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.actor import ActorError
 from kube_actors.api import BUILTIN, Object, StatusError, errors, has_condition
 from kube_actors.client.conditions import Condition, pod_unready_reason
-from kube_actors.client.streaming import PodStreaming, run_shielded
+from kube_actors.client.streaming import PodHandle, PodStreaming, run_shielded
 from kube_actors.client.waiting import wait_for
 from kube_actors.serialization import Duration, checked
 
@@ -140,10 +140,10 @@ class Jobs(PodStreaming):
 
     async def _whole_log(self, pod: Object, container: str) -> tuple[str, str]:
         """Return a container's log, and the reason if the log may be incomplete."""
-        attempts = 0
+        attempts, handle = 0, PodHandle(self._api, pod["name"], pod["namespace"])
         while True:
             try:
-                log = await self.logs(pod["namespace"], pod["name"], container=container)
+                log = await handle.logs(container=container)
                 break
             except StatusError as error:
                 attempts += 1
@@ -167,7 +167,7 @@ class Jobs(PodStreaming):
             for pod in await self._pods_of(job):
                 if pod["status"].get("phase") == "Running":
                     pod_name = pod["metadata"]["name"]
-                    tail = await self.logs(place, pod_name, tail_lines=_TAIL_LINES)
+                    tail = await PodHandle(self._api, pod_name, place).logs(tail_lines=_TAIL_LINES)
                     parts.append(f"; the log of the running pod {pod_name} ends with {tail!r}")
                     break
         return "".join(parts)

@@ -12,7 +12,6 @@ from functools import lru_cache
 import anyio
 import orjson
 
-from kube_actors._base.compat_hooks import OldAttribute, WritableOldAttribute, accepts_old_keywords
 from kube_actors.actor import (
     Actor,
     ActorCrashed,
@@ -55,10 +54,6 @@ class FailoverTransport:
     must have this module's HELP texts (``MEANINGS``). The servers' warnings go to ``warnings``.
     """
 
-    hurried = OldAttribute()
-    patience_s = WritableOldAttribute()
-
-    @accepts_old_keywords
     def __init__(
         self,
         actor: Actor,
@@ -108,7 +103,6 @@ class FailoverTransport:
             doubt_s = GONE_S
         self._servers.avoid(apiserver, self.actor.clock.monotonic(), doubt_s)
 
-    @accepts_old_keywords
     def with_timeouts(self, *, attempt_s: float, retry_s: float) -> "FailoverTransport":
         """Return a transport to the same servers with other timeouts, to fail fast."""
         transport = FailoverTransport(

@@ -14,7 +14,6 @@ from typing import Any, Literal, TypeVar, cast, overload
 import anyio
 import orjson
 
-from kube_actors._base.compat_hooks import WritableOldAttribute, accepts_old_keywords
 from kube_actors._base.near_miss import did_you_mean
 from kube_actors.actor import Actor, Blob
 from kube_actors.api import Kind, Kinds, Object, Propagation, StatusError, UnknownKind
@@ -69,9 +68,6 @@ class Verbs:
     ``kinds`` holds the resource types that it knows; API discovery adds custom ones on demand.
     """
 
-    door = WritableOldAttribute()
-
-    @accepts_old_keywords
     def __init__(
         self, transport: FailoverTransport, kinds: Kinds, namespace: str = "default"
     ) -> None:

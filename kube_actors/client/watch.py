@@ -10,7 +10,6 @@ from typing import Self, cast
 
 import orjson
 
-from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.actor import ActorError
 from kube_actors.api import from_status
 from kube_actors.api.resource_classes import from_object
@@ -58,7 +57,6 @@ class Watch[T]:
         kind: A ``custom_resource`` class for the events' objects.
     """
 
-    @accepts_old_keywords
     def __init__(
         self,
         transport: FailoverTransport,

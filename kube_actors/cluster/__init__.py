@@ -6,9 +6,6 @@ health checks and fault injection.
 The checks ``always`` and ``eventually`` are here too.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.cluster.addresses import NoFreeBlock, claim_block, hosts_and_subnets_in
 from kube_actors.cluster.checks import Condition
 from kube_actors.cluster.cluster import Cluster
@@ -117,6 +114,3 @@ __all__ = [
     "hosts_and_subnets_in",
     "write_kubeconfig",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, overload
 
 from kube_actors._base.blocks import block
-from kube_actors._base.compat_hooks import OldAttribute
 from kube_actors.actor import (
     Actor,
     ActorSystem,
@@ -53,7 +52,7 @@ from kube_actors.cluster.config import (
 )
 from kube_actors.cluster.config_file import cluster_arguments
 from kube_actors.cluster.dashboard import DashboardApp
-from kube_actors.cluster.faults import Faults, run_verb
+from kube_actors.cluster.faults import Faults
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.keys import ClusterKeys
 from kube_actors.cluster.kubeconfig import in_kubeconfig, write_kubeconfig
@@ -164,9 +163,6 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
     keys = OfRun[ClusterKeys]("The certificate authority, and the administrator's credentials.")
     wiring = OfRun[PodNetwork]("The pod network and cluster DNS.")
     started_s = OfRun[float]("The event loop's time at the start.")
-
-    page = OldAttribute()
-    troubles = OldAttribute()
 
     def __init__(
         self,
@@ -524,24 +520,6 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
                 others cannot do without this member.
         """
         return await self._current_run("rebuild_store").rebuild_store(master)
-
-    @checked
-    def chaos(self, verb: str, targets: str | Sequence[str] = ()) -> dict[str, Any]:
-        """Inject or heal a fault.
-
-        Args:
-            verb: The action, such as "kill" or "partition".
-            targets: One or more names such as ``store/1``; ``leader`` means the store's leader. A
-                target may list several comma-separated names, which form one group in a partition.
-
-        Returns:
-            The verb and the resolved targets, as JSON data.
-
-        Raises:
-            ValueError: The verb is unknown or targets are missing.
-            UnknownTarget: A name is unknown.
-        """
-        return run_verb(self.faults, verb, targets)
 
     @property
     def protocol(self) -> "Protocol | None":

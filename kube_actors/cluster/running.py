@@ -229,6 +229,5 @@ class RunningCluster:
         if what == "chaos/faults":
             return change_faults(self.faults, REQUESTS.read(FaultChange, body))
         if what == "chaos":
-            request = REQUESTS.read(ChaosVerb, body)
-            return run_verb(self.faults, request.verb, request.targets)
+            return run_verb(self.faults, REQUESTS.read(ChaosVerb, body))
         raise ValueError(f"unknown path {what!r}: use status or chaos")

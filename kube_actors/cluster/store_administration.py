@@ -10,7 +10,6 @@ from typing import Any
 
 import anyio
 
-from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.actor import (
     Actor,
     ActorCrashed,
@@ -110,7 +109,6 @@ class StoreAdministration:
     def _member(self, place: int) -> StoreClient:
         return StoreClient(self._actor, [member_address(place)])
 
-    @accepts_old_keywords
     async def answer(self, verb: str, body: object) -> dict[str, Any] | AsyncIterator[bytes]:
         """Execute one store administration command, such as listing members or saving a snapshot.
 

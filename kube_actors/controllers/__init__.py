@@ -7,9 +7,6 @@ holds the leader election Lease.
 The garbage collector is at the top level; the other controllers are in folders by resource.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.controllers.actor import run_controllers
 from kube_actors.controllers.config import (
     NODE_MONITOR_GRACE_S,
@@ -50,6 +47,3 @@ __all__ = [
     "controllers",
     "run_controllers",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

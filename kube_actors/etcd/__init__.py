@@ -8,9 +8,6 @@ from kube_actors._base.dependencies import require_extra
 
 require_extra("etcd", "etcd's API", "h2")
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.etcd.addresses import InvalidAddress
 from kube_actors.etcd.client_certificates import ClientCertificates
 from kube_actors.etcd.etcd_store import EtcdStore, engine
@@ -25,6 +22,3 @@ __all__ = [
     "listen_privately",
     "serve_etcd",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

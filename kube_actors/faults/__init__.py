@@ -104,7 +104,7 @@ from kube_actors.faults.evidence import Evidence
 from kube_actors.faults.file_losses import FileLoss, LossAssumption, LossKind
 from kube_actors.faults.generator import Topology, generate, generated_faults
 from kube_actors.faults.links import LinkEnd, covers, link_between
-from kube_actors.faults.operators import Conflict, CrashAfter, CrashBefore, KillOperator, TimeTravel
+from kube_actors.faults.operators import Conflict, CrashAfter, CrashBefore, TimeTravel
 from kube_actors.faults.protocols import (
     AddMember,
     Administer,
@@ -237,7 +237,6 @@ __all__ = [
     "JointChange",
     "KINDS",
     "Kill",
-    "KillOperator",
     "LastingPodFault",
     "LeaveJoint",
     "LinkEnd",

@@ -1,9 +1,7 @@
 """Faults that only operator tests inject, because they are tied to the operator's requests."""
 
-from attrs import field
-
 from kube_actors._base.frozen import frozen
-from kube_actors.faults.catalogue import Fault, TargetedFault, about, register
+from kube_actors.faults.catalogue import Fault, register
 
 _OPERATOR = ("operator",)
 
@@ -30,11 +28,3 @@ class Conflict(Fault):
 @frozen
 class TimeTravel(Fault):
     """Restart the operator against an API server whose cache lags behind what it has seen."""
-
-
-@register("kill-operator", "operator", _OPERATOR, lasting=False)
-@frozen
-class KillOperator(TargetedFault):
-    """Kill and restart an operator of the `world` fixture, at once or after some of its writes."""
-
-    writes: int = field(default=0, metadata=about("The number of writes to wait for.", 0, 1e6))

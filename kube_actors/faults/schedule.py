@@ -17,7 +17,6 @@ from typing import Any, Final
 
 import attrs
 
-from kube_actors._base.compat_hooks import OldAttribute, OldClassMethod, accepts_old_fields
 from kube_actors._base.frozen import frozen
 from kube_actors.faults.catalogue import Fault, fault_from_data
 from kube_actors.serialization import (
@@ -130,40 +129,20 @@ def _in_order(entries: Iterable[Entry]) -> tuple[Entry, ...]:
     return tuple(sorted(entries, key=lambda entry: entry.at_s))
 
 
-@accepts_old_fields
 @checked
 @frozen
 class Schedule:
     """A fault schedule: the faults to inject during a run, sorted by start time.
 
     Entries with the same start time keep the order in which they were given.
-
-    Attributes:
-        lines: The line of its file from which each entry was read, if that is known.
-        all_entries: The ``entries``, and among them any in the verbs of an earlier release.
     """
 
     entries: tuple[Entry, ...] = attrs.field(default=(), converter=_in_order)
-    lines: tuple[int, ...] = attrs.field(default=(), eq=False, repr=False)
-    all_entries: tuple[Entry, ...] = attrs.field(init=False, repr=False)
-
-    faults, verbs, check = OldAttribute(), OldAttribute(), OldAttribute()
-    of, from_catalogue, from_json_lines = OldClassMethod(), OldClassMethod(), OldClassMethod()
-
-    def __attrs_post_init__(self) -> None:
-        given = tuple(getattr(entry, "entry", entry) for entry in self.entries)
-        object.__setattr__(self, "all_entries", given)
-        object.__setattr__(self, "entries", tuple(e for e in given if not hasattr(e, "verb")))
-
-    @property
-    def has_verbs(self) -> bool:
-        """True if some of its faults are verbs of an earlier release."""
-        return len(self.entries) < len(self.all_entries)
 
     @checked
     def until(self, end_s: float) -> "Schedule":
         """Cut the schedule off at the time at which a run heals all faults."""
-        begun = (entry for entry in self.all_entries if entry.at_s <= end_s)
+        begun = (entry for entry in self.entries if entry.at_s <= end_s)
         return Schedule(e.ending(end_s) if (e.until_s or 0) > end_s else e for e in begun)
 
     @property
@@ -175,14 +154,8 @@ class Schedule:
         """Return the schedule as JSON data."""
         return {"format": FORMAT, "faults": [entry.to_data() for entry in self.entries]}
 
-    def to_json_lines(self) -> str:
-        """Return one line of JSON for each entry."""
-        return "".join(f"{entry.to_json()}\n" for entry in self.all_entries)
-
     def to_text(self) -> str:
         """Return the content of a schedule file: JSON, and so YAML too, with one entry per line."""
-        if self.has_verbs:
-            return '{"schedule": 1}\n' + self.to_json_lines()
         lines = ",\n".join(f"  {entry.to_json()}" for entry in self.entries)
         return f'{{"format": {FORMAT}, "faults": [\n{lines}\n]}}\n'
 

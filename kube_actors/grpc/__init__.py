@@ -9,9 +9,6 @@ Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 The etcd API, gRPC probes and the CRI runtime use it. It needs the extra ``grpc``.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors._base.dependencies import require_extra
 
 require_extra("grpc", "gRPC", "h2")
@@ -59,6 +56,3 @@ __all__ = [
     "health",
     "messages_of",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

@@ -8,7 +8,6 @@ packets for faults, and routes CRI pods to Services.
 
 from typing import TYPE_CHECKING
 
-from kube_actors._base.compat_hooks import export_moved_names
 from kube_actors._base.lazy import lazy_exports
 from kube_actors.network.cluster_network import ClusterNetwork, family_of, socket_family, table
 from kube_actors.network.node import HostPort, NodeNetwork
@@ -41,5 +40,3 @@ __all__ = [
     "table",
     "tether",
 ]
-
-export_moved_names(globals())

@@ -9,9 +9,6 @@ which runs on virtual time. Only faults that Kubernetes allows are injected.
 derives symptoms and exemptions from records, and ``report`` shows them.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.campaign import Check, check_failure, find_unknown_name, read_checks
 from kube_actors.operators.deployment import Deployment, read_deployment
 from kube_actors.operators.judge import JudgedRecord, Mask, Trigger
@@ -34,9 +31,9 @@ from kube_actors.operators.record import (
     redact_secret,
 )
 from kube_actors.operators.report import (
+    Diagnosis,
     OperatorBroken,
     Verdict,
-    WordedFailure,
     junit_xml,
     operator_name,
     regression_tests,
@@ -52,10 +49,6 @@ from kube_actors.operators.search import (
     run_once,
     search,
 )
-
-# The released names of the two classes that programs see.
-Record = JudgedRecord
-Diagnosis = WordedFailure
 
 __all__ = [
     "Check",
@@ -85,7 +78,7 @@ __all__ = [
     "OperatorBroken",
     "OperatorImage",
     "Program",
-    "Record",
+    "JudgedRecord",
     "OperatorTest",
     "Trigger",
     "Verdict",
@@ -102,6 +95,3 @@ __all__ = [
     "default_cache",
     "operator_name",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

@@ -68,8 +68,6 @@ term) instead of entries, and never lead or serve reads. That would add a second
 member to every rule, to save one disk.
 """
 
-from typing import TYPE_CHECKING
-
 from kube_actors.raft.config import RaftConfig, ReadOnly
 from kube_actors.raft.errors import (
     AlreadyAnswered,
@@ -231,11 +229,3 @@ __all__ = [
     "decode_config",
     "has_ready",
 ]
-
-if not TYPE_CHECKING:
-
-    def __getattr__(name: str) -> object:
-        # Not ``old_names``: importing this package loads nothing else of ours.
-        from kube_actors._compat import old_name
-
-        return old_name(__name__, name)

@@ -9,7 +9,6 @@ from typing import Any
 
 from attrs import Attribute, field, frozen
 
-from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.raft.quorum_system import MAJORITY, QuorumSystem
 
 
@@ -29,7 +28,6 @@ class ReadOnly(Enum):
     LEASE = "lease"
 
 
-@accepts_old_fields
 @frozen(kw_only=True)
 class RaftConfig:
     """Settings of one Raft member.
@@ -90,8 +88,6 @@ class RaftConfig:
     read_only: ReadOnly = ReadOnly.SAFE
     lease_drift: int = 1
     quorum: QuorumSystem = MAJORITY
-
-    tell_commits = OldAttribute()
 
     def __attrs_post_init__(self) -> None:
         if self.heartbeat_ticks >= self.election_ticks:

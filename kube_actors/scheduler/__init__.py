@@ -6,9 +6,6 @@ kube-scheduler plugin is a file in ``plugins`` and reads an incrementally update
 The top-level modules also hold queueing hints, watches, rate-limited writes and extenders.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.scheduler.actor import SchedulerConfig, run_scheduler
 from kube_actors.scheduler.cache import NodeState, Snapshot, project_node
 from kube_actors.scheduler.configuration import (
@@ -41,6 +38,3 @@ __all__ = [
     "run_scheduler",
     "schedule",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

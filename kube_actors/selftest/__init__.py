@@ -30,7 +30,8 @@ if TYPE_CHECKING:
         load_scenarios,
         register,
     )
-    from kube_actors.selftest.schedule import ScheduleError, check_schedule, parse_schedule
+    from kube_actors.selftest.schedule import ScheduleError, check_schedule
+    from kube_actors.selftest.schedule_file import parse_schedule
     from kube_actors.selftest.shrink import Shrunk, shrink_schedule
     from kube_actors.selftest.variant import Variant, generating
 else:
@@ -56,7 +57,8 @@ else:
                 "load_scenarios",
                 "register",
             ],
-            "kube_actors.selftest.schedule": ["ScheduleError", "check_schedule", "parse_schedule"],
+            "kube_actors.selftest.schedule": ["ScheduleError", "check_schedule"],
+            "kube_actors.selftest.schedule_file": ["parse_schedule"],
             "kube_actors.selftest.shrink": ["Shrunk", "shrink_schedule"],
             "kube_actors.selftest.variant": ["Variant", "generating"],
         },

@@ -9,14 +9,8 @@ from contextlib import contextmanager
 from importlib import import_module
 from typing import Any, Final
 
-from attrs import evolve, frozen
+from attrs import frozen
 
-from kube_actors._base.compat_hooks import (
-    OldAttribute,
-    accepts_old_fields,
-    accepts_old_keywords,
-    current_mutant,
-)
 from kube_actors.campaign import Finding, Round, run_rounds
 from kube_actors.selftest.scenario import Scenario
 from kube_actors.simulation import Patch, inside
@@ -61,7 +55,6 @@ class Caught:
         return (self.finding is None) is bool(self.mutant.harmless)
 
 
-@accepts_old_fields
 @frozen
 class Mutant:
     """A deliberate bug, with the simulation runs that must detect it.
@@ -80,11 +73,6 @@ class Mutant:
     seeds_max: int
     invariants: tuple[str, ...] = ()
     harmless: str = ""
-
-    hunt = OldAttribute()
-    plant = OldAttribute()
-    planted = OldAttribute()
-    promises = OldAttribute()
 
     @contextmanager
     def injected(self) -> Iterator[Patch]:
@@ -133,35 +121,14 @@ def defines(
     return mutant
 
 
-class _Catalogue(dict[str, Mutant]):
-    """Mutants by name. An old name is not listed, but finds its mutant, under that name."""
-
-    def __missing__(self, name: str) -> Mutant:
-        if name not in self:
-            raise KeyError(name)
-        return evolve(self[current_mutant(name)], name=name)
-
-    def __contains__(self, name: object) -> bool:
-        return super().__contains__(name) or super().__contains__(current_mutant(str(name)))
-
-    def get(self, name: str, default: Any = None, /) -> Any:
-        """Return the mutant with this name or old name, or else ``default``."""
-        try:
-            return self[name]
-        except KeyError:
-            return default
-
-
-@accepts_old_keywords
 def load_mutants(target: str | None = None) -> dict[str, Mutant]:
     """Import the mutants of one simulation, or of all; return them by name.
 
-    The names of earlier releases can be looked up too. Raises UnknownMutant for an unknown
-    ``target``.
+    Raises UnknownMutant for an unknown ``target``.
     """
     if target is not None and target not in CATALOGUES:
         raise UnknownMutant(f"there is no simulation {target!r}; there are {', '.join(CATALOGUES)}")
-    mutants = _Catalogue()
+    mutants: dict[str, Mutant] = {}
     for name, module in CATALOGUES.items():
         if target not in (None, name):
             continue
@@ -171,7 +138,6 @@ def load_mutants(target: str | None = None) -> dict[str, Mutant]:
     return mutants
 
 
-@accepts_old_keywords
 def find_mutants(names: Collection[str] = (), target: str | None = None) -> list[Mutant]:
     """Return the named mutants, or all of a simulation's. Raises UnknownMutant."""
     mutants = load_mutants(target)

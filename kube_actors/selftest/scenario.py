@@ -52,7 +52,7 @@ class Run:
         if self.digest:
             evidence.withheld = len(self.withheld)
             evidence.checked.add(f"the invariants of {self.scenario}")
-            for entry in self.schedule.all_entries:
+            for entry in self.schedule.entries:
                 evidence.count(entry.fault.name, getattr(entry.fault, "targets", ()))
         return evidence
 

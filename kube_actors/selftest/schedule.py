@@ -1,18 +1,12 @@
-"""Reads a schedule for a scenario, and rejects before the run what it could never inject."""
+"""Rejects before a run the faults of a schedule that a scenario could never inject."""
 
-import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from itertools import combinations
 from random import Random
-from typing import Any, cast
+from typing import Any
 
 from kube_actors import faults as kinds
-from kube_actors._base.compat_hooks import old_verbs
-from kube_actors.faults import Entry, Schedule
-from kube_actors.serialization import InputError, decode_text
-
-_FAULTS_KEY = re.compile(r"""^(?:[^#\n]*[{,])?[ \t]*["']?faults["']?[ \t]*:""", re.MULTILINE)
-"""Only a file of the catalogue has the key ``faults``."""
+from kube_actors.faults import Schedule
 
 
 class ScheduleError(ValueError):
@@ -27,40 +21,15 @@ class ScheduleError(ValueError):
         return type(self), (self.line, self.text)
 
 
-def parse_schedule(content: str | bytes) -> Schedule:
-    """Read a schedule file, or one entry of JSON per line. Raises ScheduleError."""
-    try:
-        text = decode_text(content)
-        if not _FAULTS_KEY.search(text):
-            return cast("Schedule", old_verbs().parse_lines(text))
-        entries = Schedule.parse(text).entries
-    except InputError as error:
-        raise ScheduleError(error.line, error.problem) from None
-    return Schedule(entries, (0,) * len(entries))
-
-
 def check_schedule(schedule: Schedule, check: Callable[[kinds.Fault], None], end_s: float) -> None:
     """Raise ScheduleError for the first fault that ``check`` rejects, or that ends too late."""
-    lines = schedule.lines or range(1, len(schedule.all_entries) + 1)
-    for line, entry in zip(lines, schedule.all_entries, strict=True):
-        if hasattr(entry, "verb"):
-            continue
+    for entry in schedule.entries:
         try:
             check(entry.fault)
         except (kinds.UnsupportedFault, kinds.UnknownTarget) as error:
-            raise ScheduleError(line, f"{entry}: {error}") from None
+            raise ScheduleError(0, f"{entry}: {error}") from None
         if (entry.until_s or entry.at_s) > end_s + 1e-8:
-            raise ScheduleError(line, f"{entry}: the faults of this run must end by {end_s:g} s")
-
-
-def entries_of(schedule: Schedule, simulation: str, config: object) -> Sequence[Entry]:
-    """Return the faults to inject into ``raft``, ``store`` or ``cluster``, old verbs included.
-
-    Raises ScheduleError if the simulation, with this configuration, cannot have one of the verbs.
-    """
-    if schedule.has_verbs:
-        return cast("list[Entry]", old_verbs().READERS[simulation](schedule, config))
-    return schedule.entries
+            raise ScheduleError(0, f"{entry}: the faults of this run must end by {end_s:g} s")
 
 
 def check_fault(simulation: str, names: Collection[str], fault: kinds.Fault) -> None:

@@ -54,14 +54,14 @@ def shrink_schedule(
     def reproduce(faults: tuple[Entry, ...]) -> Finding | None:
         try:
             findings = repeat(Schedule(faults)).findings
-        except ScheduleError:  # A verb that needs all its targets cannot take fewer.
+        except ScheduleError:  # A fault that needs all its targets cannot take fewer.
             return None
         return next(
             (finding for finding in findings if finding.property == original.property), None
         )
 
     smallest = minimize(
-        run.schedule.all_entries,
+        run.schedule.entries,
         original,
         reproduce,
         weaken=(_with_half_duration, _with_weaker_fault),
@@ -84,9 +84,9 @@ def _with_weaker_fault(entry: Entry) -> Entry | None:
 
 
 def _fault_count(schedule: Schedule) -> int:
-    return sum(entry.fault.name != OPERATIONS for entry in schedule.all_entries)
+    return sum(entry.fault.name != OPERATIONS for entry in schedule.entries)
 
 
 def _request_count(schedule: Schedule) -> int:
-    faults = (entry.fault for entry in schedule.all_entries)
+    faults = (entry.fault for entry in schedule.entries)
     return sum(getattr(fault, "count", 0) for fault in faults if fault.name == OPERATIONS)

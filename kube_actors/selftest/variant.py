@@ -74,7 +74,7 @@ class Variant:
         names: set[str] = set()
         for seed in range(_SAMPLED_SEEDS):
             for schedule in self._schedules(seed):
-                for entry in schedule.all_entries:
+                for entry in schedule.entries:
                     names |= name_and_group(entry.fault.name)
         return names
 
@@ -88,10 +88,10 @@ class Variant:
         The entry that sets the number of requests is kept. Without a match, the result is empty.
         """
         for schedule in self._schedules(seed):
-            names = {entry.fault.name for entry in schedule.all_entries}
+            names = {entry.fault.name for entry in schedule.entries}
             if chosen := {name for name in names if name_and_group(name) & {*self.faults}}:
                 chosen.add(OPERATIONS)
-                return Schedule(e for e in schedule.all_entries if e.fault.name in chosen)
+                return Schedule(e for e in schedule.entries if e.fault.name in chosen)
         return Schedule()  # For example, this seed's group has one member and so no link.
 
 

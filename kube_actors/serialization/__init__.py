@@ -13,9 +13,6 @@ tokens and the handshake between processes. A fast converter reads first; reject
 again to produce an error with its path.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.serialization import output_kinds
 from kube_actors.serialization.arguments import (
     BadArgument,
@@ -141,6 +138,3 @@ __all__ = [
     "write_private",
     "write_remedies",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

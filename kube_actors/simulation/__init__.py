@@ -8,7 +8,6 @@ bugs.
 
 from typing import TYPE_CHECKING
 
-from kube_actors._base.compat_hooks import export_moved_names
 from kube_actors._base.lazy import lazy_exports
 
 if TYPE_CHECKING:
@@ -28,5 +27,3 @@ else:
     )
 
 __all__ = ["Nondeterminism", "Patch", "backend_options", "determinism", "inside"]
-
-export_moved_names(globals())

@@ -6,35 +6,24 @@ Installing kube-actors provides the ``cluster`` fixture, a running cluster reset
         cluster.apply("manifests/")
         subprocess.run(["kubectl", "get", "pods"], check=True)
 
-It is a ``BlockingCluster``, which ordinary programs can use too. To simulate, use ``world``::
-
-    def test_operator_survives(world):
-        world.run(operator, expect=every_namespace_has_its_badge)
-
-``operator(client)`` and the others are async functions that take a ``Client``. Each seed runs in
-its own cluster with its own faults. The first failing seed is shrunk and reported, along with
-the command that runs it again. See ``World``.
+It is a ``BlockingCluster``, which ordinary programs can use too. The fixture ``kube_actors_test``
+searches for an operator's bugs, and the marker ``virtual_time`` runs an async test on virtual time.
 """
 
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from kube_actors.testing.blocking import BlockingCluster
-    from kube_actors.testing.world import World, WorldBroken, WorldSettings
 
-__all__ = ["BlockingCluster", "World", "WorldBroken", "WorldSettings"]
+__all__ = ["BlockingCluster"]
 
 
 def _load(name: str) -> Any:
-    # pytest imports the plugin in every run; import the simulator only on demand.
+    # pytest imports the plugin in every run; import the cluster only on demand.
     if name == "BlockingCluster":
         from kube_actors.testing import blocking
 
         return blocking.BlockingCluster
-    if name in __all__:
-        from kube_actors.testing import world
-
-        return getattr(world, name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 

@@ -7,7 +7,7 @@ Every call blocks, and raises the same exceptions as its async counterpart.
 import atexit
 import builtins
 import os
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
@@ -66,9 +66,9 @@ class BlockingCluster(BlockingVerbs):
     """A ``Cluster`` for synchronous code.
 
     Use ``with BlockingCluster(masters=3, nodes=2) as cluster:``, or ``start`` and ``stop``. It has
-    every method and attribute of ``Cluster`` and of its ``Client``, without ``await``. Only
-    ``list`` differs: it returns the objects, like ``items``. The ``cluster`` attribute is the
-    wrapped ``Cluster``, and ``run`` calls an async function of your own in its event loop.
+    every method and attribute of ``Cluster`` and of its ``Client``, without ``await``. The
+    ``cluster`` attribute is the wrapped ``Cluster``, and ``run`` calls an async function of your
+    own in its event loop.
 
     Args:
         *args: Passed to ``Cluster``.
@@ -225,7 +225,6 @@ class BlockingCluster(BlockingVerbs):
     resolve = awaited(Cluster.resolve)
     rebuild_store = awaited(Cluster.rebuild_store)
     eventually = awaited(Cluster.eventually)
-    list = BlockingVerbs.items
 
     @property
     def url(self) -> str:
@@ -249,12 +248,6 @@ class BlockingCluster(BlockingVerbs):
             elif value is not None and name != OWN_KUBECONFIG:
                 os.environ[name] = value
         return written
-
-    def chaos(self, verb: str, targets: str | Sequence[str] = ()) -> dict[str, Any]:
-        """Inject or heal a fault, e.g. ``chaos("kill", "leader")``; see ``Cluster.chaos``."""
-        self.broken = True
-        done: dict[str, Any] = self._call(self.cluster.chaos, verb, targets)
-        return done
 
     def always(
         self,

@@ -153,6 +153,7 @@ class BlockingVerbs(Blocking):
 
     get = cast("_Get", awaited(Client.get))
     items = cast("_Items", awaited(Client.items))
+    list = cast("_List", awaited(Client.list))
     list_all = awaited(Client.list_all)
     create = cast("_Write", awaited(Client.create))
     update = cast("_Write", awaited(Client.update))
@@ -168,17 +169,8 @@ class BlockingVerbs(Blocking):
     evict = awaited(Client.evict)
     run_job = awaited(Client.run_job)
     wait_for_job = awaited(Client.wait_for_job)
-    logs = awaited(Client.logs)
-    exec = awaited(Client.exec)
-    copy_to = awaited(Client.copy_to)
-    copy_from = awaited(Client.copy_from)
-    follow_logs = entered(Client.follow_logs)
-    exec_stream = entered(Client.exec_stream)
-    attach = entered(Client.attach)
-    port_forward = entered(Client.port_forward)
     proxy = entered(Client.proxy)
     run_pod = entered(Client.run_pod)
-    debug = entered(Client.debug)
 
     def pod(self, name: str, namespace: str | None = None) -> BlockingPod:
         """Return a handle for a pod's logs, commands and files; see ``Client.pod``."""
@@ -187,5 +179,3 @@ class BlockingVerbs(Blocking):
 
 class BlockingClient(BlockingVerbs):
     """A ``Client`` for synchronous code: ``await`` is left out, and ``async with`` is ``with``."""
-
-    list = cast("_List", awaited(Client.list))

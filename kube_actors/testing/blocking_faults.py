@@ -5,8 +5,8 @@ from functools import wraps
 from typing import Any, Concatenate, ParamSpec, Protocol, Self, TypeVar
 
 from kube_actors.cluster import Cluster
-from kube_actors.cluster.faults import AddedRules, DerivedMethods, FaultHandle, Faults
-from kube_actors.faults import Fault, FaultHit, FaultRule
+from kube_actors.cluster.faults import DerivedMethods, FaultHandle, Faults
+from kube_actors.faults import Fault, FaultHit
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -28,10 +28,12 @@ def _call[T](runner: Runner, function: Callable[[], T]) -> T:
     return runner.run(call)
 
 
-class _Healable[H: (FaultHandle, AddedRules)]:
-    def __init__(self, runner: Runner, handle: H) -> None:
+class BlockingHandle:
+    """A ``FaultHandle`` for synchronous code. A ``with`` block heals the fault when it ends."""
+
+    def __init__(self, runner: Runner, handle: FaultHandle) -> None:
         self._runner = runner
-        self._handle: H = handle
+        self._handle = handle
 
     def __enter__(self) -> Self:
         return self
@@ -42,10 +44,6 @@ class _Healable[H: (FaultHandle, AddedRules)]:
     def heal(self) -> None:
         """End the fault. Does nothing if it has ended already."""
         _call(self._runner, self._handle.heal)
-
-
-class BlockingHandle(_Healable[FaultHandle]):
-    """A ``FaultHandle`` for synchronous code. A ``with`` block heals the fault when it ends."""
 
     @property
     def id(self) -> int:
@@ -114,25 +112,6 @@ class BlockingHandle(_Healable[FaultHandle]):
         return repr(self._handle)
 
 
-class BlockingRules(_Healable[AddedRules]):
-    """API fault rules for synchronous code. A ``with`` block removes them when it ends."""
-
-    @property
-    def names(self) -> tuple[str, ...]:
-        """The names of the rules."""
-        return self._handle.names
-
-    @property
-    def affected(self) -> int:
-        """The number of requests and events that these rules have affected."""
-        return self._handle.affected
-
-    @property
-    def hits(self) -> tuple[FaultHit, ...]:
-        """The requests and events that these rules affected, oldest first."""
-        return _call(self._runner, lambda: self._handle.hits)
-
-
 def _forward[**P, T](
     method: Callable[Concatenate[Faults, P], T],
 ) -> Callable[Concatenate["BlockingFaults", P], T]:
@@ -173,10 +152,6 @@ class BlockingFaults(DerivedMethods[BlockingHandle]):
         """The latest requests and events that API rules affected, oldest first."""
         return self._call(lambda faults: faults.hits)
 
-    def add(self, *rules: FaultRule) -> BlockingRules:
-        """Add fault rules for the API's HTTP clients; see ``Faults.add``."""
-        return BlockingRules(self._runner, self._call(lambda faults: faults.add(*rules)))
-
     heal = _forward(Faults.heal)
     revive = _forward(Faults.revive)
     resume = _forward(Faults.resume)
@@ -188,5 +163,4 @@ class BlockingFaults(DerivedMethods[BlockingHandle]):
     pause = _inject(Faults.pause)
     shutdown = _inject(Faults.shutdown)
     partition = _inject(Faults.partition)
-    lose = _inject(Faults.lose)
     delay = _inject(Faults.delay)

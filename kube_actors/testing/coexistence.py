@@ -23,12 +23,6 @@ def rank_lowest(config: pytest.Config, plugin: ModuleType) -> None:
     history.sort(key=lambda call: call[0].get("plugin") is not plugin)
 
 
-def has_option(parser: pytest.Parser, name: str) -> bool:
-    """Check whether a command-line option has been added, in any group."""
-    groups = [*getattr(parser, "_groups", ()), getattr(parser, "_anonymous", None)]
-    return any(name in option.names() for group in groups if group for option in group.options)
-
-
 def has_setting(parser: pytest.Parser, name: str) -> bool:
     """Check whether a setting of the configuration file has been added."""
     return name in getattr(parser, "_inidict", ())

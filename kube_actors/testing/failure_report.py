@@ -170,9 +170,12 @@ async def _log_lines(
     lines = [f"Pod {namespace}/{pod}: container {name} {problem}"]
     for previous in (True, False) if restarted else (False,):
         with suppress(StatusError):  # It has not run, or has just been deleted.
-            log = await client.logs(
-                namespace, pod, container=name, previous=previous, tail_lines=LOG_LINES
+            read = (
+                partial(client.logs, namespace, pod)
+                if isinstance(client, _Remote)
+                else client.pod(pod, namespace).logs
             )
+            log = await read(container=name, previous=previous, tail_lines=LOG_LINES)
             prefix = "  previous | " if previous else "  | "
             lines += (prefix + line for line in redactor.text(log).splitlines())
     return lines

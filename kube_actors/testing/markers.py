@@ -1,4 +1,4 @@
-"""Reads the arguments of the markers ``cluster`` and ``world``, and rejects wrong ones."""
+"""Reads the arguments of the marker ``cluster``, and rejects wrong ones."""
 
 import difflib
 from collections.abc import Sequence

@@ -85,7 +85,7 @@ class OperatorSearch:
                 OperatorTest(who, **options),
                 seeds=seeds,
                 explore=(self.place,) if self.place else explore or self.explore,
-                option=f"{wrapper}python -m pytest {self.test} --world-",
+                option=f"{wrapper}python -m pytest {self.test} --kube-actors-",
                 **limits,
             )
         if self.folder:

@@ -1,13 +1,12 @@
 """The pytest plugin's command-line options and settings."""
 
 import os
-from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
 
 import pytest
 
-from kube_actors.testing.coexistence import has_option, has_setting
+from kube_actors.testing.coexistence import has_setting
 
 SCOPES: Final = ("session", "package", "module", "class", "function")
 _NUMBER: Final = {"type": int, "metavar": "N"}
@@ -19,7 +18,6 @@ SEARCH: Final[dict[str, dict[str, Any]]] = {
     "report": {"type": Path, "metavar": "DIR", "help": "write an HTML report per test here"},
 }
 """The options ``--kube-actors-…`` of the fixture ``kube_actors_test``."""
-_OTHER_SPELLINGS: Final = {**{f"--world-{name}": name for name in SEARCH}, "--world-place": "point"}
 
 
 def add_options(parser: pytest.Parser) -> None:
@@ -50,32 +48,6 @@ def add_options(parser: pytest.Parser) -> None:
     group = parser.getgroup("kube-actors-test", "the fixture kube_actors_test")
     for name, attributes in SEARCH.items():
         group.addoption(f"--kube-actors-{name}", **attributes)
-
-
-def add_other_spellings(parser: pytest.Parser) -> None:
-    """Add those of the options ``--world-…`` that the suite has not taken for itself."""
-    group = parser.getgroup("kube-actors-test")
-    for spelling, name in _OTHER_SPELLINGS.items():
-        if not has_option(parser, spelling):
-            attributes = {**SEARCH[name], "help": f"the same as --kube-actors-{name}"}
-            group.addoption(spelling, dest=f"kube_actors_{name}", **attributes)
-
-
-def copy_to_other_spellings(options: Any) -> None:
-    """Set ``config.option.world_seed`` and so on, unless the suite has an option of that name."""
-    values = vars(options)
-    for spelling, name in _OTHER_SPELLINGS.items():
-        values.setdefault(spelling[2:].replace("-", "_"), values.get(f"kube_actors_{name}"))
-
-
-def without_option_values(paths: list[str], arguments: list[str]) -> list[str]:
-    """Remove what pytest takes for a path only because it does not know ``--world-…`` yet."""
-    values = {
-        value
-        for option, value in pairwise(arguments)
-        if "type" in SEARCH.get(_OTHER_SPELLINGS.get(option, ""), ())
-    }
-    return [path for path in paths if path not in values]
 
 
 def is_xdist_controller(options: Any) -> bool:

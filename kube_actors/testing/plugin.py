@@ -21,10 +21,7 @@ from kube_actors.testing.options import (
     SCOPES,
     SEARCH,
     add_options,
-    add_other_spellings,
-    copy_to_other_spellings,
     is_xdist_controller,
-    without_option_values,
 )
 from kube_actors.testing.state import PluginState
 from kube_actors.testing.virtual_time import KEYWORDS, call, is_virtual, parametrize
@@ -34,18 +31,14 @@ if TYPE_CHECKING:
     from kube_actors.testing.blocking import BlockingCluster
     from kube_actors.testing.clusters import Clusters
     from kube_actors.testing.operator_search import OperatorSearch
-    from kube_actors.testing.world import World
 
 _UNWRAPPED = pytest.StashKey[Any]()
 """A ``virtual_time`` test's function, from before an async plugin has wrapped it."""
 
 
-def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the options and settings."""
     add_options(parser)
-    # Loaded by a conftest.py, this plugin is too late for ``pytest_load_initial_conftests``.
-    if any(name.endswith("conftest.py") for name, _ in pluginmanager.list_name_plugin()):
-        add_other_spellings(parser)
 
 
 def _start_if_enabled(config: pytest.Config, options: Any) -> None:
@@ -60,30 +53,16 @@ def _start_if_enabled(config: pytest.Config, options: Any) -> None:
 
 
 @pytest.hookimpl(hookwrapper=True, trylast=True)
-def pytest_load_initial_conftests(
-    early_config: pytest.Config, parser: pytest.Parser, args: list[str]
-) -> Generator[None, Any]:
-    """Start the cluster of ``--kube-actors`` before a conftest.py can load a kubeconfig.
-
-    The options without our prefix come afterwards, when the suite has added its own.
-    """
+def pytest_load_initial_conftests(early_config: pytest.Config) -> Generator[None, Any]:
+    """Start the cluster of ``--kube-actors`` before a conftest.py can load a kubeconfig."""
     # pytest would compile all of a plugin's package anew to rewrite its asserts, which takes
     # several times as long as a cluster's start. No public interface opts a package out.
     rewriter = getattr(early_config.pluginmanager, "rewrite_hook", None)
     marked = getattr(rewriter, "_must_rewrite", None)
     if isinstance(marked, set):
         marked -= {name for name in marked if name.partition(".")[0] == "kube_actors"}
-    known = early_config.known_args_namespace
-    known.file_or_dir = without_option_values(known.file_or_dir, args)
-    _start_if_enabled(early_config, known)
+    _start_if_enabled(early_config, early_config.known_args_namespace)
     yield
-    add_other_spellings(parser)
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_cmdline_main(config: pytest.Config) -> None:
-    """Complete ``config.option`` before any ``pytest_configure`` reads it."""
-    copy_to_other_spellings(config.option)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -92,11 +71,6 @@ def pytest_configure(config: pytest.Config) -> None:
         "markers",
         "cluster(masters, nodes, runtime, …): arguments of kube_actors.Cluster, for the fixtures "
         "cluster and async_cluster; one master and one simulated node without it",
-    )
-    config.addinivalue_line(
-        "markers",
-        "world(seeds, faults, masters, nodes, seconds, settle_seconds, users, backend): the "
-        "simulated clusters of the fixture world; see kube_actors.testing.WorldSettings",
     )
     config.addinivalue_line(
         "markers",
@@ -196,29 +170,6 @@ def kube_actors_test(request: pytest.FixtureRequest) -> "OperatorSearch":
     seed, count, *others = (request.config.getoption(f"--kube-actors-{name}") for name in SEARCH)
     seeds = (seed,) if seed is not None else None if count is None else range(count)
     return OperatorSearch(request.node.nodeid, seeds, *others)
-
-
-@pytest.fixture
-def world(request: pytest.FixtureRequest, kube_actors_test: "OperatorSearch") -> "World":
-    """A fixture that runs an operator in simulated clusters with injected faults, one per seed.
-
-    See ``kube_actors.testing.World``.
-    """
-    import attrs
-
-    from kube_actors.testing.world import World, WorldSettings
-
-    parameters = [field.name for field in attrs.fields(WorldSettings)]
-    options = marker_arguments(request.node, "world", parameters)
-    seeds = options.get("seeds")
-    if isinstance(seeds, int):
-        options["seeds"] = range(seeds)
-    if kube_actors_test.seeds is not None:
-        options["seeds"] = kube_actors_test.seeds
-    try:
-        return World(WorldSettings(**options), request.node.nodeid, kube_actors_test)
-    except (TypeError, ValueError) as error:
-        raise pytest.UsageError(f"{request.node.nodeid}: {error}") from None
 
 
 def _scope(fixture_name: str, config: pytest.Config) -> Any:

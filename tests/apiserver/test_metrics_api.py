@@ -53,7 +53,7 @@ async def test_simulated_pods_use_what_they_say_and_tell_so() -> None:
         node = await client.get("nodemetrics", "b")
         assert (node["kind"], node["usage"]["cpu"]) == ("NodeMetrics", "2")
         # A node that does not answer is left out, and keeps nobody from the others.
-        cluster.chaos("kill", ["kubelet/a"])
+        cluster.faults.kill("kubelet/a")
         listed = await client.list("podmetrics")
         assert [each["metadata"]["name"] for each in listed["items"]] == ["driven"]
         with pytest.raises(StatusError, match="not found") as refused:

@@ -2,13 +2,10 @@
 
 import pickle
 
-from attrs import evolve
-
 from kube_actors import chaos, faults
 from kube_actors.chaos.plan import Application
 from kube_actors.chaos.record import NoDisks, Notice, SparedVolume
 from kube_actors.chaos.search import conclude
-from kube_actors.invariants import Violation
 from tests.chaos.judge.records import NODE, PLAN, injected, record
 from tests.chaos.judge.test_saved_runs import PLAN as REAL_PLAN
 from tests.chaos.judge.test_saved_runs import saved
@@ -25,17 +22,6 @@ def test_dropping_the_details_of_a_record_changes_no_report():
     assert (slim.record.pod_logs, slim.is_whole) == ((), False)
     assert output_for(pickle.loads(pickle.dumps(slim))) == output_for(whole)
     assert slim.pod_logs == whole.pod_logs != []
-
-
-def test_a_program_can_still_build_and_change_a_result_by_its_released_fields():
-    violation = Violation("start", "it failed")
-    result = chaos.Result(7, faults.Schedule(), violation, end_s=3.0, repeats=2)
-    assert (result.seed, result.violations, result.repeats) == (7, [violation], 2)
-    assert chaos.RunLog().lines(result, "again")[0] == "seed 7: FAILED after 0 faults in 3 s"
-    changed = evolve(result, warnings=["slow"], recurrences=1)
-    changed.title = "mine"
-    assert (changed.violation, changed.warnings, changed.title) == (violation, ["slow"], "mine")
-    assert chaos.Result(seed=3).name == "seed 3"
 
 
 def test_the_terminal_gets_one_warning_for_many_volumes_and_no_note_about_the_machine():

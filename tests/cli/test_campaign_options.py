@@ -20,26 +20,24 @@ def invoke(line, command=main):
 
 
 @pytest.mark.parametrize(
-    ("line", "bare_is_count", "seeds", "note"),
+    ("line", "allows_no_runs", "seeds", "note"),
     [
         ("", False, [0, 1], ""),
         ("--seed 7 --seed 3", False, [7, 3], ""),
         ("--seed 7 --runs 2", False, [7, 8], ""),
         ("--seeds 2..3", True, [2, 3], ""),
         ("--seeds 3", False, "", "write --runs 3 for that many seeds"),
-        ("--seeds 3", True, [0, 1, 2], ""),
-        ("--seeds 0", True, [], ""),
-        ("--seeds 3 --seed 9", True, [9], ""),
+        ("--seeds 3", True, "", "write --runs 3 for that many seeds"),
+        ("--runs 0", True, [], ""),
         ("--seeds 0..3 --runs 2", False, "", "cannot be combined"),
         ("--runs 0", False, "", "would check nothing"),
         ("--runs 1000000000", False, "", "not in the range"),
-        ("--seeds 1000000000", True, "", "too many"),
         ("--jobs 0", False, "", "not in the range"),
     ],
 )
-def test_the_options_choose_seeds_or_say_why_not(line, bare_is_count, seeds, note):
+def test_the_options_choose_seeds_or_say_why_not(line, allows_no_runs, seeds, note):
     @click.command()
-    @campaign_options(runs=2, bare_is_count=bare_is_count)
+    @campaign_options(runs=2, allows_no_runs=allows_no_runs)
     def command(campaign):
         click.echo(list(campaign.seeds))
 

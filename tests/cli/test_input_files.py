@@ -12,7 +12,7 @@ from kube_actors.campaign import Recording
 from kube_actors.cli import main
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cluster import Image, InvalidConfig
-from kube_actors.selftest import parse_schedule, run_campaign
+from kube_actors.selftest import find_scenario, parse_schedule, run_campaign
 
 PAGE = (Path(__file__).parents[2] / "docs" / "file-formats.md").read_text(encoding="utf-8")
 _, _, RULES, CATALOGUE = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
@@ -118,7 +118,8 @@ def test_schedules_and_recordings_survive_an_editor_on_windows() -> None:
         return f"{text}\n".replace("\n", "\r\n").encode("utf-16")
 
     schedule = '{"at_s": 0.0, "verb": "operations", "amount": 5.0}\n'
-    assert parse_schedule(saved(schedule)).to_json_lines() == schedule
+    (entry,) = parse_schedule(saved(schedule), find_scenario("raft-3"), 1).entries
+    assert entry.fault.count == 5
     recording = Recording("raft-3", 1).to_json_lines()
     assert Recording.from_json_lines(saved(recording)).to_json_lines() == recording
 

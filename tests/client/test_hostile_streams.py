@@ -114,7 +114,7 @@ async def test_what_is_for_a_pod_is_not_for_the_server_of_a_kubeconfig(tmp_path:
 async def test_a_silent_pod_is_left_when_its_client_has(way: str, tmp_path: Path) -> None:
     async with (
         mirror(way, tmp_path, liar()) as client,
-        client.follow_logs("default", "proxy") as log,
+        client.pod("proxy").follow_logs() as log,
     ):
 
         async def hear(word: bytes) -> None:

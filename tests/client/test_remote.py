@@ -28,7 +28,7 @@ async def test_it_applies_waits_and_never_repeats_a_write_of_unknown_fate(tmp_pa
         await client.wait_for("serviceaccount/default", "create")
         await client.apply(POD)
         await client.wait_for("pod/a", "Ready")
-        with cluster.faults.add(FaultRule("lose-answer")), pytest.raises(StatusError) as unknown:
+        with cluster.faults.inject(FaultRule("lose-answer")), pytest.raises(StatusError) as unknown:
             await client.create(
                 {"apiVersion": "v1", "kind": "Secret", "metadata": {"generateName": "s"}}
             )

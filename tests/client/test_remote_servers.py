@@ -168,7 +168,7 @@ async def check_pods(client: Client) -> None:
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec}
     await eventually(lambda: client.create(pod), StatusError)
     with pytest.raises(StatusError, match="container x is not valid for pod p"):
-        await client.logs(client.namespace, "p", container="x")
+        await client.pod("p", client.namespace).logs(container="x")
     await client.evict(client.namespace, "p")
     assert await client.wait_for("pod/p", "delete") is None
 

@@ -91,7 +91,7 @@ async def test_http_reaches_a_pod_and_its_log_is_followed(way: str, tmp_path: Pa
         for target in ("proxy", "secret/a"):
             with pytest.raises(ValueError, match="a target must be pod/name"):
                 await ask(client, target)
-        async with client.follow_logs("default", "proxy", limit_bytes=6) as log:
+        async with client.pod("proxy").follow_logs(limit_bytes=6) as log:
             assert b"".join([each async for each in log]) == b"one\ntw"
         if way == "channel":
             assert (await ask(client, "pod/proxy", headers={"x-status": "404"}))[0] == 404

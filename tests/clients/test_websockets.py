@@ -57,7 +57,7 @@ def test_each_event_is_a_message(running: BlockingCluster) -> None:
 def test_a_log_comes_behind_an_empty_message(running: BlockingCluster) -> None:
     running.apply(pod("a"))
     running.wait_for("pod/a", "Ready")
-    whole = running.run(running.cluster.client.logs, "default", "a").encode()
+    whole = running.run(running.cluster.client.pod("a").logs).encode()
     for protocol, read in (("binary.k8s.io", bytes), ("base64.binary.k8s.io", base64.b64decode)):
         with opened(running, "namespaces/default/pods/a/log", subprotocols=[protocol]) as socket:
             assert not socket.recv()
@@ -65,12 +65,8 @@ def test_a_log_comes_behind_an_empty_message(running: BlockingCluster) -> None:
 
 
 def test_rules_strike_them_too(running: BlockingCluster) -> None:
-    async def add() -> None:
-        running.cluster.faults.add(
-            FaultRule("status", code=503, times=1), FaultRule("expire-watch", times=1)
-        )
-
-    running.run(add)
+    running.faults.inject(FaultRule("status", code=503, times=1))
+    running.faults.inject(FaultRule("expire-watch", times=1))
     with pytest.raises(websocket.WebSocketBadStatusException, match="503"), opened(running, WATCH):
         pass
     with opened(running, WATCH) as socket:

@@ -132,7 +132,7 @@ def test_trace_tells_of_one_client(up: Up) -> None:
     ]
     assert up.ask("trace", "--client", "another").stdout == ""
     up.ask("chaos", "end", "1")
-    up.ask("chaos", "crash", "scheduler/1")
+    up.ask("chaos", "inject", "crash", "scheduler/1")
     faults = re.findall(r"FAULT (\d \w+: \S+)", up.ask("trace").stdout)
     assert faults == ["1 injected: api-status", "1 healed: api-status", "2 injected: crash"]
 
@@ -179,7 +179,7 @@ def test_the_actors_page_and_trace_show_a_change_and_a_cut_link(up: Up) -> None:
         caller.close()
         expect(page.locator("#change")).to_contain_text("configmap/fresh in default")
         expect(page.locator(".step.raft").first).to_contain_text("raft.append")
-        up.ask("chaos", "partition", "store/1")
+        up.ask("chaos", "inject", "partition", "store/1")
         expect(page.locator(".link.cut").first).to_contain_text("store/1")
         assert errors == []
     lines = up.ask("trace", "--actors", "--client", "apiserver", "-o", "json").stdout.splitlines()

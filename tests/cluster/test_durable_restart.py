@@ -121,9 +121,9 @@ async def test_logs_last_as_long_as_their_pod(tmp_path: Path) -> None:
         await cluster.wait_for("pod/worker", "Ready")
     (pods / "deleted-meanwhile/logs").mkdir(parents=True)
     async with Cluster(1, 1, data_dir=tmp_path, controllers=only()) as cluster:
-        assert await cluster.logs("default", "done") == "result\n"
+        assert await cluster.pod("done").logs() == "result\n"
         await cluster.wait_for("pod/worker", "Ready")
-        assert await cluster.client.logs("default", "worker", previous=True) == "bye\n"
+        assert await cluster.client.pod("worker").logs(previous=True) == "bye\n"
         await cluster.client.delete("pods", "done", "default")
         await until(lambda: not (pods / done["metadata"]["uid"]).exists())
         assert not (pods / "deleted-meanwhile").exists()
@@ -145,7 +145,7 @@ async def test_a_new_pod_does_not_show_the_log_of_its_terminating_namesake() -> 
         for text in ("old", "new"):
             await cluster.client.apply(pod("w", text))
             await cluster.wait_for("pod/w", "Ready")
-            assert await cluster.logs("default", "w") == f"{text}\n"
+            assert await cluster.pod("w").logs() == f"{text}\n"
             await cluster.client.delete("pods", "w", "default", grace_period_s=0)
 
 

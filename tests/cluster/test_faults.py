@@ -5,11 +5,11 @@ import pytest
 
 from kube_actors import Cluster, FaultRule
 from kube_actors.actor import ActorError, Clock
-from kube_actors.admin_api import REQUESTS
+from kube_actors.admin_api import REQUESTS, ChaosVerb
 from kube_actors.api import StatusError
-from kube_actors.cli.chaos import LISTS, VALUES, chaos
+from kube_actors.cli.chaos import LISTS, VALUES
 from kube_actors.cluster import Timings, UnknownTarget
-from kube_actors.cluster.faults import VERBS
+from kube_actors.cluster.faults import run_verb
 from tests.cluster.few_controllers import EVICTION, only
 
 pytestmark = pytest.mark.anyio
@@ -184,23 +184,14 @@ async def test_heal_mends_everything_at_once() -> None:
 
 async def test_every_verb_refuses_what_it_does_not_know() -> None:
     async with simulated() as cluster:
-        for verb in VERBS:
-            if verb == "heal":
-                continue
+        for verb in ("kill", "revive", "partition"):
             with pytest.raises(UnknownTarget, match="nothing here is called 'nobody'"):
-                cluster.chaos(verb, ["nobody", "0.5"])
+                run_verb(cluster.faults, ChaosVerb(verb, ("nobody",)))
             with pytest.raises(ValueError, match=f"use .*{verb}"):
-                cluster.chaos(verb, [])
+                run_verb(cluster.faults, ChaosVerb(verb))
         with pytest.raises(ValueError, match="use kill"):
-            cluster.chaos("explode", ["store/1"])
-        assert "store/1" in cluster.faults.targets()
-        assert "node/node-1" in cluster.faults.targets()
-        done = cluster.chaos("kill", ["leader"])
-        assert done["targets"][0].startswith("store/")
-
-
-async def test_the_command_line_offers_every_verb() -> None:
-    assert tuple(chaos.commands) == (*VERBS, "inject", "end", "list", "api", "run")
+            run_verb(cluster.faults, ChaosVerb("explode", ("store/1",)))
+        assert not cluster.faults.active
 
 
 async def test_the_command_line_can_say_all_that_a_rule_has() -> None:
@@ -211,20 +202,19 @@ async def test_the_command_line_can_say_all_that_a_rule_has() -> None:
 
 async def test_rules_at_the_door_end_with_their_block_or_with_everything_else() -> None:
     async with simulated() as cluster:
-        with cluster.faults.add(FaultRule("delay"), FaultRule("status", name="mine")) as added:
-            assert added.names == ("delay-1", "mine")
+        with cluster.faults.inject(FaultRule("status", name="mine")):
             with pytest.raises(ValueError, match="the rule 'mine' already exists"):
-                cluster.faults.add(FaultRule("status", name="mine"))
-            assert list(cluster.app.faults.standing) == ["delay-1", "mine"]
+                cluster.faults.inject(FaultRule("status", name="mine"))
+            assert list(cluster.app.faults.standing) == ["mine"]
         assert not cluster.app.faults.standing
-        cluster.faults.add(FaultRule("delay"))
-        cluster.chaos("heal", [])
+        cluster.faults.inject(FaultRule("delay"))
+        cluster.faults.heal()
         assert not cluster.app.faults.standing
         await works(cluster, "a")
 
 
 async def test_a_node_that_is_told_twice_to_shut_down_stays_down() -> None:
     async with simulated() as cluster:
-        cluster.chaos("shutdown", ["node/node-1", "node/node-1"])
+        cluster.faults.shutdown(["node/node-1", "node/node-1"])
         await anyio.sleep(5)
         assert not cluster.faults.is_up("node/node-1")

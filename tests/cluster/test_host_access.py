@@ -28,7 +28,7 @@ async def main():
         await client.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"},
             "spec": {"restartPolicy": "Never", "containers": [main]}})
         await client.wait_for("pod/p", "jsonpath={.status.phase}=Succeeded", timeout_s=60)
-        print(await client.logs("default", "p"))
+        print(await client.pod("p").logs())
 
 allowed, other = (socket.create_server(("127.0.0.1", port)) for port in (5001, 5002))
 anyio.run(main)

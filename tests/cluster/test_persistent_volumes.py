@@ -49,5 +49,5 @@ async def test_a_claims_volume_outlives_the_pods_that_use_it() -> None:
                 return pod
 
             places.append((await eventually(ended, StatusError))["spec"]["nodeName"])
-        assert await client.logs("default", "second") == "first\nsecond\n"
+        assert await client.pod("second").logs() == "first\nsecond\n"
         assert places[0] == places[1]

@@ -160,7 +160,7 @@ async def main():
         for target in ("services/web", "pods/web"):
             path = f"/api/v1/namespaces/default/{target}/proxy/"
             pages += (await anyio.run_process([*kubectl, path])).stdout.decode()
-        log = await client.logs("default", "web")
+        log = await client.pod("web").logs()
         print(json.dumps([status["podIP"], status["hostIP"], pages, log]))
 
 anyio.run(main)

@@ -196,5 +196,5 @@ async def test_the_schedulers_status_is_known_however_it_is_elected(text: bytes)
             return str(found["conditions"][0]["status"])
 
         assert await health() == "True"
-        cluster.chaos("pause", "scheduler/1")
+        cluster.faults.pause("scheduler/1")
         assert await health() == "False"

@@ -234,7 +234,7 @@ async def test_no_made_up_address_is_dialled_by_any_route(dialled: list[str]) ->
                     pass
             assert caught.value.code == 503
         with pytest.raises(StatusError, match="is simulated: it has no ports"):
-            async with cluster.port_forward("op", "op", 9443) as stream:
+            async with cluster.pod("op", "op").port_forward(9443) as stream:
                 await stream.receive()
         pod, service = [await cluster.client.get(kind, "op", "op") for kind in ("pods", "services")]
         node = await cluster.client.get("nodes", "node-1")

@@ -81,7 +81,7 @@ async def test_what_needs_a_running_cluster_says_so() -> None:
     with pytest.raises(NotRunning):
         _ = cluster.kubeconfig
     with pytest.raises(NotRunning):
-        cluster.chaos("kill", ["leader"])
+        cluster.faults.kill("leader")
     with pytest.raises(AttributeError, match="'Cluster' object has no attribute 'clinet'"):
         _ = cluster.clinet  # type: ignore[attr-defined]
 

@@ -108,11 +108,11 @@ async def test_whoever_does_not_answer_now_is_not_called_healthy() -> None:
             ("kill", "scheduler/1"),
             ("pause", "store/3"),
         ):
-            cluster.chaos(verb, target)
+            getattr(cluster.faults, verb)(target)
             said = await headline()
             assert said.startswith("DEGRADED: store/1 leads")
             assert f"{target} unreachable" in said
-            cluster.chaos("heal")
+            cluster.faults.heal()
             await eventually(healthy)
 
 

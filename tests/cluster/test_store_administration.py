@@ -69,15 +69,15 @@ async def test_a_member_is_rebuilt_while_the_cluster_works() -> None:
         assert answer["leader"] == 4
         await anyio.sleep(1)
         assert cluster.health.leader == leader, "the master is meant, not the member's number"
-        cluster.chaos("kill", ["leader"])
+        cluster.faults.kill("leader")
         await works(cluster, "later")
-        cluster.chaos("heal", [])
+        cluster.faults.heal()
         await anyio.sleep(5)
         other = next(n for n in (1, 2, 3) if n != leader)
-        cluster.chaos("kill", [f"store/{other}"])
+        cluster.faults.kill(f"store/{other}")
         with pytest.raises(ValueError, match="1 of the other 2 stores answer and 2 are needed"):
             await administration.answer("rebuild", {"master": leader})
-        cluster.chaos("heal", [])
+        cluster.faults.heal()
         with pytest.raises(ValueError, match="no master 9"):
             await administration.answer("rebuild", {"master": 9})
         with pytest.raises(ValueError, match="member: it is missing"):
@@ -120,14 +120,14 @@ async def test_what_cannot_be_done_now_is_said_in_words() -> None:
         with pytest.raises(ValueError, match="the group has no member 7"):
             await administration.answer("move-leader", {"member": 7})
         leader = cluster.health.leader
-        cluster.chaos("kill", [f"store/{leader}"])
+        cluster.faults.kill(f"store/{leader}")
         saved = await administration.answer("snapshot", {})
         assert not isinstance(saved, dict)
         assert decode_saved(b"".join([part async for part in saved])).keys > 0
-        cluster.chaos("kill", [f"store/{leader % 3 + 1}"])
+        cluster.faults.kill(f"store/{leader % 3 + 1}")
         with pytest.raises(NoQuorum, match="the store is read-only: 1 of 3 members answer"):
             await administration.answer("members", {})
-        cluster.chaos("kill", [f"store/{(leader + 1) % 3 + 1}"])
+        cluster.faults.kill(f"store/{(leader + 1) % 3 + 1}")
         with pytest.raises(Unreachable, match="no actor is reachable at store/"):
             await administration.answer("defrag", {})
 
@@ -136,7 +136,7 @@ async def test_what_cannot_be_done_now_is_said_in_words() -> None:
 async def test_the_majority_is_administered_and_saved_without_the_first_member(name) -> None:
     async with simulated() as cluster:
         administration = StoreAdministration(cluster.actor, 3, cluster.rebuild_store)
-        cluster.chaos(name, ["store/1"])
+        getattr(cluster.faults, name)("store/1")
         await anyio.sleep(5)
         majority = StoreClient(cluster.actor, [member_address(2)])
         written = await majority.txn(put(b"late"))
@@ -146,7 +146,7 @@ async def test_the_majority_is_administered_and_saved_without_the_first_member(n
         assert list(await voters(administration)) == [1, 2, 3]
         answer = await administration.answer("update", {"member": 2, "name": "two"})
         assert answer["members"][1]["name"] == "two"
-        cluster.chaos("kill", ["store/3"])
+        cluster.faults.kill("store/3")
         await anyio.sleep(5)
         with pytest.raises(NoQuorum):
             await voters(administration)

@@ -133,7 +133,7 @@ async def test_a_member_that_was_down_follows_a_leader_that_was_rebuilt_meanwhil
 @pytest.mark.parametrize("fault", ["partition", "pause"])
 async def test_without_a_majority_the_most_advanced_member_is_saved_with_a_warning(fault, caplog):
     async with bare() as cluster:
-        cluster.chaos(fault, ["store/1"])
+        getattr(cluster.faults, fault)("store/1")
         await anyio.sleep(3)
         written = await at(cluster, 3).txn(put(b"precious"))
         assert not decode_saved(await cluster.snapshot()).may_be_behind

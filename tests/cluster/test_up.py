@@ -362,20 +362,20 @@ def test_status_and_chaos_work_through_faults(ups: Any, tmp_path: Path) -> None:
     assert "healthy: store/" in text.stdout
     assert "node-1" in text.stdout
     leader = up.status()["store"]["leader"]
-    killed = up.ask("chaos", "kill", "leader")
-    assert (killed.returncode, killed.stdout) == (0, f"kill store/{leader}\n")
+    killed = up.ask("chaos", "inject", "kill", "leader")
+    assert (killed.returncode, killed.stdout) == (0, f"fault 1: kill leader (on store/{leader})\n")
     others = [n for n in (1, 2, 3) if n != leader]
-    assert up.ask("chaos", "partition", f"master/{others[0]}").returncode == 0
+    assert up.ask("chaos", "inject", "partition", f"master/{others[0]}").returncode == 0
     silent = status_with_code(up, 3)
     assert silent.returncode == 3
     assert "READ-ONLY: " in silent.stdout
     assert up.ask("chaos", "heal").returncode == 0
     healed = status_with_code(up, 0)
     assert healed.returncode == 0
-    wrong = up.ask("chaos", "kill", "nobody")
+    wrong = up.ask("chaos", "inject", "kill", "nobody")
     assert wrong.returncode == 2
     assert "nobody" in wrong.stderr
-    assert up.ask("chaos", "kill").returncode == 2
+    assert up.ask("chaos", "inject", "kill").returncode == 2
     assert up.end() == 0, up.log
     after = up.ask("status")
     assert after.returncode == 3

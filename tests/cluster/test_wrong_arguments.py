@@ -82,7 +82,7 @@ ASKED: list[tuple[Ask, type[Exception], str]] = [
     (lambda c: c.client.raw("/api"), TypeError, "request takes an ApiRequest"),  # type: ignore[arg-type]
     (lambda c: c.client.delete("cm", ""), ValueError, "resource name may not be empty"),
     (lambda c: c.client.delete("cm", None), TypeError, "name takes a string"),  # type: ignore[arg-type]
-    (lambda c: c.client.logs("default", ""), ValueError, "resource name may not be empty"),
+    (lambda c: c.client.pod("").logs(), ValueError, "resource name may not be empty"),
     (lambda c: c.wait_for("a", "create"), ValueError, "a target must be kind/name"),
     (lambda c: c.wait_for(3, "create"), TypeError, "target takes a string"),  # type: ignore[arg-type]
     (lambda c: c.wait_for("cm/a", 3), TypeError, "condition takes a string"),  # type: ignore[arg-type]
@@ -98,13 +98,8 @@ async def test_a_question_that_makes_no_sense_changes_nothing() -> None:
         for ask, kind, said in ASKED:
             with pytest.raises(kind, match=said):
                 await ask(cluster)
-        for targets in (3, [3]):
-            with pytest.raises(ValueError, match=r"targets takes a string|a target must be"):
-                cluster.chaos("kill", targets)  # type: ignore[arg-type]
-        with pytest.raises(TypeError, match="rules takes a FaultRule"):
-            cluster.faults.add("lose-answer")  # type: ignore[arg-type]
         with pytest.raises(KeyError, match=r"^nothing here is called 'x'"):
-            cluster.chaos("kill", "x")
+            cluster.faults.kill("x")
         assert (await cluster.client.get("cm", "a"))["data"] == {"a": "b"}
 
 

@@ -18,13 +18,13 @@ from pathlib import Path
 
 import anyio
 import lab_samples
-from kube_actors.simulation.recording import Recording
-from kube_actors.simulation.scenario import find_scenario
 
 from kube_actors import Cluster
+from kube_actors.campaign import Recording
 from kube_actors.faults import Schedule, Topology, generate
-from kube_actors.operators import Record
+from kube_actors.operators import JudgedRecord
 from kube_actors.operators.stand_ins import read_script, skeleton
+from kube_actors.selftest import find_scenario
 
 HERE = Path(__file__).resolve().parent
 COMMAND = [sys.executable, "-m", "kube_actors"]
@@ -221,7 +221,7 @@ def write_operator_files(out):
     for name in ("framework.py", "logged_secret.py", "setup.yaml"):
         shutil.copy(HERE.parents[1] / "examples" / "operators" / name, out)
     (out / "written.yaml").write_text(STAND_INS_FILE)
-    saved, _ = skeleton(read_script(out / "written.yaml"), Record(0))
+    saved, _ = skeleton(read_script(out / "written.yaml"), JudgedRecord(0))
     (out / "stand-ins.yaml").write_text(saved)
     test = [*COMMAND, "test", "--python", "logged_secret.py", "--setup", "setup.yaml", "--no-cache"]
     test += ["--fault", "api-lose-answer", "--settle", "5", "--schedules", "1", "--env", "LEVEL=1"]

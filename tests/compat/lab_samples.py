@@ -3,11 +3,11 @@
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 
 import anyio
-from kube_actors.lab.real import Replicated, connect, serve
 
 from kube_actors import Cluster
 from kube_actors.actor import ActorError
-from kube_actors.lab import load_protocol
+from kube_actors.lab import connect, load_protocol, serve
+from kube_actors.replicated import Replicated
 from tests.support.ports import free_ports
 
 PROTOCOLS = ("raft", "multi-paxos", "abd")

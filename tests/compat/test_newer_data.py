@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from kube_actors import Cluster
 from kube_actors.cli import main
-from kube_actors.simulation import FaultSchedule, ScheduleError
+from kube_actors.selftest import ScheduleError, find_scenario, parse_schedule
 from kube_actors.store import CorruptLog, FileDisk, NewerFormat
 from kube_actors.store.disk import frames, records
 from kube_actors.store.state import encoding
@@ -155,4 +155,4 @@ def test_a_newer_pki_directory_is_neither_read_nor_written(pki, command):
 
 def test_a_newer_schedule_is_not_called_a_bad_fault():
     with pytest.raises(ScheduleError, match=r"line 1: schedule format version 2; .* upgrade"):
-        FaultSchedule.from_json_lines('{"schedule": 2}\n{"fault": "kill"}\n')
+        parse_schedule('{"schedule": 2}\n{"fault": "kill"}\n', find_scenario("raft-3"), 0)

@@ -10,9 +10,10 @@ import yaml
 from click.testing import CliRunner
 
 from kube_actors import Cluster
+from kube_actors.campaign import Recording
 from kube_actors.cli import main
 from kube_actors.cluster.processes import PkiDirectory
-from kube_actors.simulation import FaultSchedule, Recording, find_scenario
+from kube_actors.selftest import find_scenario, parse_schedule
 from kube_actors.store.backup import decode_saved
 from tests.compat.conftest import since
 
@@ -149,16 +150,18 @@ def test_a_pki_directory_serves_its_processes_and_issues_more(pki):
 @pytest.mark.parametrize("scenario", ["raft-5", "cluster"])
 def test_a_schedule_is_read_whole(read_only, scenario):
     text = (read_only / f"{scenario}.schedule").read_text()
-    faults = FaultSchedule.from_json_lines(text).faults
+    entries = parse_schedule(text, find_scenario(scenario), 3).entries
     if text.startswith('{"format"'):
         written = [(each["fault"], each["at_s"]) for each in json.loads(text)["faults"]]
-        assert [(each.fault.name, each.at_s) for each in faults] == written
+        assert [(each.fault.name, each.at_s) for each in entries] == written
     else:
-        written = [json.loads(line) for line in text.splitlines() if line.startswith("{")]
-        assert [(each.verb, each.at_s) for each in faults] == [
-            (each["verb"], each["at_s"]) for each in written if "schedule" not in each
-        ]
-    assert faults
+        lines = [json.loads(line) for line in text.splitlines() if '"at_s"' in line]
+        assert len(entries) == len(lines)
+        # A Raft group's members die when the other faults end.
+        assert {each["at_s"] for each in lines if not each["verb"].startswith("dead")} <= {
+            each.at_s for each in entries
+        }
+    assert entries
 
 
 @cache
@@ -170,9 +173,11 @@ def run_of(scenario, schedule):
 @pytest.mark.system
 @pytest.mark.parametrize("scenario", ["raft-5", "cluster"])
 def test_a_schedule_runs(read_only, scenario):
-    schedule = FaultSchedule.from_json_lines((read_only / f"{scenario}.schedule").read_text())
+    schedule = parse_schedule(
+        (read_only / f"{scenario}.schedule").read_text(), find_scenario(scenario), 3
+    )
     run = run_of(scenario, schedule)
-    assert (run.findings, run.schedule.faults) == ((), schedule.faults)
+    assert (run.findings, run.schedule) == ((), schedule)
 
 
 def test_a_recording_is_read_whole(read_only):

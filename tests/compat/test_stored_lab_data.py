@@ -12,7 +12,9 @@ from kube_actors.chaos import read_client
 from kube_actors.chaos.plan.requests_file import read_requests
 from kube_actors.cli import main
 from kube_actors.faults import Schedule
-from kube_actors.lab import LabError, compare
+from kube_actors.lab import LabError, Stepper, compare
+from kube_actors.lab.stepper.stored_mutants import RENAMED_MUTANTS
+from kube_actors.selftest import load_mutants
 from tests.chaos.test_client_file import copy_of
 from tests.compat import lab_samples
 from tests.compat.conftest import since, unpack
@@ -152,3 +154,10 @@ async def test_a_client_file_keeps_its_settings_and_its_functions(texts):
         assert await copy.call("write", ["a"], 60) == {}
         assert await copy.call("read", [], 60) == {"values": ["table", "a"]}
         assert await copy.call("read_member", ["pod"], 60) == {"values": ["pod", "table", "a"]}
+
+
+def test_a_trace_finds_its_mutant_under_the_name_that_it_had(tmp_path):
+    assert set(RENAMED_MUTANTS.values()) <= load_mutants("raft").keys()
+    trace = {"version": 1, "protocol": "raft", "nodes": 3, "steps": []}
+    (tmp_path / "trace.json").write_text(json.dumps(trace | {"mutant": "a quorum is one less"}))
+    assert Stepper.replay(tmp_path / "trace.json").subject.mutant == "commits without a majority"

@@ -29,6 +29,12 @@ def test_saved_options_give_the_same_command(stored):
     assert "stand-ins.yaml" in result.stdout
 
 
+def test_a_saved_number_of_seeds_is_a_number_of_runs(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "kube-actors-test.yaml").write_text('operator: "true"\nseeds: "7"\n')
+    assert "--runs 7" in CliRunner().invoke(main, ["test", "--dry-run"]).stdout
+
+
 @pytest.mark.parametrize("name", ["written.yaml", "stand-ins.yaml"])
 def test_stand_ins_are_read_whole(stored, name):
     written = yaml.safe_load((stored / name).read_text())
@@ -54,4 +60,4 @@ def test_a_recorded_scenario_takes_every_step(stored):
     assert verbs[-5:] == ["apply", "wait", "delete", "patch", "patch"]
     record = run_once(test, 0)
     (shop,) = (obj for key, obj in record.end.items() if key.resource == "databases")
-    assert (shop["spec"], shop["status"], record.violations) == ({"size": 3}, {"phase": "Old"}, {})
+    assert (shop["spec"], shop["status"], record.symptoms) == ({"size": 3}, {"phase": "Old"}, {})

@@ -1,10 +1,10 @@
 """A ``Replicated`` log still opens if an early release logged a call that never fit its method."""
 
 import pytest
-from kube_actors.lab.real.machine import Machine
-from kube_actors.lab.real.outcomes import FILE_NAME
 
 from kube_actors.lab import LabError
+from kube_actors.replicated.machine import Machine
+from kube_actors.replicated.outcomes import FILE_NAME
 from tests.compat.lab_samples import Board, board
 
 

@@ -76,7 +76,7 @@ async def test_a_dependent_created_during_a_foreground_deletion_waits_for_the_ne
         if event == "sibling removed":
             await client.patch("leases", "first", {"metadata": {"finalizers": None}})
         else:
-            cluster.chaos("kill", "controllers/1")
-            cluster.chaos("revive", "controllers/1")
+            cluster.faults.kill("controllers/1")
+            cluster.faults.revive("controllers/1")
         await anyio.sleep(30)
         assert await names(client) - {"first"} == {"owner", "second"}

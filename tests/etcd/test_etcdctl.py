@@ -352,7 +352,7 @@ def test_a_watch_goes_on_when_its_member_is_killed(
     first = ctl.json("put", "alive", "before", member=1)["header"]["revision"]
     watching = run(ctl.follow("watch", "alive", f"--rev={first}"))
     assert lines(watching, 3) == ["PUT", "alive", "before"]
-    killed = invoke("chaos", "kill", "store/1", *kubeconfig, cwd=tmp_path)
+    killed = invoke("chaos", "inject", "kill", "store/1", *kubeconfig, cwd=tmp_path)
     assert killed.returncode == 0, killed.stderr
     try:
         ctl("put", "alive", "meanwhile", member=2)
@@ -360,4 +360,4 @@ def test_a_watch_goes_on_when_its_member_is_killed(
         # The endpoint of the dead member is served by the others.
         assert ctl("get", "alive", member=1) == "alive\nmeanwhile\n"
     finally:
-        invoke("chaos", "revive", "store/1", *kubeconfig, cwd=tmp_path)
+        invoke("chaos", "heal", *kubeconfig, cwd=tmp_path)

@@ -158,7 +158,7 @@ def test_up_serves_commands_until_ctrl_c_and_its_data_opens_again() -> None:
             output += line
         assert "leads" in cli("status")
         cli("store snapshot save backup")
-        cli("chaos kill leader")
+        cli("chaos inject kill leader")
         output += up.communicate(timeout=200)[0]
     assert (up.returncode, check_output(output).splitlines()[-1]) == (0, "stopped")
     assert (SIMULATED in output) != IS_LINUX
@@ -185,7 +185,7 @@ def test_lab_finds_reports_and_replays_a_bug() -> None:
 
 def test_simulation_writes_its_report() -> None:
     cli("sim run --seeds 0..1 --scenario raft-3 --jobs 2 --report out")
-    assert Path("out/campaign.html").exists()
+    assert Path("out/report.html").exists()
 
 
 def test_a_cluster_runs_on_virtual_time() -> None:

@@ -30,7 +30,7 @@ ON_DISK = """
 import os, sys
 from pathlib import Path
 from kube_actors import Cluster, InvalidConfig
-from kube_actors.cluster import DirectoryRefused
+from kube_actors.cluster import DataDirectoryError
 from kube_actors.testing import BlockingCluster
 
 small = dict(masters=1, nodes=1, runtime="simulated", data_dir=sys.argv[1])
@@ -40,7 +40,7 @@ with BlockingCluster(**small) as cluster:
     cluster.wait_for("pod/a", "Ready")
     try:
         BlockingCluster(**small).start()
-    except DirectoryRefused:
+    except DataDirectoryError:
         print("locked")
 with BlockingCluster(**small) as cluster:
     print(cluster.get("pods", "a", "default")["status"]["phase"])
@@ -140,7 +140,7 @@ def test_the_demo_passes_with_simulated_pods_if_real_pods_are_unavailable(
 def test_a_campaign_writes_its_report_on_each_imitated_platform(tmp_path: Path) -> None:
     options = ("--seeds=0..0", "--scenario=raft-3", f"--report={tmp_path}")
     done = subprocess.run(on("windows", COMMAND, "sim", "run", *options), cwd=ROOT, check=False)
-    assert (done.returncode, (tmp_path / "campaign.html").exists()) == (0, True)
+    assert (done.returncode, (tmp_path / "report.html").exists()) == (0, True)
 
 
 @pytest.mark.parametrize(("number", "falls_back"), [(errno.ENOTSUP, True), (errno.EIO, False)])

@@ -16,19 +16,16 @@ pytestmark = pytest.mark.system
 ROOT = Path(__file__).parents[2]
 READ_LOG = """
 import anyio, kube_actors
-from kube_actors._compat.modules import old_module
-from kube_actors._compat.tables import MODULES
 from kube_actors.operators.runners.namespaces import _SCRIPT
 
 assert kube_actors.__file__.endswith(".pyc")
-assert all(map(old_module, MODULES))
 assert _SCRIPT.exists()
 
 async def main():
     async with kube_actors.connect() as client:
         await client.wait_for("deployment/web", "condition=Available", timeout_s=120)
         pod = (await client.items("pods", "default"))[0]
-        print(await client.logs("default", pod["metadata"]["name"]))
+        print(await client.pod(pod["metadata"]["name"]).logs())
 
 anyio.run(main)
 """
@@ -68,7 +65,7 @@ def test_run_starts_real_pods_from_a_bytecode_only_install(site: Path) -> None:
 def test_a_python_operator_starts_from_a_bytecode_only_install(site: Path) -> None:
     (site / "exits.py").write_text("raise SystemExit('the operator ran')")
     (site / "step.yaml").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}")
-    line = "test --python exits.py --step step.yaml --seeds 0 --schedules 1 --jobs 1 --settle 5"
+    line = "test --python exits.py --step step.yaml --runs 0 --schedules 1 --jobs 1 --settle 5"
     assert "the operator ran" in cli(site, line, code=2)
 
 

@@ -46,7 +46,7 @@ async def test_a_fake_node_and_its_pods_live_by_stages() -> None:
     async with staged(EXAMPLE) as cluster:
         await cluster.client.apply(FAKE)
         first, began_s = await run(cluster, pod("b", nodeName="f")), anyio.current_time()
-        cluster.chaos("crash", "kwok")
+        cluster.faults.crash("kwok")
         slow = pod("a", nodeName="f")
         slow["metadata"]["annotations"] = {"starts": "1m30s"}
         second = await run(cluster, slow)

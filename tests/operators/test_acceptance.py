@@ -15,11 +15,11 @@ from kube_actors.operators import (
     Diagnosis,
     Difference,
     InvalidTest,
+    JudgedRecord,
     Key,
     Mask,
     Moment,
     OperatorTest,
-    Record,
     Remark,
     Verdict,
     operator_name,
@@ -30,6 +30,7 @@ from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.search.acceptance import accepted_ids, conclude, is_accepted
 from tests.operators.corpus import FOLDER, RESIZE, SETUP
 from tests.operators.never_run import never_run
+from tests.operators.records import violate
 
 CRASH = "crash-after,step=1,verb=create,resource=secrets"
 ERROR = "api-status:500,step=1,verb=create,resource=configmaps"
@@ -38,8 +39,8 @@ ERROR = "api-status:500,step=1,verb=create,resource=configmaps"
 def finding(point: str, path: str = ".data.size", value: str = "1", wrote: str = "") -> Diagnosis:
     difference = Difference(Key("", "configmaps", "n", "a"), path, value, "3")
     events: Any = [Traced(at_s=0, verb="create", resource=wrote, code=201)] if wrote else []
-    record = Record(0, [Moment(0, 1, event) for event in (*events, Remark("fault", point))])
-    record.violate("final-state", str(difference))
+    record = JudgedRecord(0, [Moment(0, 1, event) for event in (*events, Remark("fault", point))])
+    violate(record, "final-state", str(difference))
     return Diagnosis("final-state", (parse_point(point),), record, differences=(difference,))
 
 
@@ -67,7 +68,7 @@ def test_accepted_findings_are_dropped_from_the_verdict_only_if_faults_were_sear
 ) -> None:
     old, new = finding(CRASH), finding(ERROR)
     results = [RunResult("", (), True, index) for index in (0, 1)]
-    verdict = Verdict(Record(0), Mask(), [old, new], results=results)
+    verdict = Verdict(JudgedRecord(0), Mask(), [old, new], results=results)
     conclude(verdict, frozenset([old.id]), searched=searched)
     assert verdict.findings == ([new] if searched else [old, new])
     assert [run.finding for run in verdict.results] == indexes

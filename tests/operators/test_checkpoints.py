@@ -19,9 +19,9 @@ from kube_actors.node.runtimes.process.descriptors import pidfd_open
 from kube_actors.operators import (
     InjectionPoint,
     InvalidTest,
+    JudgedRecord,
     OperatorTest,
     Program,
-    Record,
     Verdict,
     read_deployment,
     run_once,
@@ -62,7 +62,7 @@ def from_boot(monkeypatch: pytest.MonkeyPatch) -> list[object]:
     """Allows forks beside other tests' threads, and collects the runs that were not forked."""
     calls: list[object] = []
 
-    def counted(*arguments: Any, **options: Any) -> Record:
+    def counted(*arguments: Any, **options: Any) -> JudgedRecord:
         calls.append(arguments)
         return run_once(*arguments, **options)
 
@@ -81,7 +81,9 @@ def write_operator(folder: Path, start: str = "", reconcile: str = "") -> Operat
     return OperatorTest(program, setup=SETUP, steps=[RESIZE], **options)
 
 
-def run_forked(test: OperatorTest, verdict: Verdict, planned: Any) -> tuple[list[Record], set[int]]:
+def run_forked(
+    test: OperatorTest, verdict: Verdict, planned: Any
+) -> tuple[list[JudgedRecord], set[int]]:
     """Return the records of forked runs with the planned faults, and the checkpoints that held."""
     arguments = verdict.fault_free, verdict.mask
     with Checkpoints(test, *arguments, worthwhile_steps(planned)) as forks:
@@ -91,7 +93,7 @@ def run_forked(test: OperatorTest, verdict: Verdict, planned: Any) -> tuple[list
 
 def run_forked_and_from_boot(
     test: OperatorTest, planned: Any
-) -> tuple[list[Record], list[Record], set[int]]:
+) -> tuple[list[JudgedRecord], list[JudgedRecord], set[int]]:
     """Return the records of forked runs, those of runs from boot, and the checkpoints that held.
 
     ``planned`` is the faults of each run, or a function that chooses from the possible points.
@@ -121,7 +123,7 @@ def test_a_run_forked_from_a_checkpoint_equals_the_same_run_from_boot(
     assert records == expected
     assert (usable, from_boot) == ({0, 1, 2}, [])
     assert [len(record.happened) for record in records] == list(map(len, planned))
-    assert "final-state" in records[1].violations
+    assert "final-state" in records[1].symptoms
 
 
 def drawn_with(seed: int) -> Callable[[Sequence[InjectionPoint]], list[InjectionPoint]]:

@@ -9,8 +9,8 @@ from anyio._backends import _asyncio
 from kube_actors.operators import (
     Command,
     InjectionPoint,
+    JudgedRecord,
     OperatorTest,
-    Record,
     read_deployment,
     run_once,
 )
@@ -22,7 +22,7 @@ from kube_actors.operators.scenarios.probe import Prober
 from kube_actors.operators.search import checkpoints, confirmation
 from kube_actors.operators.search.exploration import default_jobs
 from tests.operators.deployment.test_pod import EXPECTED, as_process
-from tests.operators.records import data, writing
+from tests.operators.records import data, violate, writing
 from tests.operators.widgets import manifests, widget
 
 
@@ -48,7 +48,7 @@ def test_runs_forked_from_one_booted_cluster_serve_the_api_and_call_webhooks(
     mask, crash = Mask(given=test.given), InjectionPoint("kill:operator", 1)
     with checkpoints.Checkpoints(test, fault_free, mask, [0]) as forks:
         runs = [forks.run(test, 0, faults, fault_free, mask) for faults in ([crash], [])]
-    assert [(run.violations, run.happened) for run in runs] == [({}, {0}), ({}, set())]
+    assert [(run.symptoms, run.happened) for run in runs] == [({}, {0}), ({}, set())]
     node = next(key for key in fault_free.end if key.resource == "nodes")
     booted, first, second = (run.end[node]["metadata"]["uid"] for run in (fault_free, *runs))
     assert booted != first == second
@@ -59,10 +59,10 @@ def test_runs_forked_from_one_booted_cluster_serve_the_api_and_call_webhooks(
 def test_a_violation_in_a_run_whose_timers_may_fire_late_must_recur_to_be_a_finding(
     monkeypatch: pytest.MonkeyPatch, is_coarse: bool, counts: tuple[int, int]
 ) -> None:
-    monkeypatch.setattr(confirmation, "run_once", lambda *_, **__: Record(0, lasted_s=9))
-    record = Record(0, happened={0}, has_coarse_jumps=is_coarse)
-    record.violate("always", "there are two primaries")
-    attempt = confirmation.Attempt(OperatorTest(Command("true")), Record(0), Mask())
+    monkeypatch.setattr(confirmation, "run_once", lambda *_, **__: JudgedRecord(0, lasted_s=9))
+    record = JudgedRecord(0, happened={0}, has_coarse_jumps=is_coarse)
+    violate(record, "always", "there are two primaries")
+    attempt = confirmation.Attempt(OperatorTest(Command("true")), JudgedRecord(0), Mask())
     plan = confirmation.Plan(0, (InjectionPoint("kill:operator", 1),), "")
     outcome = attempt.confirm(plan, record, ())
     assert (len(outcome.confirmed), len(outcome.exempted)) == counts
@@ -85,11 +85,11 @@ def test_a_violation_seen_only_when_a_run_is_repeated_with_longer_waits_is_undec
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     changed, direct, crashed = (writing(data(size=size)) for size in "122")
-    crashed.violate("alive", "has exited 3 times")
+    violate(crashed, "alive", "has exited 3 times")
     steps = [Step("create"), Step("update")]
     prober = Prober(OperatorTest(Command("true")), direct, Mask(), Mock())
 
-    def run(given: list[Step], seed: int = 0, longer: bool = False, **_: bool) -> Record:
+    def run(given: list[Step], seed: int = 0, longer: bool = False, **_: bool) -> JudgedRecord:
         return crashed if longer else changed if given is steps else direct
 
     monkeypatch.setattr(prober, "_run", run)

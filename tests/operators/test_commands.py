@@ -92,7 +92,7 @@ def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_pat
     )
     scenario = ["--python", "-m", "backups", "--setup", str(SETUP), "--settle", "5"]
     options = ["--", "--namespace", "elsewhere"]
-    result = invoke("test", *scenario, "--schedules=1", "--seeds=0", *options, cwd=tmp_path)
+    result = invoke("test", *scenario, "--schedules=1", "--runs=0", *options, cwd=tmp_path)
     assert "writes nothing" in result.stdout
     (replay,) = re.findall("replay: kube-actors (.*)", result.stdout)
     words = shlex.split(replay)

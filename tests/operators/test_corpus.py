@@ -36,7 +36,7 @@ def test_each_example_operators_bug_is_found_as_documented_and_its_fixed_version
         (InjectionPoint("kill:operator", 2),) if name == "kr8s_missed_deletion" else finding.faults
     )
     injected = run_once(fixed, 0, faults, fault_free.fault_free, fault_free.mask)
-    assert (injected.violations, len(injected.happened)) == ({}, len(faults))
+    assert (injected.symptoms, len(injected.happened)) == ({}, len(faults))
 
 
 @pytest.mark.soak

@@ -18,7 +18,7 @@ import kube_actors
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.campaign.redaction import is_plain_name, public_values
 from kube_actors.faults import Traced
-from kube_actors.operators import InjectionPoint, Mask, OperatorTest, Record, Scenario
+from kube_actors.operators import InjectionPoint, JudgedRecord, Mask, OperatorTest, Scenario
 from kube_actors.operators.deployment.volumes import hash_volumes, read_volumes, summarize
 from kube_actors.operators.judge import (
     Drift,
@@ -55,7 +55,7 @@ from kube_actors.operators.scenarios.probe import Probe, Prober
 from kube_actors.operators.search import Baseline, confirmation
 from tests.operators.judge.test_learning import with_parts
 from tests.operators.never_run import never_run
-from tests.operators.records import CONFIG, WIDGET, condition, data, status, writing
+from tests.operators.records import CONFIG, WIDGET, condition, data, status, violate, writing
 
 HANDLED = "kopf.zalando.org/last-handled-configuration"
 TIMES = ("2026-01-01T00:00:00Z", "2026-01-01T00:00:09Z")
@@ -86,7 +86,9 @@ def a_test(**options: Any) -> OperatorTest:
     return OperatorTest(never_run(), steps="wait 1s", **options)
 
 
-def compared(record: Record, expected: Record, mask: Mask | None = None, **options: Any) -> Judged:
+def compared(
+    record: JudgedRecord, expected: JudgedRecord, mask: Mask | None = None, **options: Any
+) -> Judged:
     test = a_test(**options)
     mask = mask or Mask(test.ignore)
     is_lost = loss(record, expected, 1, real_time=True) is not None
@@ -94,13 +96,17 @@ def compared(record: Record, expected: Record, mask: Mask | None = None, **optio
     return Judged(is_finding, exempted_against(record, expected, mask, test))
 
 
-def probed(changed: Record, direct: Record, example: Record | None = None, **fakes: Any) -> Judged:
+def probed(
+    changed: JudgedRecord, direct: JudgedRecord, example: JudgedRecord | None = None, **fakes: Any
+) -> Judged:
     probe = probe_of(changed, direct, example, **fakes)
     is_undecided = probe.doubted and probe.doubted.symptom.weight is Weight.UNDECIDED
     return Judged(probe.finding is not None, probe.exempted, bool(is_undecided or probe.obstacle))
 
 
-def probe_of(changed: Record, direct: Record, example: Record | None = None, **fakes: Any) -> Probe:
+def probe_of(
+    changed: JudgedRecord, direct: JudgedRecord, example: JudgedRecord | None = None, **fakes: Any
+) -> Probe:
     """Judge a generated scenario whose updates give one record, and its direct creation another."""
     steps = [Step("create"), Step("update")]
     mutation = Mock(field="spec.size", before={})
@@ -114,12 +120,12 @@ def probe_of(changed: Record, direct: Record, example: Record | None = None, **f
     return prober.probe(scenario)
 
 
-def confirmed(invariant: str, rerun: Record) -> Judged:
+def confirmed(invariant: str, rerun: JudgedRecord) -> Judged:
     record = writing(data(size="1"))
-    record.violate(invariant, "it is wrong")
+    violate(record, invariant, "it is wrong")
     plan = Plan(0, (InjectionPoint("kill:operator", 1),), "")
     with patch.object(confirmation, "run_once", lambda *_, **__: rerun):
-        outcome = confirmation.Attempt(a_test(), Record(0), Mask()).confirm(plan, record, ())
+        outcome = confirmation.Attempt(a_test(), JudgedRecord(0), Mask()).confirm(plan, record, ())
     return Judged(bool(outcome.confirmed), outcome.exempted, bool(outcome.unconfirmed))
 
 
@@ -198,7 +204,7 @@ def random_field_or_its_neighbour(bug: bool) -> Judged:
 
 @case_of(exemptions.HISTORY)
 def older_or_newest_entry(bug: bool) -> Judged:
-    def passing(*states: str) -> Record:
+    def passing(*states: str) -> JudgedRecord:
         entries = [{"to": state, "at": TIMES[0]} for state in states]
         return writing(*(status(past=entries[: count + 1]) for count in range(len(entries))))
 
@@ -207,13 +213,13 @@ def older_or_newest_entry(bug: bool) -> Judged:
     )
 
 
-def learned(scenario: Callable[[str], Record], *values: str) -> tuple[Record, Mask]:
+def learned(scenario: Callable[[str], JudgedRecord], *values: str) -> tuple[JudgedRecord, Mask]:
     """Return a fault-free run and the mask of several, in each of which a value is another."""
     runs = [scenario(value) for value in values]
     return runs[0], Mask().learn(*runs)
 
 
-def holding_copies(server: str, client: str, resource: str = "configmaps") -> Record:
+def holding_copies(server: str, client: str, resource: str = "configmaps") -> JudgedRecord:
     def stored(value: str) -> Any:
         return {"data": {"id": digest(value.encode()) if resource == "secrets" else value}}
 
@@ -240,7 +246,7 @@ def times_that_were_equal_by_chance_or_copies(bug: bool) -> Judged:
     return compared(holding_copies(*values[2:]), *fault_free)
 
 
-def appending(*entries: Any, store: Callable[..., tuple[Key, Any]] = data) -> Record:
+def appending(*entries: Any, store: Callable[..., tuple[Key, Any]] = data) -> JudgedRecord:
     """Record a list in a string of JSON that gains these entries, each with a time."""
     timed = [{"at": f"2026-01-01T00:00:{at:02}Z", "item": each} for at, each in enumerate(entries)]
     return writing(*(store(items=json.dumps(timed[: n + 1])) for n in range(len(timed))))
@@ -254,7 +260,7 @@ def repeated_entry_in_the_status_or_in_data(bug: bool) -> Judged:
 
 @case_of(exemptions.REPORTED)
 def ledger_as_after_direct_creation_or_without_its_newest_entry(bug: bool) -> Judged:
-    def charging(*sizes: int) -> Record:
+    def charging(*sizes: int) -> JudgedRecord:
         return appending(*sizes, store=status)
 
     record, fault_free = charging(1 if bug else 3), charging(1, 3 if bug else 5)
@@ -293,7 +299,7 @@ def entries_with_new_ids_or_one_too_many(bug: bool) -> Judged:
 
 @case_of(exemptions.HISTORY)
 def further_or_repeated_line_of_a_log_in_a_spec(bug: bool) -> Judged:
-    def logging(*lines: str) -> Record:
+    def logging(*lines: str) -> JudgedRecord:
         return writing((WIDGET, {"spec": {"done": [f"{TIMES[0]} {line}" for line in lines]}}))
 
     return compared(logging("charged" if bug else "failed", "charged"), logging("charged"))
@@ -311,7 +317,7 @@ def lines_with_a_time_from_the_clock_or_from_the_manifests(bug: bool) -> Judged:
     return compared(one, other, Mask(given=frozenset(TIMES if bug else ())))
 
 
-def noting(*lines: str, store: Callable[..., tuple[Key, Any]] = data) -> Record:
+def noting(*lines: str, store: Callable[..., tuple[Key, Any]] = data) -> JudgedRecord:
     """Record a string that gains these lines, each with a time."""
     timed = [f"{TIMES[0]} {line}\n" for line in lines]
     return writing(*(store(items="".join(timed[: n + 1])) for n in range(len(timed))))
@@ -342,7 +348,7 @@ def old_revision_or_old_config_map(bug: bool) -> Judged:
 
 @case_of(exemptions.BOOKKEEPING)
 def copy_in_an_annotation_or_data_of_that_name(bug: bool) -> Judged:
-    def storing(text: str) -> Record:
+    def storing(text: str) -> JudgedRecord:
         stored = {HANDLED: text}
         return writing((CONFIG, {"data": stored} if bug else {"metadata": {"annotations": stored}}))
 
@@ -356,7 +362,7 @@ def kopfs_annotation_or_one_that_mentions_kopf(bug: bool) -> Judged:
     return probed(changed, direct)
 
 
-def handling(*calls: tuple[str, dict[str, Any]]) -> Record:
+def handling(*calls: tuple[str, dict[str, Any]]) -> JudgedRecord:
     """Record kopf's handling of versions: it notes each, and then adds to the status."""
     writes: list[tuple[Key, Any]] = []
     stored: dict[str, Any] = {}
@@ -369,7 +375,7 @@ def handling(*calls: tuple[str, dict[str, Any]]) -> Record:
     return writing(*writes)
 
 
-def restarted(record: Record, before_write: int) -> Record:
+def restarted(record: JudgedRecord, before_write: int) -> JudgedRecord:
     record.moments.insert(2 * before_write, Moment(0, 1, Started()))
     record.moments.insert(0, Moment(0, 0, Started()))
     return record
@@ -437,7 +443,7 @@ def ignored_field_or_its_neighbour(bug: bool) -> Judged:
 
 @case_of(exemptions.OPAQUE_FILE)
 def binary_or_text_file(bug: bool) -> Judged:
-    def holding(text: str) -> Record:
+    def holding(text: str) -> JudgedRecord:
         content = summarize(text.encode() + (b"" if bug else b"\0"))
         record = writing((Key("", VOLUME_FILES, "", "/data/a"), {"content": content}))
         return evolve(record, files={"/data/a": text})
@@ -445,7 +451,7 @@ def binary_or_text_file(bug: bool) -> Judged:
     return compared(holding("one"), holding("other"))
 
 
-def in_volume(files: dict[str, bytes]) -> Record:
+def in_volume(files: dict[str, bytes]) -> JudgedRecord:
     with TemporaryDirectory() as folder:
         for name, content in files.items():
             Path(folder, name).write_bytes(content)
@@ -475,7 +481,7 @@ def lock_with_a_process_id_or_with_data(bug: bool) -> Judged:
 
 @case_of(exemptions.BY_DESIGN)
 def object_of_the_operator_itself_or_of_a_step(bug: bool) -> Judged:
-    idle = Record(0, [Moment(0, int(bug), Change(1, CONFIG, None, {"metadata": {}}))])
+    idle = JudgedRecord(0, [Moment(0, int(bug), Change(1, CONFIG, None, {"metadata": {}}))])
     mask = Mask().learn_standing(idle)
     record = evolve(writing(data()), remaining=(CONFIG,))
     return Judged(not mask.may_remain(CONFIG, record.end), exempted_in(record, mask))
@@ -483,7 +489,7 @@ def object_of_the_operator_itself_or_of_a_step(bug: bool) -> Judged:
 
 @case_of(exemptions.RESTARTED)
 def two_exits_or_a_crash_loop(bug: bool) -> Judged:
-    record = Record(0)
+    record = JudgedRecord(0)
 
     async def supervise() -> None:
         exits = iter(range(3 if bug else 2))
@@ -499,14 +505,14 @@ def two_exits_or_a_crash_loop(bug: bool) -> Judged:
 
     kube_actors.run(supervise)
     record = Expectations.of(a_test()).judge(record)
-    return Judged("alive" in record.violations, exempted_in(record, Mask()))
+    return Judged("alive" in record.symptoms, exempted_in(record, Mask()))
 
 
 @case_of(exemptions.SLOW)
 def late_recovery_or_none(bug: bool) -> Judged:
     rerun = evolve(writing(data(size="3")), lasted_s=500)
     if bug:
-        rerun.violate("expect", "it is wrong")
+        violate(rerun, "expect", "it is wrong")
     return confirmed("expect", rerun)
 
 
@@ -522,7 +528,7 @@ def logging_value(value: str, *writes: tuple[Key, Any]) -> Judged:
         for key, fields in writes
     ]
     public = public_values([value], objects)
-    record = Record(0, logged_names=(secret,) * len(public))
+    record = JudgedRecord(0, logged_names=(secret,) * len(public))
     return Judged(not public, exempted_in(record, Mask()))
 
 
@@ -536,14 +542,18 @@ def name_of_a_user_or_a_password_in_the_spec(bug: bool) -> Judged:
 def name_of_a_user_or_a_generated_value_under_its_key(bug: bool) -> Judged:
     is_name = is_plain_name("DB_USER", "Zk3jd8Hq0pLm27xW" if bug else "shop_admin")
     secret = SecretValue("DB_USER", Key("", "secrets", "n", "login"))
-    return Judged(not is_name, exempted_in(Record(0, logged_names=(secret,) * is_name), Mask()))
+    return Judged(
+        not is_name, exempted_in(JudgedRecord(0, logged_names=(secret,) * is_name), Mask())
+    )
 
 
 @case_of(exemptions.NOT_SECRET)
 def name_of_a_database_beside_a_password_or_in_its_place(bug: bool) -> Judged:
     is_name = is_plain_name("db", "open-sesame", ["db", "username" if bug else "password"])
     secret = SecretValue("db", Key("", "secrets", "n", "login"))
-    return Judged(not is_name, exempted_in(Record(0, logged_names=(secret,) * is_name), Mask()))
+    return Judged(
+        not is_name, exempted_in(JudgedRecord(0, logged_names=(secret,) * is_name), Mask())
+    )
 
 
 @case_of(exemptions.NOT_SECRET)
@@ -602,7 +612,7 @@ def detail_of_the_status_or_its_health(bug: bool) -> Judged:
 
 @case_of(None)
 def status_that_follows_a_blocked_update_or_another(bug: bool) -> Judged:
-    def running(image: str, phase: str = "Running") -> Record:
+    def running(image: str, phase: str = "Running") -> JudgedRecord:
         fields = {"spec": {"image": image}, "status": {"image": image, "phase": phase}}
         return writing((Key("", "pods", "n", "a"), fields))
 
@@ -716,7 +726,7 @@ def deleted_deployment_without_or_with_a_watch(bug: bool) -> Judged:
     return drifted(record, web)
 
 
-def drifted(record: Record, key: Key) -> Judged:
+def drifted(record: JudgedRecord, key: Key) -> Judged:
     steps = (1, 1, 2, 2, 4, 4)
     record.moments = [
         each._replace(step=at) for each, at in zip(record.moments, steps, strict=False)

@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors.faults import Traced
-from kube_actors.operators import InvalidTest, Mask, Moment, OperatorTest, Record, search
+from kube_actors.operators import InvalidTest, JudgedRecord, Mask, Moment, OperatorTest, search
 from kube_actors.operators.judge import Gap, Weight, review, schedules
 from kube_actors.operators.record import LogLine
 from kube_actors.testing.operator_search import OperatorSearch
@@ -18,14 +18,14 @@ HANDLER = {"kopf.zalando.org/make": '{"retries": 3, "success": false, "message":
 FAILING = WIDGET, {"metadata": {"annotations": HANDLER}}
 
 
-def requesting(record: Record, verb: str, resource: str, code: int) -> Record:
+def requesting(record: JudgedRecord, verb: str, resource: str, code: int) -> JudgedRecord:
     record.moments.append(
         Moment(0, 1, Traced(at_s=0, verb=verb, resource=resource, name="a", code=code))
     )
     return record
 
 
-def logging_error(record: Record) -> Record:
+def logging_error(record: JudgedRecord) -> JudgedRecord:
     return evolve(record, output=[LogLine(len(record.moments), 1, "ERROR it went wrong")])
 
 

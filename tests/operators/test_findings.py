@@ -13,10 +13,10 @@ from kube_actors.operators import (
     Command,
     Diagnosis,
     InjectionPoint,
+    JudgedRecord,
     Key,
     Moment,
     OperatorTest,
-    Record,
     regression_tests,
 )
 from kube_actors.operators.judge.goal import unmet_goals
@@ -114,7 +114,7 @@ def test_an_object_that_never_becomes_ready_is_reported_as_unfinished_work(
 ) -> None:
     key = Key("example.com", "widgets", "n", "a")
     widget = {"metadata": {"annotations": {"kopf.zalando.org/made": annotation}}, "status": status}
-    record = Record(0, [Moment(0, 1, Change(1, key, None, widget))], {key: widget})
+    record = JudgedRecord(0, [Moment(0, 1, Change(1, key, None, widget))], {key: widget})
     assert list(map(describe_unmet, unmet_goals(record, 0))) == (
         [f"widgets n/a {message}"] if message else []
     )
@@ -126,7 +126,7 @@ def test_a_generated_regression_test_reruns_the_operator_with_the_same_options_a
     point = InjectionPoint("conflict", 1, "update", "pods", 2)
     test = OperatorTest(Command(line, {"A": "1"}), setup=Path(SETUP), without=("no-leak",))
     module: dict[str, Any] = {}
-    exec(regression_tests(test, [Diagnosis("final-state", (point,), Record(7))]), module)
+    exec(regression_tests(test, [Diagnosis("final-state", (point,), JudgedRecord(7))]), module)
     calls = []
     module["test_survives_conflict_update_pods"](
         lambda operator, **options: calls.append((operator, options))
@@ -140,4 +140,4 @@ def test_a_generated_regression_test_reruns_the_operator_with_the_same_options_a
         "seeds": [7],
     }
     with_function = OperatorTest(Command("true"), expect=lambda objects: True)
-    assert regression_tests(with_function, [Diagnosis("expect", (), Record(0))]) == ""
+    assert regression_tests(with_function, [Diagnosis("expect", (), JudgedRecord(0))]) == ""

@@ -13,10 +13,10 @@ from kube_actors.cli import main
 from kube_actors.operators import (
     Diagnosis,
     InvalidTest,
+    JudgedRecord,
     Mask,
     OperatorTest,
     Program,
-    Record,
     Verdict,
     junit_xml,
     write_report,
@@ -26,7 +26,7 @@ from kube_actors.operators.judge.review import Gap, find_gap, hides_all_work
 from kube_actors.operators.record import COUNT
 from kube_actors.testing.operator_search import OperatorSearch
 from tests.operators.never_run import never_run
-from tests.operators.records import CONFIG, data, status, writing
+from tests.operators.records import CONFIG, data, status, violate, writing
 from tests.operators.scripts import ORDER, QUICK, script
 from tests.operators.widgets import CRD, OPERATOR, widget
 
@@ -71,7 +71,10 @@ def test_faults_prove_nothing_about_an_operator_that_has_no_step_and_writes_noth
     options, injected, gap
 ):
     test = OperatorTest(never_run(), **options)
-    assert find_gap(test, Record(0), Mask(), wanted_faults=injected > 0, injected=injected) is gap
+    assert (
+        find_gap(test, JudgedRecord(0), Mask(), wanted_faults=injected > 0, injected=injected)
+        is gap
+    )
 
 
 @pytest.mark.parametrize(("field", "is_hidden"), [("beats", True), ("other", False)])
@@ -86,7 +89,7 @@ def test_an_operator_that_updates_only_an_ignored_field_counts_as_having_done_no
 def test_a_search_that_proves_nothing_is_not_shown_as_passed_in_any_output_format(
     tmp_path: Path,
 ) -> None:
-    verdict = Verdict(Record(0), Mask(), gap=Gap.NO_FAULT)
+    verdict = Verdict(JudgedRecord(0), Mask(), gap=Gap.NO_FAULT)
     assert (verdict.passed, verdict.for_campaign().exit_code) == (False, 2)
     assert 'class="pill good"' not in write_report(verdict, tmp_path).read_text()
     assert ElementTree.parse(tmp_path / "junit.xml").getroot().get("errors") == "1"
@@ -106,10 +109,10 @@ def test_a_search_without_faults_names_the_option_that_prevented_them(
 
 
 def test_junit_gets_a_case_for_a_finding_that_belongs_to_no_run() -> None:
-    record = Record(0)
-    record.violate("path-independence", "it differs")
+    record = JudgedRecord(0)
+    violate(record, "path-independence", "it differs")
     finding = Diagnosis("path-independence", (), record, run=1)
-    verdict = Verdict(Record(0), Mask(), [finding], results=[RunResult("", (), True)])
+    verdict = Verdict(JudgedRecord(0), Mask(), [finding], results=[RunResult("", (), True)])
     (failure,) = ElementTree.fromstring(junit_xml(verdict)).iter("failure")
     assert failure.get("message") == finding.lines()[0]
 

@@ -20,6 +20,7 @@ import pytest
 from lightkube.resources.core_v1 import Namespace
 
 from kube_actors.operators import InvalidTest, OperatorTest, Program, run_once
+from kube_actors.operators.report import describe
 from kube_actors.simulation.in_process import epoch_of
 from tests.operators.corpus import FOLDER
 from tests.operators.scripts import script
@@ -87,7 +88,9 @@ def test_an_operator_given_as_a_python_file_runs_as_main_and_its_exit_reason_is_
     folder: Path, text: str, message: str
 ) -> None:
     (folder / "o.py").write_text(text)
-    assert message in run_once(OperatorTest(Program(folder / "o.py")), 0).violations["alive"].text
+    assert message in describe(
+        run_once(OperatorTest(Program(folder / "o.py")), 0).symptoms["alive"]
+    )
 
 
 def test_busy_looping_operator_violates_quiescence() -> None:
@@ -95,7 +98,7 @@ def test_busy_looping_operator_violates_quiescence() -> None:
         while True:  # noqa: ASYNC110
             await asyncio.sleep(0)
 
-    assert "spins" in run_once(OperatorTest(Program(spin)), 0).violations["quiescence"].text
+    assert "spins" in describe(run_once(OperatorTest(Program(spin)), 0).symptoms["quiescence"])
 
 
 DIGESTS = """

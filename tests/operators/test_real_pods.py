@@ -12,7 +12,7 @@ import pytest
 
 from kube_actors.faults import Traced
 from kube_actors.node.images import ImagePolicy, ImageStore, load
-from kube_actors.operators import Command, InvalidTest, OperatorTest, Record, run_once
+from kube_actors.operators import Command, InvalidTest, JudgedRecord, OperatorTest, run_once
 from kube_actors.operators.judge import Failure, Mask, UnmetType, outside_calls, unfinished_work
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.plan import ImageUnusable
@@ -137,7 +137,7 @@ def test_an_image_that_cannot_start_is_a_setup_error_and_not_a_finding(project: 
 def test_a_slow_crash_loop_is_detected_even_though_restart_counts_are_not_compared(
     project: Path, keeps_crashing: bool
 ) -> None:
-    def ending(script: str) -> Record:
+    def ending(script: str) -> JudgedRecord:
         store_image(project, busybox(), Cmd=["sh", "-c", script])
         return run_once(test, 0)
 
@@ -191,7 +191,7 @@ def test_cached_runs_are_invalidated_when_a_container_image_changes(project: Pat
     (image_id,) = ImageStore().names().values()
     test.image_policy = ImagePolicy(fetched=(("site:1", image_id),))
     before = fingerprint(test, ())
-    Cache(project / "cache").save("slot", Record(0, images={"site:1": image_id}))
+    Cache(project / "cache").save("slot", JudgedRecord(0, images={"site:1": image_id}))
     assert Cache(project / "cache").load("slot")
     store_image(project, tar(("version", b"2")))
     test.image_policy = ImagePolicy(fetched=(("site:1", *ImageStore().names().values()),))
@@ -203,8 +203,8 @@ def test_an_operators_exec_into_a_pod_excuses_a_state_difference_only_if_pods_ar
     None
 ):
     moments = [Moment(0, 1, Traced(at_s=0, verb="create", resource="pods/exec", code=101))]
-    assert outside_calls(Record(0, moments=moments)) == {"pods/exec"}
-    assert outside_calls(Record(0, moments=moments, images={})) == set()
+    assert outside_calls(JudgedRecord(0, moments=moments)) == {"pods/exec"}
+    assert outside_calls(JudgedRecord(0, moments=moments, images={})) == set()
 
 
 def pod(state: Any, *, ready: bool = False, restarts: int = 0, **spec: Any) -> Any:
@@ -259,7 +259,7 @@ def test_a_crash_loop_is_blamed_on_the_host_only_if_the_host_lacks_subordinate_u
 def test_a_bad_image_is_a_setup_error_only_if_no_injected_fault_caused_it(
     remarks: list[Remark], is_reordered: bool, is_error: bool
 ) -> None:
-    record = Record(0, moments=[Moment(0, 1, each) for each in remarks])
+    record = JudgedRecord(0, moments=[Moment(0, 1, each) for each in remarks])
     unused: Any = None
     pods = RealPods(unused, unused, record, is_reordered=is_reordered)
     with pytest.raises(ImageUnusable) if is_error else nullcontext():
@@ -280,7 +280,7 @@ def test_a_real_pod_that_never_gets_ready_is_unfinished_work(
     key = Key("", "pods", "default", "db")
     status = {"phase": phase, "conditions": [{"type": "Ready", "status": ready}]}
     obj = pod(RUNNING) | {"status": status}
-    record = Record(0, [Moment(0, 0, Change(1, key, None, obj))], {key: obj}, images={})
+    record = JudgedRecord(0, [Moment(0, 0, Change(1, key, None, obj))], {key: obj}, images={})
     assert [each.kind for each in unfinished_work(record, 0)] == signs
 
 
@@ -304,7 +304,9 @@ def test_failing_connections_to_a_real_pod_are_reported_for_the_operator_but_not
 def test_the_regression_test_of_real_images_says_how_to_map_user_ids() -> None:
     test = OperatorTest(Command("true", skip_idle=False))
     test.runtime = "oci"
-    verdict = Verdict(Record(0), Mask(), test=test)
-    verdict.add(Failure.of(Symptom("alive", SymptomType.STATED, detail="it ended"), Record(0)))
+    verdict = Verdict(JudgedRecord(0), Mask(), test=test)
+    verdict.add(
+        Failure.of(Symptom("alive", SymptomType.STATED, detail="it ended"), JudgedRecord(0))
+    )
     command = "#   unshare --map-auto --map-root-user python -m pytest FILE\n"
     assert command in regression_tests(test, Verdict.of(verdict).findings)

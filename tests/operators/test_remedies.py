@@ -2,7 +2,13 @@
 
 import pytest
 
-from kube_actors.operators import Command, OperatorImage, OperatorTest, Record, read_deployment
+from kube_actors.operators import (
+    Command,
+    JudgedRecord,
+    OperatorImage,
+    OperatorTest,
+    read_deployment,
+)
 from kube_actors.operators.report import describe_start_failure
 from tests.operators.widgets import manifests
 
@@ -28,10 +34,10 @@ def test_advice_for_a_missing_image_omits_options_that_are_already_given_or_do_n
     test = OperatorTest(Command("true"), deployment=deployment)
     test.operator = image = OperatorImage()
     image.is_runtime_dropped = True
-    text = describe_start_failure(Record(0, log=log), test).partition("remedy: ")[2]
+    text = describe_start_failure(JudgedRecord(0, log=log), test).partition("remedy: ")[2]
     assert remedy in text
     assert not {"--from", "--interpreter", "--no-args", "--runtime"} & {*text.split()}
 
 
 def test_start_failure_of_an_operator_without_manifests_advises_the_from_option() -> None:
-    assert "--from" in describe_start_failure(Record(0), OperatorTest(Command("true")))
+    assert "--from" in describe_start_failure(JudgedRecord(0), OperatorTest(Command("true")))

@@ -24,7 +24,8 @@ from kube_actors.operators import (
 from kube_actors.operators.judge import Unmet, UnmetType
 from kube_actors.operators.plan.injection_points import random_points
 from kube_actors.operators.record import COUNT
-from kube_actors.testing import World
+from kube_actors.operators.report import describe
+from kube_actors.testing.operator_search import OperatorSearch
 from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test, short_test
 from tests.operators.findings import first_difference
 
@@ -46,7 +47,7 @@ def test_operator_survives_a_restart_of_the_leader_among_three_masters() -> None
         0,
         [InjectionPoint("kill:master", 2)],
     )
-    assert (record.violations, record.happened) == ({}, {0})
+    assert (record.symptoms, record.happened) == ({}, {0})
 
 
 @pytest.mark.system
@@ -141,7 +142,7 @@ def test_violations_of_the_expect_always_and_finalizers_invariants_are_reported(
     options: dict[str, Any], invariant: str, message: str
 ) -> None:
     record = run_once(example_test("hot_loop", fixed=True, settle_s=5, **options), 0)
-    assert message in record.violations[invariant].text
+    assert message in describe(record.symptoms[invariant])
 
 
 @pytest.mark.system
@@ -201,18 +202,15 @@ def test_a_search_that_can_inject_no_fault_does_not_pass() -> None:
 
 
 @pytest.mark.system
-@pytest.mark.world(seeds=2)
 @pytest.mark.usefixtures("no_workloads")
-def test_world_fixture_runs_an_operator_file(world: World) -> None:
-    world.run_operator(
-        FOLDER / "kopf_twice.py", env={"MENDED": "1"}, setup=SETUP, steps=RESIZE, schedules=1
-    )
-    assert len(set(world.digests.values())) == 2
-    with pytest.raises(
-        OperatorBroken, match=r"test_world_fixture_runs_an_operator_file --world-point 1"
-    ):
-        world.run_operator(
-            FOLDER / "kopf_twice.py",
+def test_the_fixture_runs_an_operator_file(kube_actors_test: OperatorSearch) -> None:
+    mended = Program(FOLDER / "kopf_twice.py", {"MENDED": "1"})
+    verdict = kube_actors_test(mended, setup=SETUP, steps=RESIZE, seeds=2, schedules=1)
+    assert len(set(verdict.digests.values())) == 2
+    with pytest.raises(OperatorBroken, match=r"runs_an_operator_file --kube-actors-point 1"):
+        kube_actors_test(
+            Program(FOLDER / "kopf_twice.py"),
+            seeds=2,
             setup=SETUP,
             explore=True,
             faults="crash-after",

@@ -24,10 +24,8 @@ FIXED_TEXTS = {"judge/exemptions.py", "judge/identifiers.py"}
 WORDED = {
     "Violation",
     "violations",
-    "breaches",
     "describe",
     "headline",
-    "WordedFailure",
     "Diagnosis",
 }
 """The names through which code can reach the wording of a symptom."""
@@ -114,12 +112,6 @@ def test_the_report_changes_no_record_and_no_result_of_the_judge():
 @pytest.mark.parametrize("folder", ["record", "judge", "scenarios"])
 def test_the_judge_and_the_records_read_no_worded_violation(folder):
     assert {name: found for name, tree in modules(folder) if (found := reads(tree, WORDED))} == {}
-
-
-def test_only_programs_read_the_worded_view_of_a_record():
-    views = {"violations", "breaches"}
-    attributes = ((name, node) for name, tree in modules() for node in ast.walk(tree))
-    assert [name for name, node in attributes if getattr(node, "attr", "") in views] == []
 
 
 def test_the_judges_results_have_no_wording():

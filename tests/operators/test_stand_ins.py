@@ -141,7 +141,7 @@ def test_a_500_injected_into_a_mock_server_call_exposes_a_missing_retry(folder: 
     }
     for harmless in ("api-lose-answer", "crash-before"):
         record = run_once(test, 0, [points[harmless]], verdict.fault_free, verdict.mask)
-        assert (record.happened, record.violations) == ({0}, {})
+        assert (record.happened, record.symptoms) == ({0}, {})
 
 
 def test_generated_mock_rules_cover_the_unmatched_calls_and_contain_no_secrets(

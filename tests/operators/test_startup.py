@@ -105,7 +105,7 @@ def test_wait_step_blocks_until_its_duration_or_condition(
 ) -> None:
     text = "api(MAPS), time.sleep(20), api(MAPS, {'metadata': {'name': 'late'}}), time.sleep(999)"
     test = OperatorTest(script(folder, text), steps=[step, "delete configmap/late"], **QUICK)
-    assert list(run_once(test, 0).violations) == violated
+    assert list(run_once(test, 0).symptoms) == violated
 
 
 @pytest.mark.parametrize("step", ["wait", "wait -1", "wait soon", "wait 999h", "wait pod/a -n b"])

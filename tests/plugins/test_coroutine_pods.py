@@ -127,13 +127,13 @@ async def test_a_program_gets_its_environment_and_files_and_sees_them_change():
             await anyio.sleep(8)
             await cluster.client.apply(obj("ConfigMap", "app", data={"mode": mode}))
         await cluster.wait_for("pod/a", "jsonpath={.status.phase}=Failed")
-        lines = (await cluster.logs("default", "a")).splitlines()
+        lines = (await cluster.pod("a").logs()).splitlines()
         assert lines[0] == "old --mode=old b'old'"
         assert "Read-only file system: '/etc/app/mode'" in lines[-1]
-        assert await cluster.logs("default", "a", tail_lines=1) == f"{lines[-1]}\n"
+        assert await cluster.pod("a").logs(tail_lines=1) == f"{lines[-1]}\n"
         await cluster.client.apply(pod("b", "recall", container, volumes=volumes))
         await cluster.wait_for("pod/b", "jsonpath={.status.phase}=Succeeded")
-        assert await cluster.logs("default", "b") == "b'new'\n"
+        assert await cluster.pod("b").logs() == "b'new'\n"
 
 
 async def test_exit_codes_follow_returns_probes_signals_and_faults():
@@ -215,7 +215,7 @@ async def test_an_app_that_raises_answers_500_and_a_killed_one_resets_the_connec
         await cluster.client.apply(workload("web", "web", 1, "StatefulSet"))
         await anyio.sleep(5)
         assert (await cluster.http.get("http://web/")).status == 500
-        assert "no such page" in await cluster.logs("default", "web-0")
+        assert "no such page" in await cluster.pod("web-0").logs()
 
         async def kill():
             await anyio.sleep(1)

@@ -54,6 +54,6 @@ async def test_a_node_serves_and_fails_over_to_a_master_that_is_added(tmp_path: 
             client = second.client
             await eventually(lambda: client.apply(pod("web", nodeName="n1")), StatusError)
             await client.wait_for("pod/web", "Ready", timeout_s=60)
-            assert await client.logs("default", "web")
+            assert await client.pod("web").logs()
             async with node("n2", added):
                 await client.wait_for("node/n2", "Ready", timeout_s=60)

@@ -147,7 +147,7 @@ async def test_faults_reach_a_node_and_its_pods_and_survive_its_restart(tmp_path
             await until(lambda: not node.network.knows("proxy/n1"))
             await cluster.heal()
             await until(lambda: node.network.knows("proxy/n1"))
-            await cluster.ask(1, "chaos", verb="shutdown", targets=["node/n1"])
+            await cluster.inject(1, "shutdown", "node/n1")
             await cluster.until(lambda status: not status["nodes"]["n1"]["up"])
             await cluster.ask(2, "chaos", verb="revive", targets=["node/n1"])
             await cluster.until(lambda status: status["nodes"]["n1"]["up"])

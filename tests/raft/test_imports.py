@@ -26,8 +26,6 @@ def test_importing_raft_loads_no_other_subpackage_and_no_event_loop() -> None:
     hooks = {
         "kube_actors",
         "kube_actors._base",
-        "kube_actors._base.compat_finder",
-        "kube_actors._base.compat_hooks",
         "kube_actors._base.frozen",
     }
     assert {name for name in own_modules if not name.startswith("kube_actors.raft")} == hooks

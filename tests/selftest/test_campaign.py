@@ -94,8 +94,8 @@ def test_a_campaign_prints_findings_the_shortest_schedule_and_the_command(tmp_pa
     assert "faults, " in result.stdout
     assert f"kube-actors sim replay 1 --scenario careless --import {BROKEN}" in result.stdout
     names = sorted(path.name for path in tmp_path.iterdir())
-    assert "campaign.html" in names
-    squares = (tmp_path / "campaign.html").read_text().count('title="seed ')
+    assert "report.html" in names
+    squares = (tmp_path / "report.html").read_text().count('title="seed ')
     assert squares == 3, "those that held as well, or one of a thousand looks like all"
     assert {"careless-1.html", "careless-1.schedule", "careless-1.trace.json"} <= {*names}
     summary = json.loads((tmp_path / "campaign.json").read_text())
@@ -140,12 +140,10 @@ def test_ctrl_c_prints_what_was_found_so_far() -> None:
     assert " of 99996 seeds, 1 with findings" in out
 
 
-def test_sim_list_verbs_shows_the_fields_of_each_fault() -> None:
+def test_sim_list_verbs_shows_the_faults() -> None:
     output = command("list", "--verbs").stdout
     assert "raft-crossing" in output
-    assert "partition        cut all links between the targets and the rest " in output
-    assert "(targets: 1 to 8, until_s if it ends)" in output
-    assert "(targets: 1, until_s if it ends, amount: 0 to 1)" in output
+    assert "disk-loss" in output
 
 
 def test_replay_prints_the_faults_that_the_budget_skipped(tmp_path: Path) -> None:

@@ -8,16 +8,13 @@ from attrs import evolve
 from click.testing import CliRunner, Result
 
 from kube_actors import faults
-from kube_actors._compat.verbs import RULES
 from kube_actors.campaign import Recording
 from kube_actors.cli.command import main
-from kube_actors.faults import Schedule
-from kube_actors.selftest import ScheduleError, find_scenario, parse_schedule
+from kube_actors.faults import Entry, Schedule
+from kube_actors.selftest import find_scenario
 from kube_actors.selftest.cluster import ClusterSimulation, Plan
-from kube_actors.selftest.cluster.faults import Shape
-from kube_actors.selftest.schedule import entries_of
+from kube_actors.selftest.cluster.faults import PATTERNS, Shape
 from kube_actors.selftest.store import StoreSimulation, SwarmConfig
-from kube_actors.simulation import CatalogueFault, Fault
 
 IDLE = Plan(shape=Shape(nodes=1, faults_s=8.0), users=0, registers=False, settle_s=60.0)
 VALUES = {"probability": 0.5, "delay_s": 0.03, "rate": 1.1, "offset_s": 5, "targets": "store/2"}
@@ -45,49 +42,6 @@ def replay(tmp_path: Path, scenario: str, *entries: str) -> Result:
     path.write_text("format: 1\nfaults:\n" + "".join(f"- {{{entry}}}\n" for entry in entries))
     words = ["sim", "replay", "1", "--scenario", scenario, "--schedule", str(path), "--faults"]
     return CliRunner().invoke(main, words)
-
-
-@pytest.mark.system
-@pytest.mark.parametrize(
-    ("fault", "verbs"),
-    [
-        (faults.Kill("store/1"), [("crash", ("1",))]),
-        (faults.Partition(["store/2", "store/3"], one_way=True), [("cut", ("2>3",))]),
-        (faults.Partition("leader"), [("isolate-leader", ())]),
-        (faults.Delay("leader", 0.1, direction="in"), [("clog-leader", ())]),
-        (faults.Loss("store/*", 0.5), [("lose", ())]),
-        (faults.CrashInWrite("store/1", torn=True), [("torn", ("1",))]),
-        (faults.AddMember("store/4", learner=True), [("add-learner", ("4",))]),
-        (faults.JointChange("store/1,store/4"), [("joint", ("1", "4"))]),
-        (faults.Destroy("store/1"), [("crash", ("1",)), ("dead", ("1",))]),
-    ],
-)
-def test_catalogue_fault_gives_the_same_raft_run_as_its_legacy_verbs(
-    fault: faults.Fault, verbs: list
-) -> None:
-    scenario = find_scenario("raft-storage")
-    seed = next(seed for seed in range(20) if scenario.prepare(seed)[0].members == 3)
-    end_s = None if fault.name == "destroy" else 0.375
-    amount = {"delay": 0.1, "loss": 0.5, "crash-in-write": 0.5}.get(fault.name, 0.0)
-    instant = ("add-learner", "joint", "dead")
-    written = (
-        Fault(0.25, verb, names, None if verb in instant else end_s, amount)
-        for verb, names in verbs
-    )
-    schedules = (sequential_schedule(0.25, fault), Schedule(written), Schedule())
-    typed, by_verbs, without = (
-        scenario.run(seed, schedule=schedule).digest for schedule in schedules
-    )
-    assert typed == by_verbs != without
-
-
-def test_every_legacy_raft_verb_maps_to_a_supported_fault() -> None:
-    swarm = find_scenario("raft-3").prepare(0)[0]
-    for verb, rule in RULES["raft"].items():
-        targets = ("1>2" if rule.of_links else "2",) * rule.targets[0]
-        old = Fault(0.1, verb, targets, None if rule.window is False else 0.2, rule.amount[1])
-        (parsed,) = entries_of(Schedule((old,)), "raft", swarm)
-        assert parsed.fault.name in find_scenario("raft-3").catalogue_faults
 
 
 @pytest.mark.parametrize("name", ["raft-5", "raft-stories", "raft-membership", "store-disks"])
@@ -155,7 +109,10 @@ def test_store_survives_every_supported_fault() -> None:
 
 def test_delay_does_not_cancel_packet_loss_on_the_same_link() -> None:
     link = ("store/1", "store/2")
-    overlapping = [Fault(0.2, "drop", link, 1.0, 1.0), Fault(0.3, "delay", link, 0.9, 0.01)]
+    overlapping = [
+        Entry.at(0.2, faults.Loss("store/1", 1.0, peers="store/2"), 1.0),
+        Entry.at(0.3, faults.Delay("store/1", 0.0, 0.01, peers="store/2"), 0.9),
+    ]
     recording = Recording()
     config = SwarmConfig(faults_s=1.0, holders=0)
     StoreSimulation(1, config, Schedule(overlapping), recording=recording).run()
@@ -178,13 +135,13 @@ def test_scheduled_faults_appear_in_the_active_faults_of_the_cluster() -> None:
 
     schedule = Schedule(
         [
-            Fault(0.5, "isolate", ("scheduler/1",), 1.5),
-            Fault(1.5, "clock-behind", ("node/node-1",), 2.5, 7.0),
-            CatalogueFault.of(faults.Entry(2.5, faults.Pause("leader"), 1)),
-            Fault(3.5, "disk-lost", ("store/1",), 4.5),
-            Fault(4.2, "kill", ("master/1",), 5.5),
-            Fault(4.3, "crash", ("scheduler/1",)),
-            CatalogueFault.of(faults.Entry(6.5, faults.DiskSlow("master/2", 0.01))),
+            Entry.at(0.5, faults.Isolate("scheduler/1"), 1.5),
+            Entry.at(1.5, PATTERNS["clock-behind"].build(("node/node-1",), 7.0), 2.5),
+            Entry(2.5, faults.Pause("leader"), 1),
+            Entry.at(3.5, faults.DiskLoss("store/1"), 4.5),
+            Entry.at(4.2, faults.Kill("master/1"), 5.5),
+            Entry(4.3, faults.Crash("scheduler/1")),
+            Entry(6.5, faults.DiskSlow("master/2", 0.01)),
         ]
     )
     simulation = ClusterSimulation(
@@ -210,11 +167,8 @@ def test_scheduled_faults_appear_in_the_active_faults_of_the_cluster() -> None:
 def test_catalogue_faults_round_trip_through_a_schedule_file(tmp_path: Path) -> None:
     schedule = sequential_schedule(0.25, faults.Pause("store/1"), faults.Redeliver("store/2", 3))
     assert faults.Schedule.parse(schedule.to_text()).entries == schedule.entries
-    assert parse_schedule(schedule.to_json_lines()) == schedule
     result = replay(tmp_path, "raft-5", "at_s: 0.25, for_s: 0.125, fault: pause, targets: store/1")
     assert faults.Schedule.parse(result.stdout).entries == schedule.entries[:1]
-    with pytest.raises(ScheduleError, match="takes no catalogue faults"):
-        schedule.check({}, (), end_s=9)
 
 
 @pytest.mark.parametrize(

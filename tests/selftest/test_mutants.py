@@ -56,7 +56,7 @@ def test_sim_mutants_lists_details_and_filters_by_simulation() -> None:
     assert sorted(listed) == sorted(load_mutants())
     assert listed["votes for any log"]["where"] == ["raft.log.MemoryLog.is_up_to_date"]
     assert listed["votes for any log"]["source"] == "paper §5.4.1"
-    text = sim("--world", "cluster").stdout
+    text = sim("--target", "cluster").stdout
     assert "never collects dependents: The dependents of an owner" in text
     assert "votes for any log" not in text
 

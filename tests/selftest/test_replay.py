@@ -8,10 +8,9 @@ import pytest
 from click.testing import CliRunner, Result
 
 from kube_actors.cli.command import main
-from kube_actors.faults import Schedule
-from kube_actors.selftest import find_scenario, load_mutants, parse_schedule
+from kube_actors.faults import Destroy, Entry, Pause, ResidualDelay, Schedule
+from kube_actors.selftest import find_scenario, load_mutants
 from kube_actors.selftest.store import StoreSimulation
-from kube_actors.simulation import Fault
 
 
 def sim(*words: str) -> Result:
@@ -54,8 +53,8 @@ def test_a_shrunk_schedule_has_a_version_and_replays(tmp_path: Path) -> None:
 def test_a_replay_prints_the_active_faults(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kube_actors.selftest.raft.simulator.run_liveness", lambda group: 1 / 0)
     path = tmp_path / "schedule"
-    ended = Fault(0.0, "pause", ("1",), 0.01)
-    lasting = Fault(0.0, "slow-link", ("1>2",))
+    ended = Entry(0.0, Pause("store/1"), 0.01)
+    lasting = Entry(0.0, ResidualDelay("store/1", 0.0, peers="store/2", direction="out"))
     path.write_text(Schedule((ended, lasting)).to_text())
     replayed = sim("replay", "0", "--scenario", "raft-3", "--schedule", str(path))
     assert replayed.stdout.endswith(
@@ -70,17 +69,10 @@ def test_a_store_violation_names_its_object_and_only_the_faults_that_are_active(
         simulation.violations.report("write-kept", "lost", object="store/3")
 
     monkeypatch.setattr(StoreSimulation, "settle", settle)
-    ended = Fault(0.0, "pause", ("store/1",), 0.01)
-    lasting = Fault(0.02, "dead", ("store/2",))
+    ended = Entry(0.0, Pause("store/1"), 0.01)
+    lasting = Entry(0.02, Destroy("store/2"))
     (finding,) = find_scenario("store").run(0, schedule=Schedule((ended, lasting))).findings
     assert (finding.object, finding.faults) == ("store/3", ("destroy store/2 from 0.02 s",))
-
-
-def test_schedule_parses_with_and_without_a_version_header() -> None:
-    schedule = find_scenario("raft-3").run(1).schedule
-    assert schedule.faults
-    for text in (schedule.to_text(), schedule.to_json_lines()):
-        assert parse_schedule(text) == schedule
 
 
 def test_an_unknown_mutant_is_a_usage_error() -> None:

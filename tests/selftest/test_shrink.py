@@ -4,10 +4,9 @@ import pytest
 from attrs import evolve
 
 from kube_actors.campaign import Finding
-from kube_actors.faults import Schedule
+from kube_actors.faults import Entry, Kill, Schedule
 from kube_actors.selftest import Mutant, Run, shrink_schedule
 from kube_actors.selftest.raft.mutants import MUTANTS
-from kube_actors.simulation import Fault
 from tests.selftest.killing_seeds import RAFT
 
 # Bug: how many faults may be left of its schedule.
@@ -43,7 +42,7 @@ def _assert_shrinks(mutant: Mutant) -> None:
         run, lambda other: scenario.run(run.seed, schedule=other), runs_max=150
     )
     print(shrunk.describe())
-    faults = [fault for fault in shrunk.after.faults if fault.verb != "operations"]
+    faults = [entry for entry in shrunk.after.entries if entry.fault.name != "operations"]
     assert len(faults) <= FAULTS_MAX[name], shrunk.after
     replay = scenario.run(run.seed, schedule=shrunk.after)
     assert replay.findings == (shrunk.finding,)
@@ -58,24 +57,21 @@ NOTHING = Schedule()
 
 
 def test_shrinking_keeps_required_faults_and_reduces_their_duration_and_targets() -> None:
-    faults = [Fault(float(i), f"v{i}", ("a", "b"), i + 8.0) for i in range(20)]
+    faults = [Entry(float(i), Kill((f"v{i}", "b")), 8.0) for i in range(20)]
 
     def repeat(schedule: Schedule) -> Run:
-        needed = {"v3", "v11"} <= {fault.verb for fault in schedule.faults}
+        needed = {"v3", "v11"} <= {entry.fault.targets[0] for entry in schedule.entries}
         return fake_run({"found"} if needed else set())
 
     run = evolve(fake_run({"found"}), schedule=Schedule(faults))
     shrunk = shrink_schedule(run, repeat)
-    assert [(fault.verb, fault.targets) for fault in shrunk.after.faults] == [
-        ("v3", ("a",)),
-        ("v11", ("a",)),
-    ]
-    assert all(fault.until_s - fault.at_s < 0.02 for fault in shrunk.after.faults if fault.until_s)
+    assert [entry.fault.targets for entry in shrunk.after.entries] == [("v3",), ("v11",)]
+    assert all(entry.for_s < 0.02 for entry in shrunk.after.entries)
     assert shrunk.describe() == f"2 of 20 faults, after {shrunk.runs} runs"
 
 
 def test_shrinking_stops_at_the_run_limit_or_deadline() -> None:
-    faults = Schedule(Fault(float(i), f"v{i}") for i in range(50))
+    faults = Schedule(Entry(float(i), Kill(f"v{i}")) for i in range(50))
     run = evolve(fake_run({"found"}), schedule=faults)
     assert shrink_schedule(run, lambda schedule: fake_run(set()), runs_max=7).runs == 7
     assert (

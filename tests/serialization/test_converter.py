@@ -12,11 +12,9 @@ from attrs.validators import ge
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.faults import Schedule
-from kube_actors.selftest import parse_schedule
+from kube_actors.selftest import find_scenario, parse_schedule
 from kube_actors.selftest.schedule import ScheduleError
 from kube_actors.serialization import Malformed, StrictConverter, parse_json
-from kube_actors.simulation import Fault
 from kube_actors.store.disk import CorruptLog, Identity, IdentityFile
 
 
@@ -123,26 +121,10 @@ def test_any_text_is_json_or_refused(text: str | bytes) -> None:
         parse_json(text)
 
 
-faults = st.builds(
-    Fault,
-    st.floats(0, 10),
-    st.text(min_size=1, max_size=5),
-    st.lists(st.text(max_size=5), max_size=3).map(tuple),
-    st.none() | st.floats(10, 20),
-    st.floats(0, 10),
-)
-
-
-@given(st.lists(faults, max_size=3))
-def test_a_schedule_is_read_as_it_was_written(found: list[Fault]) -> None:
-    schedule = Schedule(found)
-    assert parse_schedule(schedule.to_json_lines()) == schedule
-
-
 @given(JSON.map(json.dumps) | st.text())
 def test_any_text_is_a_schedule_or_refused(text: str) -> None:
     with suppress(ScheduleError):
-        parse_schedule(text)
+        parse_schedule(text, find_scenario("raft-3"), 0)
 
 
 @pytest.mark.parametrize(

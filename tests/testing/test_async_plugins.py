@@ -28,14 +28,8 @@ def test_cluster(cluster, kubeconfig):
 def test_session_cluster(session_cluster):
     assert len(session_cluster.items("nodes")) == 2
 
-@pytest.mark.world(seeds=1, masters=1, nodes=0, seconds=1, settle_seconds=1, faults=())
-def test_world(world, kube_actors_test):
-    seen = []
-    async def operator(client):
-        seen.append(await client.get("namespaces", "default"))
-        await anyio.sleep_forever()
-    world.run(operator)
-    assert seen and kube_actors_test.seeds is None
+def test_operator_fixture(kube_actors_test):
+    assert kube_actors_test.seeds is None
 
 @marked
 @pytest.mark.cluster(**SMALL)

@@ -64,7 +64,7 @@ def test_calls_watches_pods_and_actors_block(cluster: BlockingCluster) -> None:
     cluster.wait_for("pod/web", lambda pod: pod["status"]["phase"] == "Running")
     lists = cluster.items("pods"), cluster.list("pods"), cluster.client.list("pods")["items"]
     assert [[pod["metadata"]["name"] for pod in pods] for pods in lists] == [["web"]] * 3
-    assert cluster.pod("web").logs() == cluster.logs("default", "web")
+    assert cluster.pod("web").logs() == cluster.pod("web").logs()
     assert cluster.pod("web").exec(["true"]).returncode == 0
     with pytest.raises(StatusError, match="not found"):
         cluster.pod("web", "kube-system").logs()

@@ -42,7 +42,7 @@ def objects(cluster: BlockingCluster) -> dict[str, Any]:
     """What there is of the kinds that a test changes, by path; without what time changes."""
     found = {}
     for kind in ("pods", "replicasets", "deployments", "namespaces", "configmaps", "services"):
-        for item in cluster.list(kind):
+        for item in cluster.items(kind):
             meta = item["metadata"]
             found[f"{kind}/{meta.get('namespace')}/{meta['name']}"] = meta["uid"]
     found["labels"] = cluster.get("node", "node-1")["metadata"]["labels"]
@@ -51,8 +51,8 @@ def objects(cluster: BlockingCluster) -> dict[str, Any]:
 
 @pytest.mark.parametrize("again", range(3))
 def test_each_test_begins_with_what_every_cluster_has(cluster: BlockingCluster, again: int) -> None:
-    assert cluster.list("pods") == cluster.list("deployments") == []
-    assert {each["metadata"]["name"] for each in cluster.list("namespaces")}.isdisjoint({"mine"})
+    assert cluster.items("pods") == cluster.items("deployments") == []
+    assert {each["metadata"]["name"] for each in cluster.items("namespaces")}.isdisjoint({"mine"})
     cluster.apply(WEB)
     cluster.wait_for("deployment/web", "Available", timeout_s=120)
 
@@ -98,15 +98,15 @@ def test_scope_and_marker_choose(tmp_path: Path) -> None:
 
         def test_the_same(cluster):
             assert SEEN == [cluster]
-            cluster.chaos("kill", "kubelet/node-1")
+            cluster.faults.kill("kubelet/node-1")
 
         def test_what_was_broken_is_replaced(cluster):
             assert cluster not in SEEN
-            assert cluster.list("nodes")[0]["metadata"]["name"] == "node-1"
+            assert cluster.items("nodes")[0]["metadata"]["name"] == "node-1"
 
         @pytest.mark.cluster(nodes=2)
         def test_another(cluster):
-            assert len(cluster.list("nodes")) == 2
+            assert len(cluster.items("nodes")) == 2
     """
     files = {"pytest.ini": "[pytest]\ncluster_scope = module\n", "test_it.py": one}
     output = run_suite(tmp_path, files, command=preloaded_pytest())

@@ -16,10 +16,6 @@ import pytest
 def test_positional(cluster):
     assert len(cluster.items("nodes")) == 2
 
-@pytest.mark.world(2, nodes=1)
-def test_positional_seeds(world):
-    assert world.settings.seeds == (0, 1)
-
 @pytest.mark.cluster(node=2)
 def test_misspelt(cluster): ...
 
@@ -41,7 +37,7 @@ def test_marker_of_another_project(): ...
 @pytest.mark.system
 def test_marker_arguments_are_used_or_rejected(tmp_path):
     output = run_suite(tmp_path, {"test_it.py": MARKED}, "-p", "trio", command=preloaded_pytest())
-    assert outcome(output) == "1 failed, 3 passed, 3 errors", output
+    assert outcome(output) == "1 failed, 2 passed, 3 errors", output
     for problem in ("did you mean nodes?", "given twice", "not 'process'", "cannot change session"):
         assert problem in output
 
@@ -52,26 +48,14 @@ import pytest
 @pytest.mark.cluster("smoke", nodes=2)
 def test_label(cluster):
     assert len(cluster.items("nodes")) == 2
-
-@pytest.mark.world("smoke", seeds=2)
-def test_label_of_world(world):
-    assert world.settings.seeds == (0, 1)
 """
 
 
 @pytest.mark.system
 def test_a_label_in_a_marker_is_an_error(tmp_path):
     output = run_suite(tmp_path, {"test_it.py": LABELLED}, command=preloaded_pytest())
-    assert outcome(output) == "2 errors", output
+    assert outcome(output) == "1 error", output
     assert "@pytest.mark.cluster: it takes no label such as 'smoke'" in output
-
-
-def test_options_can_be_read_under_their_world_names(tmp_path):
-    conftest = "def pytest_configure(config): assert config.option.world_seed == 3"
-    test = "def test_it(pytestconfig): assert pytestconfig.getoption('world_place') == 4"
-    files = {"conftest.py": conftest, "test_it.py": test}
-    output = run_suite(tmp_path, files, "--world-seed=3", "--kube-actors-point=4")
-    assert outcome(output) == "1 passed", output
 
 
 UNRELATED = """

@@ -155,7 +155,7 @@ signal.pause()"""
         cluster.apply(manifest("v1", "Service", "s", "spec: {ports: [{port: 8080}]}"))
         pod = cluster.wait_for("pod/p", "Ready", timeout_s=120)
         addresses = pod["status"]["podIP"], cluster.get("service", "s")["spec"]["clusterIP"]
-        assert cluster.logs("default", "p") == f"{word}\n"
+        assert cluster.pod("p").logs() == f"{word}\n"
         cluster.reset()
         for address in addresses:
             socket.create_server((address, 8080)).close()

@@ -15,7 +15,7 @@ FIXTURES = {
         @pytest.fixture
         def cluster(): return []
 
-        @pytest.fixture(name="world")
+        @pytest.fixture(name="kube_actors_test")
         def under_another_name(): return "theirs"
 
         @pytest.fixture
@@ -36,37 +36,27 @@ FIXTURES = {
     """,
     "conftest.py": "pytest_plugins = ['seeded']",
     "test_it.py": """
-        def test_it(cluster, world, kubeconfig, _clusters):
-            assert [cluster, world, kubeconfig, _clusters] == [["seed"], *["theirs"] * 3]
+        def test_it(cluster, kube_actors_test, kubeconfig, _clusters):
+            assert [cluster, kube_actors_test, kubeconfig, _clusters] == [["seed"], *["theirs"] * 3]
     """,
 }
 OPTIONS = {
     "base.py": """
         def pytest_addoption(parser):
-            parser.addoption("--world-report", action="store_true")
             parser.addini("cluster_scope", "theirs", default="region")
     """,
-    "conftest.py": """
-        def pytest_addoption(parser):
-            parser.getgroup("game").addoption("--world-seed", default="flat")
-            parser.addoption("--worlds", dest="world_seeds", default="all")
-    """,
-    "pytest.ini": "[pytest]\naddopts = --world-seed=hills --world-report",
     "test_it.py": """
         def test_it(pytestconfig):
-            given = pytestconfig.option
-            assert (given.world_seed, given.world_seeds, given.world_report) == ("hills", "all", 1)
             assert pytestconfig.getini("cluster_scope") == "region"
     """,
 }
 MARKERS = {
     "base.py": "",
-    "pytest.ini": "[pytest]\nmarkers =\n cluster\n world\n virtual_time(speed): a fake clock",
+    "pytest.ini": "[pytest]\nmarkers =\n cluster\n virtual_time(speed): a fake clock",
     "test_it.py": """
         import pytest
 
         @pytest.mark.cluster("redis", shards=3)
-        @pytest.mark.world("flat")
         @pytest.mark.virtual_time(speed=2)
         def test_it(): ...
     """,
@@ -121,7 +111,7 @@ USER = {
         import pytest
 
         @pytest.fixture
-        def world(world): return [world]
+        def kube_actors_test(kube_actors_test): return [kube_actors_test]
     """,
     "src/suite/conftest.py": """
         pytest_plugins = ["extension"]
@@ -133,10 +123,10 @@ USER = {
     """,
     "src/suite/test_it.py": """
         import anyio, pytest
-        from kube_actors.testing import World
+        from kube_actors.testing import BlockingCluster
 
-        def test_extended_once(world):
-            assert isinstance(world[0], World) and world[0].settings.seeds == (7,)
+        def test_extended_once(kube_actors_test):
+            assert kube_actors_test[0].seeds == (7,)
 
         def test_private_names_do_not_meet(cluster):
             assert cluster.items("nodes")
@@ -151,7 +141,7 @@ USER = {
 def test_a_suite_that_uses_the_plugin_may_extend_and_declare_its_names(tmp_path):
     (tmp_path / "src/suite").mkdir(parents=True)
     command = (preloaded_python(), "-m", "pytest")
-    output = run_suite(tmp_path, USER, "--world-seed", "7", "--assert=plain", command=command)
+    output = run_suite(tmp_path, USER, "--kube-actors-seed=7", "--assert=plain", command=command)
     assert outcome(output) == "3 passed", output
 
 

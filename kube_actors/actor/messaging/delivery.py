@@ -10,7 +10,6 @@ from typing import Any, Literal, Protocol
 
 import anyio
 
-from kube_actors._base.compat_hooks import OldAttribute
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import ActorError, MalformedMessage
 from kube_actors.actor.loop import WaitQueue
@@ -205,8 +204,6 @@ class StreamWriter:
         "_wait_queue",
         "heard_s",
     )
-
-    sent = OldAttribute()
 
     def __init__(self, port: Receiver, delivery: Delivery, limit: int) -> None:
         self._port = port

@@ -11,7 +11,6 @@ from typing import Any, Protocol
 
 import anyio
 
-from kube_actors._base.compat_hooks import OldAttribute
 from kube_actors.actor.address import Address
 from kube_actors.actor.loop import Clock, Timers, WaitQueue
 from kube_actors.actor.messaging import (
@@ -77,8 +76,6 @@ class Actor:
     """
 
     __slots__ = ("_port", "_random", "_seed", "address", "clock", "runtime", "tasks")
-
-    system = OldAttribute()
 
     def __init__(
         self, runtime: Runtime, port: Port, tasks: Tasks, *, clock: Clock, seed: str

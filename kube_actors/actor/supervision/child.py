@@ -5,7 +5,6 @@ from enum import Enum
 
 import attrs
 
-from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors._base.frozen import frozen
 from kube_actors.actor.messaging import Overflow
 from kube_actors.actor.supervision.actor import Actor
@@ -30,7 +29,6 @@ def _restart_policy(value: Restart | str) -> Restart:
         raise ValueError(f"restart must be one of {choices}, not {value!r}") from None
 
 
-@accepts_old_fields
 @frozen
 class Child:
     """Specification of one supervised actor.
@@ -52,8 +50,6 @@ class Child:
     mailbox_max: int = attrs.field(default=4096, validator=attrs.validators.ge(1))
     overflow: Overflow = Overflow.REJECT
     passivates: bool = False
-
-    rests = OldAttribute()
 
 
 class State(Enum):

@@ -16,7 +16,6 @@ from types import TracebackType
 import anyio
 from anyio.abc import TaskGroup
 
-from kube_actors._base.compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.actor.event_log import log_event
 from kube_actors.actor.loop import MEMORY, shortage, unwrap_single
 from kube_actors.actor.supervision.actor import Actor, Runtime
@@ -70,9 +69,6 @@ class Supervisor:
             that actor's tasks.
     """
 
-    system = OldAttribute()
-
-    @accepts_old_keywords
     def __init__(
         self,
         runtime: Runtime,

@@ -13,7 +13,6 @@ from types import TracebackType
 import anyio
 from anyio.abc import TaskGroup
 
-from kube_actors._base.compat_hooks import OldAttribute
 from kube_actors.actor.address import Address
 from kube_actors.actor.loop import Clock, Library, Timers, running_library, unwrap_single
 from kube_actors.actor.memory_network import MemoryNetwork
@@ -45,10 +44,6 @@ class ActorSystem:
 
     library: Library
     timers: Timers
-
-    inhabit = OldAttribute()
-    supervisor_of = OldAttribute()
-    supervisors = OldAttribute()
 
     def __init__(
         self,

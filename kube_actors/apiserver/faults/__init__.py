@@ -1,4 +1,4 @@
-"""Fault injection between the API and its clients, by declarative ``debug.FaultRule`` rules.
+"""Fault injection between the API and its clients, by declarative ``FaultRule`` rules.
 
 Rules apply to HTTP requests, so they work for clients in any language. The cluster's own components
 and ``Cluster.client`` use the actor channel and are never affected. Without rules or trace

@@ -1,13 +1,11 @@
 """``Result``: a view of one chaos test run's record and verdict, in the form that reports show."""
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from copy import deepcopy
-from typing import Any
 
-from attrs import Factory, define, evolve, field
+from attrs import define, evolve, field
 
-from kube_actors._base.compat_hooks import accepts_old_results
 from kube_actors.chaos.judge import RunFinding, RunVerdict, reported_ids
 from kube_actors.chaos.judge.causes import pods_at, signals_of
 from kube_actors.chaos.plan import Plan, PodState, disk_points_of
@@ -35,8 +33,7 @@ class _View[T]:
     def __get__(self, result: "Result | None", owner: type | None = None) -> T:
         if result is None:
             return self  # type: ignore[return-value]
-        given = result.given
-        value: T = given[self._name] if self._name in given else self._compute(result)
+        value = self._compute(result)
         vars(result)[self._name] = value
         return value
 
@@ -55,7 +52,6 @@ def _accepted(result: "Result") -> list[tuple[Violation, tuple[str, ...]]]:
     ]
 
 
-@accepts_old_results
 @define(slots=False)
 class Result:
     """One run of a chaos test: what it observed, how that was judged, and views of both.
@@ -68,7 +64,6 @@ class Result:
         repeats: How often the run was repeated because it failed.
         recurrences: How many of those repeats violated the same invariant.
         is_whole: False after ``drop_details``, when the record is no longer fit to be saved.
-        given: Values that replace views, from a program that passed them as arguments.
         unprovoked: The crashes that also happened in a run without faults, as that run saw them.
     """
 
@@ -78,7 +73,6 @@ class Result:
     repeats: int = 0
     recurrences: int = 0
     is_whole: bool = True
-    given: Mapping[str, Any] = field(default=Factory(dict), repr=False)
     unprovoked: tuple[Exit, ...] = ()
 
     seed = _View(lambda run: run.record.seed)

@@ -364,7 +364,12 @@ def _parse(ctx: click.Context, options: Any, typed: Any) -> Iterator[Setting]:
     known = {name: option for name, option in _parameters(ctx).items() if name not in _ACTIONS}
     if not isinstance(options, dict | None):
         raise ValueError("expected options with their values, such as `python: operator.py`")
-    for name, given in (options or {}).items():
+    for key, given in (options or {}).items():
+        # In the files of version 0.5.0 and before, a bare number of seeds is a count.
+        is_count = key == "seeds" and str(given).isdecimal()
+        if is_count and "seed" in (options or {}):
+            continue
+        name = "runs" if is_count else key
         if name not in known:
             hint = "".join(
                 f"; did you mean {close}?" for close in get_close_matches(name, known, 1)

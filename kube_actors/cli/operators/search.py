@@ -125,7 +125,6 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
 )
 @click.option(
     "--point",
-    "--place",
     "place",
     multiple=True,
     type=_COUNT,
@@ -160,8 +159,7 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
 )
 @campaign_options(
     runs=_SEEDS,
-    bare_is_count=True,
-    seeds="Run this range of seeds, both ends included; a bare number is a count.",
+    allows_no_runs=True,
     time="Start no further run after this long [default with --suite or --example: 5m].",
     jobs="The number of parallel runs [default: one per core; with --operator, up to four per "
     "core].",

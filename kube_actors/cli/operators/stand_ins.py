@@ -13,7 +13,7 @@ from kube_actors.cli.parameters import InputPath
 
 if TYPE_CHECKING:
     from kube_actors.api import Object
-    from kube_actors.operators import OperatorTest, Record
+    from kube_actors.operators import OperatorTest, JudgedRecord
 
 stand_in_options = together(
     click.option(
@@ -43,7 +43,7 @@ stand_in_options = together(
 """Adds ``--stand-ins`` and its related options to a command."""
 
 
-def suggest_stand_ins(fault_free: "Record", *, has_stand_ins: bool) -> None:
+def suggest_stand_ins(fault_free: "JudgedRecord", *, has_stand_ins: bool) -> None:
     """Name the options that help an operator whose calls found no server without any fault."""
     from kube_actors.operators.judge import outside_calls
 

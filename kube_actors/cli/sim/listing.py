@@ -1,12 +1,8 @@
 """``kube-actors sim list``: the scenarios, their invariants, and the available faults."""
 
-from collections.abc import Mapping
-from typing import Any
-
 import click
 
 from kube_actors import selftest
-from kube_actors._base.compat_hooks import old_verbs
 from kube_actors.cli.output import echo
 from kube_actors.cli.sim.options import import_modules, import_option
 
@@ -38,16 +34,3 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
         for name in ("raft-5", "store", "cluster"):
             supported = getattr(selftest.find_scenario(name), "catalogue_faults", ())
             echo(f"{name.removesuffix('5') + '…':<16} {', '.join(supported)}")
-        rules = old_verbs().RULES
-        echo("", "Fault names of earlier releases, which schedules may still use")
-        echo("", "raft-…: a target is a member, such as 1; a link is two members, such as 1>2", "")
-        _list_verbs(rules["raft"])
-        echo("", "store…: a target is a member slot, such as store/1", "")
-        _list_verbs(rules["store"])
-        echo("", "cluster…: a target is a machine or an actor, such as master/1 or store/1", "")
-        _list_verbs(rules["cluster"])
-
-
-def _list_verbs(rules: Mapping[str, Any]) -> None:
-    for name, rule in rules.items():
-        echo(f"{name:<16} {rule.text}" + (f" ({rule.takes})" if rule.takes else ""))

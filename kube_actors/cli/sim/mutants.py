@@ -15,9 +15,7 @@ from kube_actors.cli.sim.options import FOUND_EXIT
 @click.command()
 @click.argument("names", nargs=-1, metavar="[NAME]…")
 @click.option(
-    "--world",
     "--target",
-    "target",
     type=click.Choice(["raft", "store", "cluster"]),
     help="Only this simulation's mutants. [default: all]",
 )

@@ -113,7 +113,7 @@ def find_variant(
     return find_variants(names, faults, mutant or "", protocol)[0]
 
 
-def read_schedule(path: Path | None, scenario: "selftest.Scenario") -> Schedule | None:
+def read_schedule(path: Path | None, scenario: "selftest.Scenario", seed: int) -> Schedule | None:
     """Read the fault schedule for a simulation from a file; return None if ``path`` is None.
 
     Raises UsageError, naming the invalid line or fault.
@@ -123,17 +123,12 @@ def read_schedule(path: Path | None, scenario: "selftest.Scenario") -> Schedule 
     from kube_actors.serialization import InputError, read_bytes
 
     try:
-        schedule = selftest.parse_schedule(read_bytes(path))
+        schedule = selftest.parse_schedule(read_bytes(path), scenario, seed)
     except selftest.ScheduleError as error:
         raise click.UsageError(f"{path}, {error}") from None
     except InputError as error:
         raise click.UsageError(str(error)) from None
-    if schedule.entries and not hasattr(scenario, "catalogue_faults"):
-        raise click.UsageError(
-            f"{path}: the scenario {scenario.name} takes no catalogue faults; run `sim "
-            "replay SEED --faults` to see a schedule in the scenario's own format"
-        )
-    if not schedule.all_entries:
+    if not schedule.entries:
         # Not an error: `sim shrink` writes this for a seed that fails without any fault.
         echo(f"note: {path} has no faults, so none are injected", err=True)
     return schedule

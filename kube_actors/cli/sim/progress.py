@@ -34,8 +34,8 @@ class Progress:
         title = f"{run.scenario} seed {run.seed}, {smaller.finding.property}"
         echo(f"{title}: shortest failing schedule found")
         echo(f"  {smaller.describe()}; {smaller.finding.text}")
-        for line in smaller.after.to_json_lines().splitlines():
-            echo(f"  {line}")
+        for entry in smaller.after.entries:
+            echo(f"  {entry.to_json()}")
         echo(f"  {self.replay(run)}")
 
     def end(self, campaign: "selftest.Campaign") -> None:

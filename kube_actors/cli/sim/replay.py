@@ -65,7 +65,7 @@ def replay(
     import_modules(modules)
     found = find_variant(scenario, only, mutant, protocol)
     scenario = found.name
-    given = read_schedule(schedule, found.scenario)
+    given = read_schedule(schedule, found.scenario, seed)
     check_outputs(report=(report, output_kinds.PAGE), trace=(trace, output_kinds.PERFETTO))
     recording = selftest.Recording(scenario, seed) if report or trace else None
     outcome = run_seed(found, seed, given, schedule, recording)

@@ -17,11 +17,16 @@ def _findings_of(
     """Return the first finding of each failed run, with its command and its shrunk schedule."""
     from attrs import evolve
 
+    from kube_actors.faults import Entry
+
     findings = []
     for run in campaign.found:
         details: tuple[str, ...] = ()
         if smaller := campaign.shrunk.get((run.scenario, run.seed)):
-            details = (f"shrunk to {smaller.describe()}:", *map(str, smaller.after.faults))
+            details = (
+                f"shrunk to {smaller.describe()}:",
+                *map(Entry.describe, smaller.after.entries),
+            )
         ids = tuple(dict.fromkeys(name for each in run.findings for name in each.ids))
         findings.append(evolve(run.findings[0], replay=replay(run), details=details, ids=ids))
     return findings
@@ -63,7 +68,7 @@ def write_pages(
     """Write a page for the campaign, and a page, a trace and a schedule for each finding."""
     from kube_actors.campaign.report import campaign as campaign_page
     from kube_actors.campaign.report import html, perfetto
-    from kube_actors.serialization import is_stream, output_kinds, write_attachment
+    from kube_actors.serialization import output_kinds, write_attachment
 
     results = []
     for run in campaign.found:
@@ -104,8 +109,6 @@ def write_pages(
         results, verdict, title="sim", command=command, events=campaign.events
     )
     page = report.write(directory)
-    if not is_stream(page):  # Earlier releases gave the page this name.
-        write_attachment(directory / "campaign.html", page.read_bytes(), output_kinds.PAGE)
     summary = campaign_page.to_json(campaign.runs, results, campaign.events, campaign.digest)
     write_attachment(directory / "campaign.json", summary, output_kinds.CAMPAIGN)
     echo(f"report: {page}")

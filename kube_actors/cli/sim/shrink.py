@@ -60,7 +60,7 @@ def shrink(
     found = find_variant(scenario, only, mutant, protocol)
     scenario = found.name
     check_outputs(out=(out, output_kinds.SCHEDULE))
-    outcome = run_seed(found, seed, read_schedule(schedule, found.scenario), schedule, None)
+    outcome = run_seed(found, seed, read_schedule(schedule, found.scenario, seed), schedule, None)
     if not outcome.findings:
         raise click.UsageError(
             f"seed {seed} of {scenario} violates no invariant: nothing to shrink"

@@ -4,6 +4,7 @@ This package has the session messages, the SPDY framing and the client side.
 """
 
 from kube_actors.client.streaming import spdy
+from kube_actors.client.streaming.pod_handle import PodHandle
 from kube_actors.client.streaming.pods import PodStreaming
 from kube_actors.client.streaming.proxied import OF_ONE_HOP, ProxyResponse, is_forwarded_header
 from kube_actors.client.streaming.sessions import (
@@ -21,6 +22,7 @@ from kube_actors.client.streaming.stream import PodStream
 __all__ = [
     "OF_ONE_HOP",
     "OpenSession",
+    "PodHandle",
     "PodStream",
     "PodStreaming",
     "ProxyResponse",

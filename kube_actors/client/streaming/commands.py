@@ -36,7 +36,7 @@ async def run_to_completion(
 async def copy_in(begin: Begin, source: Path, target: str) -> None:
     """Copy a local file or directory into a container through ``tar``, like ``kubectl cp``.
 
-    ``begin`` is a function that starts a command in the container. See ``PodStreaming.copy_to``.
+    ``begin`` is a function that starts a command in the container. See ``PodHandle.copy_to``.
     """
     directory, name = _split(target + source.name if target.endswith("/") else target)
     with closing(packed(source, name)) as pieces:
@@ -54,7 +54,7 @@ async def copy_in(begin: Begin, source: Path, target: str) -> None:
 async def copy_out(begin: Begin, source: str, target: Path) -> None:
     """Copy a file or directory out of a container through ``tar``, like ``kubectl cp``.
 
-    ``begin`` is a function that starts a command in the container. See ``PodStreaming.copy_from``.
+    ``begin`` is a function that starts a command in the container. See ``PodHandle.copy_from``.
     """
     directory, name = _split(source)
     beside = target if await run_in_thread(target.is_dir) else target.parent

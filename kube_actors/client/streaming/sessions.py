@@ -10,7 +10,6 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager
 from typing import Any
 
-from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.actor import ActorError, Blob, StreamReader, message
 from kube_actors.client.messages import ApiRefused, KubeletRefused
 
@@ -89,7 +88,6 @@ class SessionSize:
     rows: int
 
 
-@accepts_old_keywords
 async def send_to_session(
     open_stream: Callable[[Any], AbstractAsyncContextManager[AsyncIterator[Any]]],
     session_message: SessionInput | SessionSize,

@@ -9,7 +9,6 @@ import anyio
 import orjson
 from anyio.abc import ByteStream
 
-from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.actor import ActorError, Blob, StreamReader
 from kube_actors.api import errors, from_status
 from kube_actors.client.errors import api_error
@@ -33,7 +32,6 @@ class PodStream(ByteStream):
         exit_code: The command's exit code, once it has ended.
     """
 
-    @accepts_old_keywords
     def __init__(self, items: StreamReader, transport: FailoverTransport, number: int) -> None:
         self._items, self._number = items, number
         self._open = partial(transport.actor.stream, items.target)

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING
 
 from kube_actors._base.lazy import lazy_exports
 from kube_actors.cluster.faults.derived import DerivedMethods
-from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
+from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.injector import SUPPORTED
 from kube_actors.cluster.faults.links import link_end, link_state
 from kube_actors.cluster.faults.machines import Machine, cached, machine_of, most_stores_failed
-from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults
+from kube_actors.cluster.faults.methods import Faults
 from kube_actors.cluster.faults.requests import change_faults, run_verb
 from kube_actors.cluster.faults.shared import RULE_IDS, FaultSet, Inventory, SharedFaults
 from kube_actors.faults import UnknownTarget
@@ -46,9 +46,6 @@ __all__ = [
     "DerivedMethods",
     "run_verb",
     "SUPPORTED",
-    "TARGETED_VERBS",
-    "VERBS",
-    "AddedRules",
     "FaultHandle",
     "Faults",
     "Machine",

@@ -1,13 +1,11 @@
 """Handles of injected faults."""
 
-from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Any, Final, Self
 
 import anyio
 
-from kube_actors.apiserver.faults import FaultRuleSet
-from kube_actors.faults import Fault, FaultHit, FileLoss
+from kube_actors.faults import Fault, FileLoss
 from kube_actors.serialization import checked
 
 _OUTSIDE_MASTERS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
@@ -33,26 +31,7 @@ _UNITS: Final = {
 """What a handle counts, by the fault's name or else its group."""
 
 
-class _HealedOnExit(ABC):
-    """Heals when its block ends. That awaits nothing, so ``with`` and ``async with`` are alike."""
-
-    @abstractmethod
-    def heal(self) -> None: ...
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.heal()
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        self.heal()
-
-
-class FaultHandle(_HealedOnExit):
+class FaultHandle:
     """One injected fault. As a context manager it heals the fault when its block ends.
 
     Attributes:
@@ -183,25 +162,15 @@ class FaultHandle(_HealedOnExit):
     def __repr__(self) -> str:
         return f"<FaultHandle {self.id}: {self}{'' if self.active else ', ended'}>"
 
+    # Healing awaits nothing, so ``with`` and ``async with`` are alike.
+    def __enter__(self) -> Self:
+        return self
 
-class AddedRules(_HealedOnExit):
-    """API fault rules that apply until ``heal``, or until their ``with`` block ends."""
+    def __exit__(self, *_: object) -> None:
+        self.heal()
 
-    def __init__(self, book: FaultRuleSet, names: tuple[str, ...]) -> None:
-        self._book = book
-        self.names = names
-        self._rules = [book.standing[name] for name in names if name in book.standing]
+    async def __aenter__(self) -> Self:
+        return self
 
-    @property
-    def affected(self) -> int:
-        """The number of requests and events that these rules have affected."""
-        return sum(rule.struck for rule in self._rules)
-
-    @property
-    def hits(self) -> tuple[FaultHit, ...]:
-        """The requests and events that these rules affected, oldest first."""
-        return tuple(hit for hit in self._book.hits if hit.rule in self.names)
-
-    def heal(self) -> None:
-        """Remove these API fault rules, skipping any that are already gone."""
-        self._book.heal(name for name in self.names if name in self._book.standing)
+    async def __aexit__(self, *_: object) -> None:
+        self.heal()

@@ -1,8 +1,7 @@
-"""``Faults``: the methods of faults that need more than ``inject``, and the chaos verbs."""
+"""``Faults``: the methods of faults that need more than ``inject``."""
 
 import logging
 import re
-from collections.abc import Sequence
 
 import kube_actors.faults as kinds
 from kube_actors._base.near_miss import did_you_mean
@@ -10,26 +9,20 @@ from kube_actors.actor import MemoryNetwork, Supervisor, log_event
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.cluster.faults.derived import DerivedMethods, Targets
 from kube_actors.cluster.faults.disks import ERASING
-from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
+from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.injector import Injector
 from kube_actors.cluster.faults.links import link_state
 from kube_actors.cluster.faults.machines import Machine, machine_of
 from kube_actors.faults import (
     Direction,
     FaultHit,
-    FaultRule,
     Target,
     UnknownTarget,
     select,
 )
-from kube_actors.serialization import Duration, checked, in_unit, seconds_of
+from kube_actors.serialization import Duration, checked, seconds_of
 
 _log = logging.getLogger(__name__)
-
-TARGETED_VERBS = ("kill", "revive", "crash", "pause", "resume", "shutdown")
-"""The verbs that take only targets."""
-
-VERBS = (*TARGETED_VERBS, "partition", "lose", "delay", "heal")
 
 
 class Faults(Injector, DerivedMethods[FaultHandle]):
@@ -42,7 +35,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
 
     def __init__(self, root: Supervisor, network: MemoryNetwork, api: FaultRuleSet) -> None:
         super().__init__(root, network, api)
-        self._settings: dict[tuple[str, tuple[str, ...]], FaultHandle] = {}
+        self._delays: dict[tuple[str, ...], FaultHandle] = {}
 
     # Processes
 
@@ -125,16 +118,6 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
         return self.inject(kinds.Partition(groups, one_way=one_way), for_s)
 
     @checked
-    def lose(self, target: Targets, probability: float | str) -> FaultHandle:
-        """Drop the target's messages with the given probability.
-
-        Unlike ``loss``, this replaces an earlier ``lose`` on the same target instead of adding to
-        it.
-        """
-        share = in_unit(probability, "share", "probability")
-        return self._set(kinds.Loss(target, share), share)
-
-    @checked
     def delay(
         self,
         target: Targets,
@@ -152,76 +135,32 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
         seconds, jitter_s = seconds_of(seconds), seconds_of(jitter_s)
         fault = kinds.Delay(target, seconds, jitter_s, peers=peers, direction=direction)
         if for_s is None and fault == kinds.Delay(target, seconds):
-            return self._set(fault, seconds)
+            return self._replace_delay(fault)
         return self.inject(fault, for_s)
 
-    def _set(self, fault: kinds.LinkFault, amount: float) -> FaultHandle:
-        """Inject a fault in place of the last one set on the same targets; 0 only removes that."""
+    def _replace_delay(self, fault: kinds.Delay) -> FaultHandle:
+        """Inject a delay in place of the last one set on the same targets; 0 only removes that."""
         handle = self.inject(fault)
-        key = (fault.name, handle.targets)
-        for (name, _), earlier in self._settings.items():
+        for earlier in self._delays.values():
             # A fault on pods gains their successors, so its targets alone do not identify it.
-            is_same = earlier.targets == handle.targets or (
+            if earlier.targets == handle.targets or (
                 handle.targets[0].startswith("pod/")
                 and getattr(earlier.fault, "targets", ()) == fault.targets
                 and set(handle.targets) <= set(earlier.targets)
-            )
-            if name == fault.name and is_same:
+            ):
                 earlier.heal()
-        self._settings[key] = handle
-        if not amount:
+        self._delays[handle.targets] = handle
+        if not fault.delay_s:
             handle.is_counted = False
             handle.heal()
         return handle
 
     # API
 
-    @checked
-    def add(self, *rules: FaultRule) -> AddedRules:
-        """Add fault rules for the API's HTTP clients; the cluster's components are not affected.
-
-        Raises ValueError, and adds none, for a name that is taken or an invalid label selector.
-        A filter that can match nothing gets a warning.
-        """
-        self._check_running()
-        return AddedRules(self._api, self._api.add(*rules))
-
     @property
     def hits(self) -> tuple[FaultHit, ...]:
         """The latest requests and events that API rules affected, oldest first."""
         return self._api.hits
-
-    # Verbs by name
-
-    @checked
-    def carry_out(self, verb: str, groups: Sequence[Sequence[str]]) -> None:
-        """Inject or heal a fault by the name of a chaos action, such as "kill" or "heal".
-
-        ``VERBS`` lists the actions. If this raises, nothing has changed.
-
-        Raises:
-            ValueError: The verb is unknown or lacks its arguments.
-            UnknownTarget: A selector matches nothing.
-        """
-        targets = [",".join(group) for group in groups]
-        if verb == "heal" and not groups:
-            self.heal()
-        elif verb == "partition" and groups:
-            self.partition(*targets)
-        elif verb in ("lose", "delay"):
-            if len(groups) != 2 or not re.fullmatch(r"\d*\.?\d+(%|[a-z][\w.]*)?", targets[1]):
-                raise ValueError("use lose TARGET PROBABILITY, or delay TARGET SECONDS")
-            text, unit = targets[1], "s" if verb == "delay" else "share"
-            amount = float(in_unit(text, unit) if text.strip("0123456789.") else text)
-            for name in self._select(kinds.Partition(targets[0]), targets[:1]):
-                getattr(self, verb)(name, amount)
-        elif verb in TARGETED_VERBS and groups:
-            getattr(self, verb)(targets)
-        else:
-            raise ValueError(
-                f"use {'|'.join(TARGETED_VERBS)}|partition TARGET…, lose TARGET PROBABILITY, "
-                "delay TARGET SECONDS, or heal without a target"
-            )
 
     # State
 

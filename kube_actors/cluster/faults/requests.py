@@ -1,9 +1,8 @@
 """Carries out the debug API's requests to inject and heal faults."""
 
-from collections.abc import Sequence
 from typing import Any
 
-from kube_actors.admin_api import FaultChange
+from kube_actors.admin_api import ChaosVerb, FaultChange
 from kube_actors.cluster.faults.methods import Faults
 from kube_actors.faults import fault_from_data
 
@@ -22,17 +21,20 @@ def change_faults(faults: Faults, change: FaultChange) -> dict[str, Any]:
     return {"healed": list(change.heal), "handles": [handle.to_data() for handle in handles]}
 
 
-def run_verb(faults: Faults, verb: str, targets: str | Sequence[str]) -> dict[str, Any]:
-    """Run a chaos verb as ``Cluster.chaos`` describes, and return it with its resolved targets."""
-    targets = [targets] if isinstance(targets, str) else targets
-    if not isinstance(targets, Sequence) or not all(isinstance(t, str) for t in targets):
-        raise ValueError(
-            f"a target must be a string such as 'store/1' or 'leader', not {targets!r}"
-        )
-    groups = [target.split(",") for target in targets]
-    leader = faults.leader()
-    if not leader and any("leader" in group for group in groups):
-        raise ValueError("the store has no leader now")
-    groups = [[f"store/{leader}" if n == "leader" else n for n in group] for group in groups]
-    faults.carry_out(verb, groups)
-    return {"verb": verb, "targets": [",".join(group) for group in groups]}
+def run_verb(faults: Faults, request: ChaosVerb) -> dict[str, Any]:
+    """Carry out ``chaos heal`` or a button of the dashboard or ``top``, and return the request.
+
+    Raises ValueError or UnknownTarget, and then changes nothing.
+    """
+    match request.verb, request.targets:
+        case "heal", ():
+            faults.heal()
+        case "kill", (_, *_):
+            faults.kill(request.targets)
+        case "revive", (_, *_):
+            faults.revive(request.targets)
+        case "partition", (_, *_):
+            faults.partition(*request.targets)
+        case _:
+            raise ValueError("use kill, revive or partition with targets, or heal without any")
+    return {"verb": request.verb, "targets": list(request.targets)}

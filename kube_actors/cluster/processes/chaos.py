@@ -159,8 +159,7 @@ class Coordinator:
                 return
             try:
                 if path == "chaos":
-                    verb = REQUESTS.read(ChaosVerb, body)
-                    result = run_verb(self._faults, verb.verb, verb.targets)
+                    result = run_verb(self._faults, REQUESTS.read(ChaosVerb, body))
                 else:
                     result = change_faults(self._faults, REQUESTS.read(FaultChange, body))
             except (ValueError, UnknownTarget) as error:

@@ -8,6 +8,7 @@ from typing import Any, Final
 from attrs import Factory, field, frozen
 
 from kube_actors.consensus import LabError
+from kube_actors.lab.stepper.stored_mutants import RENAMED_MUTANTS
 from kube_actors.lab.untimed import Subject
 from kube_actors.serialization import (
     Document,
@@ -61,7 +62,8 @@ class Trace:
             file = document.convert(lambda value: _CONVERTER.read(_File, value))
         except InputError as error:
             raise LabError(str(error)) from error
-        settings = (dict(file.options), file.mutant, file.slow_disks, file.recorded)
+        mutant = RENAMED_MUTANTS.get(file.mutant, file.mutant)
+        settings = (dict(file.options), mutant, file.slow_disks, file.recorded)
         subject = Subject(
             file.protocol,
             file.nodes,

@@ -13,7 +13,6 @@ from itertools import pairwise
 import attrs
 from attrs import Factory, evolve, frozen
 
-from kube_actors._base.compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted
 from kube_actors.operators.judge.bookkeeping import incomparable_results
@@ -92,8 +91,6 @@ class Mask:
     varying_lines: VaryingLines = attrs.field(factory=dict, kw_only=True, hash=False)
     leaked: frozenset[Key] = attrs.field(default=frozenset(), kw_only=True)
     alternatives: frozenset[tuple[Key, str, str]] = attrs.field(default=frozenset(), kw_only=True)
-
-    taught = OldAttribute()
 
     def learn(self, one: Record, other: Record, *more: Record) -> "Mask":
         """Return a mask under which these fault-free runs end in the same state."""
@@ -256,7 +253,6 @@ class Mask:
         view = View(self, {change.key: change.after})
         return view.fields(change.key, change.before) != view.fields(change.key, change.after)
 
-    @accepts_old_keywords
     def divergence(
         self, record: Record, fault_free: Record, differences: Sequence[Difference] = ()
     ) -> Change | None:

@@ -7,7 +7,6 @@ from typing import Any, NamedTuple, Self
 
 from attrs import evolve, field, frozen
 
-from kube_actors._base.compat_hooks import current_word
 from kube_actors.operators.judge.causes import Cause, cause_of, first_fault_s
 from kube_actors.operators.judge.goal import is_probe, unready_pods
 from kube_actors.operators.judge.judged_record import JudgedRecord
@@ -16,7 +15,6 @@ from kube_actors.operators.judge.symptoms import Symptom
 from kube_actors.operators.judge.unmet import Unmet
 from kube_actors.operators.plan import InjectionPoint
 from kube_actors.operators.record import (
-    INVARIANTS,
     Change,
     Difference,
     LoggedError,
@@ -27,10 +25,6 @@ from kube_actors.operators.record import (
 )
 
 _READINESS = re.compile(r"(?i)^\.status\..*(ready|available)")
-
-
-def _invariant_name(name: str) -> str:
-    return current_word(INVARIANTS, name)
 
 
 class Trigger(NamedTuple):
@@ -69,7 +63,7 @@ class Failure:
         recurrence: The numbers of failed and of all repetitions, if runs are not deterministic.
     """
 
-    invariant: str = field(converter=_invariant_name)
+    invariant: str
     faults: tuple[InjectionPoint, ...]
     record: JudgedRecord
     run: int = 0

@@ -6,7 +6,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from kube_actors._base.compat_hooks import current_word
 from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.campaign import read_checks, suggestion
 from kube_actors.campaign.charts import render
@@ -247,7 +246,7 @@ def _select_names(name: str, value: Iterable[str], known: Collection[str]) -> fr
 
     A name such as ``X`` also selects every known name ``X:…``.
     """
-    words = {current_word(known, item) for item in _as_iterable(value)}
+    words = set(_as_iterable(value))
     variants = {name for name in known if name.partition(":")[0] in words}
     expanded = {name.partition(":")[0] for name in variants}
     chosen = frozenset(variants | (words - expanded))

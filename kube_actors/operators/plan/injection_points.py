@@ -10,9 +10,8 @@ from functools import partial
 from random import Random
 from typing import Any, NamedTuple
 
-from attrs import field, frozen
+from attrs import frozen
 
-from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields, current_word
 from kube_actors.campaign import suggestion
 from kube_actors.faults import (
     EVENTS,
@@ -90,11 +89,6 @@ _STAND_IN_FAULTS = (
 _STEP_FAULTS = ("kill:operator", "kill:master", "time-travel")
 
 
-def _fault_name(name: str) -> str:
-    return current_word(FAULTS, name)
-
-
-@accepts_old_fields
 @frozen(order=True)
 class InjectionPoint:
     """A fault of ``FAULTS``, and the point of a run at which it is injected.
@@ -108,16 +102,13 @@ class InjectionPoint:
         name: If given, only requests and events about an object of this name are counted.
     """
 
-    fault: str = field(converter=_fault_name)
+    fault: str
     step: int
     verb: str = ""
     resource: str = ""
     nth: int = 0
     span: int = 0
     name: str = ""
-
-    kind = OldAttribute()
-    told = OldAttribute()
 
     def __str__(self) -> str:
         """Return the injection point as text that ``parse_point`` can read."""
@@ -145,7 +136,7 @@ def parse_point(text: str) -> InjectionPoint:
     Raises ValueError.
     """
     fault, *settings = (part.strip() for part in text.split(","))
-    if (fault := _fault_name(fault)) not in FAULTS:
+    if fault not in FAULTS:
         hint = suggestion(fault, FAULTS)
         raise ValueError(f"unknown fault {fault!r}; the faults are {', '.join(FAULTS)}{hint}")
     values: dict[str, Any] = {} if fault in _STEP_FAULTS else {"nth": 1}

@@ -4,7 +4,7 @@ All formats show the same findings; this package makes no decisions.
 """
 
 from kube_actors.operators.report import notes
-from kube_actors.operators.report.failures import WordedFailure
+from kube_actors.operators.report.failures import Diagnosis
 from kube_actors.operators.report.files import (
     junit_xml,
     operator_name,
@@ -25,7 +25,7 @@ __all__ = [
     "OperatorBroken",
     "Verdict",
     "WITH_USER_IDS",
-    "WordedFailure",
+    "Diagnosis",
     "changed_fields",
     "describe",
     "describe_missing_mounts",

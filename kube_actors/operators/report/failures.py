@@ -1,11 +1,10 @@
-"""``WordedFailure``: one cause of failed runs, as the user reads it. Pure."""
+"""``Diagnosis``: one cause of failed runs, as the user reads it. Pure."""
 
 from collections import Counter
 from collections.abc import Iterable
 
 from attrs import field, fields, frozen
 
-from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.campaign import Finding
 from kube_actors.campaign.redaction import Redactor, current_redactor, truncated
 from kube_actors.operators.judge import Failure, Trigger
@@ -32,20 +31,15 @@ def _worded(runs: Iterable[Trigger]) -> tuple[Trigger, ...]:
     )
 
 
-@accepts_old_fields
 @frozen
-class WordedFailure(Failure):
-    """A ``Failure`` with its wording. Programs know this class as ``Diagnosis``."""
+class Diagnosis(Failure):
+    """A ``Failure`` with its wording."""
 
     also: tuple[Trigger, ...] = field(default=(), kw_only=True, converter=_worded)
     redactor: Redactor = field(factory=current_redactor, kw_only=True, eq=False, repr=False)
 
-    again = OldAttribute()
-    mishaps = OldAttribute()
-    oracle = OldAttribute()
-
     @classmethod
-    def wording(cls, failure: Failure) -> "WordedFailure":
+    def wording(cls, failure: Failure) -> "Diagnosis":
         """Return a failure of the judge with its wording."""
         return cls(**{each.name: getattr(failure, each.name) for each in fields(Failure)})
 

@@ -36,7 +36,7 @@ from kube_actors.operators.record import (
     is_write,
     readable,
 )
-from kube_actors.operators.report.failures import WordedFailure
+from kube_actors.operators.report.failures import Diagnosis
 from kube_actors.operators.report.regression import regression_tests
 from kube_actors.operators.report.timeline import Entry, changed_fields, entries_of, recording_of
 from kube_actors.operators.report.verdict import Verdict
@@ -84,7 +84,7 @@ def write_files(verdict: Verdict, shared: CampaignVerdict, directory: Path, titl
         for number, failure in enumerate(found, 1)
     }
     for name, failure in {
-        "faultless": WordedFailure("", (), verdict.fault_free),
+        "faultless": Diagnosis("", (), verdict.fault_free),
         **failures,
     }.items():
         record, divergence = verdict.redactor.data((failure.record, failure.divergence))
@@ -143,7 +143,7 @@ def junit_xml(verdict: Verdict, title: str = "operator") -> str:
     return junit.render(title, verdict.for_campaign())
 
 
-def _section(name: str, finding: WordedFailure, verdict: Verdict) -> Section:
+def _section(name: str, finding: Diagnosis, verdict: Verdict) -> Section:
     kind, _, number = name.partition("-")
     same_symptom = verdict.same_symptom(finding) if kind == "finding" else []
     test = verdict.test and regression_tests(verdict.test, [finding])
@@ -196,7 +196,7 @@ def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]
             yield ["number of objects" if field.path == COUNT else field.path, *cells]
 
 
-def _events(name: str, finding: WordedFailure, verdict: Verdict) -> Events:
+def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
     """List a run's events for the HTML report, folding those far from any fault or failure."""
     entries = entries_of(finding.record)
     output = finding.record.output
@@ -230,7 +230,7 @@ def _events(name: str, finding: WordedFailure, verdict: Verdict) -> Events:
     return Events(("operator: requests and log", "store"), rows, f"diverged-{name}")
 
 
-def _last_relevant(entries: Sequence[Entry], finding: WordedFailure) -> int:
+def _last_relevant(entries: Sequence[Entry], finding: Diagnosis) -> int:
     """Return the index of the timeline entry to focus on, for a finding that needed no fault.
 
     That is the line that logged a secret, or the user's last step if the finding has differences,

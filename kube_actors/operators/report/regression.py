@@ -9,7 +9,7 @@ from typing import Any
 from kube_actors.campaign.redaction import Redactor, Variable
 from kube_actors.operators.deployment import Deployment
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.report.failures import WordedFailure
+from kube_actors.operators.report.failures import Diagnosis
 from kube_actors.operators.runners import OperatorImage, as_given
 
 WITH_USER_IDS = "unshare --map-auto --map-root-user"
@@ -21,7 +21,7 @@ _HOW_TO_RUN = f"""\
 """
 
 
-def regression_tests(test: OperatorTest, findings: Sequence[WordedFailure]) -> str:
+def regression_tests(test: OperatorTest, findings: Sequence[Diagnosis]) -> str:
     """Return a module with one test for each finding, to be run in the search's working directory.
 
     Returns "" if an argument of the test cannot be written as source, such as a function, or an
@@ -62,7 +62,7 @@ def regression_tests(test: OperatorTest, findings: Sequence[WordedFailure]) -> s
     return "\n\n".join(parts)
 
 
-def _search_arguments(finding: WordedFailure) -> list[str]:
+def _search_arguments(finding: Diagnosis) -> list[str]:
     """Return the source of the ``kube_actors_test`` arguments that repeat a finding's run."""
     seed, redactor = finding.record.seed, finding.redactor
     points = list(map(str, finding.faults or finding.revealed_by))

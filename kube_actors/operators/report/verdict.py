@@ -7,7 +7,6 @@ from typing import Any
 
 from attrs import define, evolve, field, fields
 
-from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.campaign import CampaignVerdict, Ending, RunSummary, describe_exemptions
 from kube_actors.campaign.redaction import Redactor, current_redactor
 from kube_actors.campaign.report import closing
@@ -15,7 +14,7 @@ from kube_actors.operators.judge import Gap, Tally
 from kube_actors.operators.plan import FAULTS, OperatorTest
 from kube_actors.operators.record import MachineNote, Record, written
 from kube_actors.operators.report import notes
-from kube_actors.operators.report.failures import WordedFailure
+from kube_actors.operators.report.failures import Diagnosis
 from kube_actors.serialization import printable
 
 _GAPS = {
@@ -46,15 +45,13 @@ _ONLY_STATUS = notes.Advice(
 )
 
 
-@accepts_old_fields
 @define
-class Verdict(Tally[WordedFailure]):
+class Verdict(Tally[Diagnosis]):
     """The result of a search: the attributes of ``Tally``, and their wording."""
 
     redactor: Redactor = field(factory=current_redactor, kw_only=True, eq=False, repr=False)
 
-    faultless = OldAttribute()
-    _kept = staticmethod(WordedFailure.wording)
+    _kept = staticmethod(Diagnosis.wording)
 
     @classmethod
     def of(cls, tally: Tally[Any]) -> "Verdict":
@@ -237,7 +234,7 @@ class OperatorBroken(AssertionError):
         self.verdict = verdict
 
 
-def _failed_run(name: str, finding: WordedFailure) -> RunSummary:
+def _failed_run(name: str, finding: Diagnosis) -> RunSummary:
     lines = finding.lines()
     return RunSummary(name, failure=lines[0], details=lines)
 

@@ -5,9 +5,6 @@ whether to stop waiting for the operator. A run takes the test's steps, unless i
 ``Workload``.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.operator_run import (
     ForkRequest,
@@ -19,6 +16,3 @@ from kube_actors.operators.run.operator_run import (
 from kube_actors.operators.run.waiting import START_S
 
 __all__ = ["ForkRequest", "Observer", "OperatorRun", "START_S", "ServeForks", "Variant", "Workload"]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

@@ -111,10 +111,14 @@ class Injector:
             rules = (
                 targeted(rule, names=names, after=point.nth - 1) for rule in _RULES[point.fault]
             )
-            added = self._cluster.faults.add(*rules)
-            self._by_rule[added.names[0]] = point
+            added = self._cluster.app.faults.add(*rules)
+            self._by_rule[added[0]] = point
             if not _RULES[point.fault][0].delay_s:
-                self._pending_heals.append((point.step + point.span, added.heal))
+                self._pending_heals.append((point.step + point.span, partial(self._remove, added)))
+
+    def _remove(self, rule_names: tuple[str, ...]) -> None:
+        rules = self._cluster.app.faults
+        rules.heal(name for name in rule_names if name in rules.standing)
 
     def taken(self) -> None:
         """Inject ``kill:master`` faults, just after the API has acknowledged the user's step."""
@@ -135,7 +139,8 @@ class Injector:
         for point in self._due_points("time-travel"):
             self._record_injection(point, self._step)
             stale = FaultRule("stale-read", revision=self._revisions[step - point.span])
-            self._pending_heals.append((step, self._cluster.faults.add(stale).heal))
+            added = self._cluster.app.faults.add(stale)
+            self._pending_heals.append((step, partial(self._remove, added)))
             self._supervisor.kill()
             changed = True
         return changed

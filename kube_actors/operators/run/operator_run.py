@@ -355,7 +355,7 @@ class OperatorRun(ClusterRun[Record]):
         if self._forker and self._faults:
             self.waiter.stride_s = self._forker.stride_s(self._timing)
         if rules := _latency_rules(self._schedule, min(test.quiet_s, 2) * test.operator.pace):
-            observer.latency_rules = cluster.faults.add(*rules).names
+            observer.latency_rules = cluster.app.faults.add(*rules)
         observer.heal_faults = partial(self._injector.release, math.inf)
         self.record.happened = self._injector.happened
         cluster.app.faults.listeners += [

@@ -56,7 +56,7 @@ class User:
         self._test = test
         self._observer = observer
         self._faults = faults
-        self._client = client.hurried(attempt_s=_TIMEOUT_S, patience_s=_TIMEOUT_S)
+        self._client = client.with_timeouts(attempt_s=_TIMEOUT_S, retry_s=_TIMEOUT_S)
         self._defined: set[tuple[str, str]] = set()
         self._patched: set[Key] = set()
         self.applied: dict[Key, Kind] = {}

@@ -9,7 +9,6 @@ from pathlib import Path
 
 from attrs import evolve
 
-from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
 from kube_actors.campaign.redaction import redacting
 from kube_actors.host.features import NETWORK_NAMESPACES
@@ -53,7 +52,6 @@ _Task = tuple[Plan, Mask, list[Cause]]
 Progress = Callable[[Verdict, int], None]
 
 
-@accepts_old_keywords
 @checked_as(InvalidTest)
 @redacting()
 def search(

@@ -5,7 +5,6 @@ from copy import copy
 
 from attrs import evolve
 
-from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.operators.judge import Expectations, JudgedRecord, Mask
 from kube_actors.operators.plan import (
     InjectionPoint,
@@ -20,7 +19,6 @@ from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.stand_ins import Script, skeleton
 
 
-@accepts_old_keywords
 def run_once(
     test: OperatorTest,
     seed: int,

@@ -6,15 +6,9 @@ such as a workload. Every component is real; only time, randomness, links, disks
 simulated. Violations of the ``INVARIANTS`` are recorded, never raised.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.selftest.cluster.history import Change
 from kube_actors.selftest.cluster.invariants import INVARIANTS
 from kube_actors.selftest.cluster.scenarios import ClusterScenario
 from kube_actors.selftest.cluster.simulator import ClusterSimulation, Part, Plan
 
 __all__ = ["Change", "ClusterScenario", "ClusterSimulation", "INVARIANTS", "Part", "Plan"]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

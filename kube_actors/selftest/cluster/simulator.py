@@ -55,7 +55,7 @@ from kube_actors.selftest.cluster.read_only import probe
 from kube_actors.selftest.cluster.small_limits import small_limits
 from kube_actors.selftest.cluster.workload import PODS_MAX, Workload
 from kube_actors.selftest.harness import ActorSimulation, Administrator, SimulatedDisk
-from kube_actors.selftest.schedule import check_fault, check_schedule, entries_of
+from kube_actors.selftest.schedule import check_fault, check_schedule
 from kube_actors.simulation import determinism
 
 EPOCH_S = 1_767_225_600.0
@@ -161,7 +161,7 @@ class ClusterSimulation(ActorSimulation):
         names = (*shape.targets, "client")
         check = partial(check_fault, "cluster", names)
         check_schedule(schedule, check, shape.faults_s)
-        self._entries = entries_of(schedule, "cluster", shape)
+        self._entries = schedule.entries
         super().__init__(
             seed,
             schedule,
@@ -413,7 +413,7 @@ class ClusterSimulation(ActorSimulation):
         await fork_reached.wait()
         assert fork_point is not None
         if fork_point.schedule is not None:
-            injector.replace(entries_of(fork_point.schedule, "cluster", self.plan.shape))
+            injector.replace(fork_point.schedule.entries)
         if fork_point.then is not None:
             await fork_point.then(self)
 

@@ -8,7 +8,6 @@ from itertools import count
 
 import anyio
 
-from kube_actors._base.compat_hooks import OldAttribute
 from kube_actors._base.dependencies import DependencyError
 from kube_actors.campaign import Finding, Recording, describe_exception
 from kube_actors.checkers.linearizability import CasRegister, Verdict, check, explain
@@ -32,10 +31,6 @@ class ActorSimulation(ABC):
     """
 
     administrator: Administrator
-
-    breaches = OldAttribute()
-    chaos = OldAttribute()
-    counts = OldAttribute()
 
     def __init__(
         self,

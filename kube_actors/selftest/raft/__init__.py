@@ -5,9 +5,6 @@ generates that and the faults. Importing this package registers the built-in sce
 ``SimulatedMember`` to simulate a faulty caller of ``Raft``.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.selftest.raft.group import SimulatedGroup
 from kube_actors.selftest.raft.member import SimulatedMember
 from kube_actors.selftest.raft.scenarios import RaftScenario
@@ -22,6 +19,3 @@ __all__ = [
     "SimulatedMember",
     "SwarmConfig",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

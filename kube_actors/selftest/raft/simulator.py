@@ -18,7 +18,6 @@ from kube_actors.selftest.raft.liveness import run_liveness
 from kube_actors.selftest.raft.member import SimulatedMember
 from kube_actors.selftest.raft.recorder import Recorder
 from kube_actors.selftest.raft.swarm import SwarmConfig
-from kube_actors.selftest.schedule import entries_of
 from kube_actors.simulation.protocol import TICK_S
 
 CHECKED_EVERY = 16  # seeds: the general checker costs as much as the run
@@ -54,9 +53,8 @@ class RaftSimulation(SimulatedGroup):
     ) -> None:
         super().__init__(Random(seed), swarm, member_type or self.member_type, recorder)
         self.seed = seed
-        entries = entries_of(schedule, "raft", swarm)
-        self.schedule = Schedule(entries) if schedule.has_verbs else schedule
-        self.network.keeps_history = any(entry.fault.name == "redeliver" for entry in entries)
+        self.schedule = schedule
+        self.network.keeps_history = any(e.fault.name == "redeliver" for e in schedule.entries)
         self.injector = RaftInjector(self, seed)
 
     def run(self) -> Outcome:

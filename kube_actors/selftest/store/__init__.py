@@ -7,15 +7,9 @@ than the cluster simulation. Violations of the ``INVARIANTS`` are recorded, neve
 Some seeds replay their disk operations on real files, with a random segment size.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.selftest.store.invariants import INVARIANTS
 from kube_actors.selftest.store.scenarios import StoreScenario
 from kube_actors.selftest.store.simulator import StoreSimulation
 from kube_actors.selftest.store.swarm import SwarmConfig
 
 __all__ = ["INVARIANTS", "StoreScenario", "StoreSimulation", "SwarmConfig"]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

@@ -21,7 +21,6 @@ from kube_actors.selftest.harness import (
     Administrator,
     SimulatedDisk,
 )
-from kube_actors.selftest.schedule import entries_of
 from kube_actors.selftest.store.checkers import (
     SEGMENT_BYTES,
     LeaseChecker,
@@ -77,7 +76,7 @@ class StoreSimulation(ActorSimulation):
             until=INVARIANTS,
         )
         self.swarm = swarm
-        self._entries = entries_of(schedule, "store", swarm)
+        self._entries = schedule.entries
         self.segment_bytes = Random(f"{seed}/segments").choice(SEGMENT_BYTES)
         self.history = History(self.violations)
         self.responses = ResponseChecker(self.history, self.violations)

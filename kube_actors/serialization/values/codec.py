@@ -5,6 +5,7 @@ attrs classes, dataclasses, named tuples, enums and exceptions from modules that
 """
 
 import dataclasses
+import re
 import sys
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Mapping
@@ -14,9 +15,9 @@ from typing import Any, Final
 import attrs
 import msgpack
 
-from kube_actors._base.compat_hooks import current_module
 from kube_actors.serialization.values.scalars import SCALARS
 
+_MOVED_TO_CONSENSUS = re.compile(r"^kube_actors\.lab\.(?=(node|data_types|registers|protocols)\b)")
 _INTEGER: Final = 0
 _INSTANCE: Final = 1
 _COLLECTIONS: Final[dict[int, type]] = {2: tuple, 3: set, 4: frozenset}
@@ -215,11 +216,16 @@ class ValueCodec:
         return None if factory is None else self.name_of(factory)
 
     def _find(self, module: str, name: str) -> Any:
-        target: Any = sys.modules.get(module) or sys.modules.get(current_module(module))
+        target: Any = sys.modules.get(module) or sys.modules.get(_moved(module))
         for depth, part in enumerate(name.split(".")):
             scope = getattr(target, "__dict__", {}) if module or depth else self._globals
             target = scope.get(part)
         return target
+
+
+def _moved(module: str) -> str:
+    """Return today's name of a module of this package whose classes older logs have stored."""
+    return _MOVED_TO_CONSENSUS.sub("kube_actors.consensus.", module)
 
 
 def _globals_of(cls: type) -> Mapping[str, Any]:

@@ -106,7 +106,7 @@ async def test_a_clock_that_is_ahead_ages_leases_and_ends_tokens() -> None:
             http.post, "/apis/authentication.k8s.io/v1/selfsubjectreviews", json={}, headers=its
         )
         lease = {"metadata": {"name": "a"}, "spec": {"renewTime": "2026-01-01T05:00:00.000000Z"}}
-        with cluster.faults.add(FaultRule("skew-clock", skew_s=7200)):
+        with cluster.faults.inject(FaultRule("skew-clock", skew_s=7200)):
             made = await http.post(
                 "/apis/coordination.k8s.io/v1/namespaces/default/leases", json=lease
             )

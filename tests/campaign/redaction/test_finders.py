@@ -9,15 +9,11 @@ import zlib
 from pathlib import Path
 from typing import Any
 
-import anyio
 import pytest
 from click.testing import CliRunner
 
 from kube_actors.chaos.record import read_record
 from kube_actors.cli import main
-from kube_actors.client import Client
-from kube_actors.testing import World, WorldBroken, WorldSettings
-from kube_actors.testing.operator_search import OperatorSearch
 from tests.operators.corpus import FOLDER, SETUP
 from tests.support.leaks import leaks
 from tests.support.namespaces import offline
@@ -167,20 +163,3 @@ def test_a_suite_test_redacts_secrets_that_were_changed_and_deleted(monkeypatch)
     )
     assert "neither ‹TOKEN of secrets default/web› nor ‹TOKEN" in output
     assert leaks(VALUE, Path("out"), output) == leaks(EARLIER, Path("out"), output) == []
-
-
-def test_the_world_fixture_redacts_its_failure_and_its_report() -> None:
-    async def copy(client: Client) -> None:
-        head = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "copy"}}
-        await client.apply([secret(VALUE), head | {"data": {"url": VALUE}}])
-        await anyio.sleep_forever()
-
-    async def expect(client: Client) -> None:
-        raise AssertionError(f"cannot log in with {VALUE}")
-
-    settings = WorldSettings((4,), (), masters=1, nodes=1, seconds=1.0, settle_seconds=1.0)
-    world = World(settings, "t", OperatorSearch("t", reports=Path("out")))
-    with pytest.raises(WorldBroken, match="with ‹TOKEN of secrets default/web›") as broken:
-        world.run(copy, expect=expect)
-    assert Path("out/t/report.html").exists()
-    assert leaks(VALUE, Path("out"), str(broken.value)) == []

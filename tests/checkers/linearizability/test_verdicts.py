@@ -256,8 +256,6 @@ def test_checker_and_recording_import_no_cluster_code(part: str) -> None:
         "kube_actors._base",
         "kube_actors._base.callbacks",
         "kube_actors._base.near_miss",
-        "kube_actors._base.compat_finder",
-        "kube_actors._base.compat_hooks",
         "kube_actors._base.lazy",
         "kube_actors._base.frozen",
         "kube_actors.campaign",

@@ -74,7 +74,7 @@ async def test_each_handle_counts_its_own_effects_and_warns_if_there_were_none(c
             await fetch(pods["a"], "b")
         assert (used.affected, used.unit, used.warnings) == (1, "messages", [])
         assert unused.warnings[0] in caplog.text
-        faults.add(FaultRule("status", resources=("confgmaps",)))
+        faults.inject(FaultRule("status", resources=("confgmaps",)))
     assert "did you mean 'configmaps'" in caplog.text
 
 

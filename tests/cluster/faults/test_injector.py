@@ -96,7 +96,7 @@ async def test_a_rejected_fault_changes_nothing() -> None:
         with pytest.raises(ValueError, match="for_s"):
             cluster.faults.kill("node/node-1", for_s=-1)
         with pytest.raises(UnknownTarget):
-            cluster.chaos("revive", ["scheduler/3", "typo"])
+            cluster.faults.revive(["scheduler/3", "typo"])
         with pytest.raises(ValueError, match="no active fault 9"):
             cluster.faults.heal(before.id, 9)
         await anyio.sleep(0.1)
@@ -126,11 +126,11 @@ async def test_a_partition_includes_a_machine_that_was_down() -> None:
 
 
 @pytest.mark.system
-async def test_lose_and_delay_replace_their_own_setting_and_keep_the_other() -> None:
+async def test_a_delay_replaces_the_earlier_one_and_keeps_other_faults() -> None:
     async with simulated(2) as cluster:
         faults = cluster.faults
-        faults.lose("node/node-1", 0.9)
-        faults.lose("node/node-1", 0.25)
+        faults.delay("node/node-2", 0.9)
+        faults.loss("node/node-1", 0.25)
         faults.delay("node/node-2", 0.5)
         assert faults.between("node/node-1", "node/node-2") == (0.25, 0.5)
         faults.delay("node/node-2", 0)
@@ -189,11 +189,9 @@ async def test_a_users_actor_is_a_target() -> None:
 async def test_api_rules_are_active_faults_however_they_were_added() -> None:
     async with simulated(0) as cluster:
         timed = cluster.faults.inject(ApiRule(FaultRule("status", code=500)), for_s=1)
-        with cluster.faults.add(FaultRule("delay")):
-            assert [each.fault.name for each in cluster.faults.active] == [
-                "api-status",
-                "api-delay",
-            ]
+        added = cluster.app.faults.add(FaultRule("delay"))
+        assert [each.fault.name for each in cluster.faults.active] == ["api-status", "api-delay"]
+        cluster.app.faults.heal(added)
         assert tuple(cluster.app.faults.standing) == timed.targets
         await timed.wait()
         assert not cluster.app.faults.standing

@@ -86,12 +86,12 @@ async def test_a_cluster_tells_what_becomes_of_it_and_else_nothing(
         caplog.clear()
         await anyio.sleep(60)
         assert lines(caplog) == []
-        [leader] = cluster.chaos("kill", ["leader"])["targets"]
+        [leader] = cluster.faults.kill("leader").targets
         await anyio.sleep(10)
         said_then = lines(caplog)
         assert f"{leader} member-lost" in said_then
         assert any("leader-elected term=" in line for line in said_then)
-        cluster.chaos("revive", [leader])
-        cluster.chaos("kill", ["kubelet/a"])
+        cluster.faults.revive(leader)
+        cluster.faults.kill("kubelet/a")
         await anyio.sleep(20)
         assert {f"{leader} member-back", "node/a node-lost"} <= set(lines(caplog))

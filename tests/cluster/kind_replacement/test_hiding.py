@@ -320,7 +320,7 @@ def test_a_real_pod_finds_the_users_kubeconfigs_empty(kube):
     with BlockingCluster(1, 1, runtime="process", images=images) as cluster:
         cluster.apply(POD.replace("image: a}]", "image: peek}], restartPolicy: Never"))
         cluster.wait_for("pod/a", "jsonpath={.status.phase}=Succeeded")
-        assert cluster.logs("default", "a").strip() == "kept"
+        assert cluster.pod("a").logs().strip() == "kept"
 
 
 @pytest.mark.system("unshare")

@@ -92,7 +92,7 @@ def test_a_python_image_sees_the_same_faults(tmp_path):
 
             async def unreachable():
                 await anyio.sleep(4.2)
-                return set((await cluster.logs("default", "a", tail_lines=1)).split())
+                return set((await cluster.pod("a").logs(tail_lines=1)).split())
 
             assert not await unreachable()
             for fault, expected in EFFECTS:
@@ -129,10 +129,10 @@ async def test_a_partition_follows_its_selector_to_new_pods_and_fails_their_prob
             assert await fetch(pods["a"], pods["new"].ip) == "TimeoutError"
             assert await fetch(pods["db"], pods["new"].ip) == "new"
         await cluster.wait_for("pod/new", "Ready")
-        cluster.faults.lose("pod[app=db]", 1)
+        cluster.faults.delay("pod[app=db]", 1)
         await cluster.client.delete("pods", "db")
         await anyio.sleep(1)
-        cluster.faults.lose("pod[app=db]", 0)
+        cluster.faults.delay("pod[app=db]", 0)
         assert not cluster.faults.active
 
 

@@ -48,7 +48,7 @@ async def test_responses_stream_and_the_app_notices_a_client_that_leaves():
                 await client.get("http://web/poll")
         await anyio.sleep(5)
         assert ended[-1] == "poll"
-        assert await cluster.logs("default", "web") == ""
+        assert await cluster.pod("web").logs() == ""
 
 
 async def test_a_stream_sends_its_headers_before_its_first_part():
@@ -141,7 +141,7 @@ async def test_websockets_carry_messages_and_close_with_the_reason():
         first, second = await talk(pods["a"]), await talk(pods["a"])
         assert (await first(events.TextMessage("2"))).data == "3"
         assert (await first(events.TextMessage("0"))).code == 1011
-        assert "ZeroDivisionError" in await cluster.logs("default", "web")
+        assert "ZeroDivisionError" in await cluster.pod("web").logs()
         await cluster.client.delete("pods", "web")
         assert (await second()).code == 1012
 

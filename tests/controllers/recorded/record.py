@@ -37,7 +37,7 @@ async def _theirs(programs: Path, nodes: int) -> AsyncIterator[Cluster]:
         await stack.enter_async_context(cluster)
         kubeconfig = cluster.write_kubeconfig(f"{directory}/config")
         for ours in ("controllers/1", "scheduler/1"):
-            cluster.chaos("kill", ours)
+            cluster.faults.kill(ours)
         for name, more in _PROGRAMS.items():
             command = [f"{programs}/{name}", f"--kubeconfig={kubeconfig}", *_FLAGS, *more]
             process = await anyio.open_process(command, stderr=subprocess.DEVNULL)

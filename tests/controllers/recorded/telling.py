@@ -72,7 +72,7 @@ async def do(cluster: Cluster, step: str, said: Any) -> None:
     if verb == "wait":
         await anyio.sleep(said)
     elif verb == "kill":
-        cluster.chaos("kill", said)
+        cluster.faults.kill(said)
     elif not what:
         await client.create(whole(verb, said))
     else:

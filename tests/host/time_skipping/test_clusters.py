@@ -29,7 +29,7 @@ spec:
 @pytest.mark.cluster(masters=1, nodes=1, runtime="process")
 def test_drift(cluster):
     def readings():
-        return list(map(int, cluster.run(cluster.cluster.client.logs, "default", "clock").split()))
+        return list(map(int, cluster.run(cluster.cluster.client.pod("clock").logs).split()))
 
     cluster.apply(POD)
     cluster.wait_for("pod/clock", "Ready")

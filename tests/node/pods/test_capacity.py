@@ -144,7 +144,7 @@ async def test_a_node_that_shuts_down_says_so_ends_critical_pods_last_and_goes_o
         await run(cluster, pod("slow", script={"stop-s": "100"}))
         await run(cluster, pod("critical", priorityClassName="system-node-critical"))
         began = anyio.current_time()
-        cluster.chaos("shutdown", "node/node-1")
+        cluster.faults.shutdown("node/node-1")
         await cluster.wait_for("node/node-1", "Ready=False", timeout_s=1)
         await until(cluster, "critical", "reason", "Terminated")
         assert 20 <= round(anyio.current_time() - began, 3) < 22

@@ -118,7 +118,7 @@ def real_cluster(
 @pytest.fixture
 def site(real_cluster: BlockingCluster, mode: str) -> Iterator[Site]:
     yield (site := Site(real_cluster, mode))
-    real_cluster.chaos("heal")
+    real_cluster.faults.heal()
     with pytest.MonkeyPatch.context() as patch:
         # An image's first process ignores SIGTERM, which would cost each test two seconds.
         patch.setattr("kube_actors.node.lifecycle.actions.POD_GRACE_S_MIN", 0.0)

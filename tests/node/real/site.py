@@ -77,7 +77,7 @@ class Site:
         return written[0]
 
     def names(self, kind: str, selector: str = "") -> list[str]:
-        found = self.cluster.list(kind, self.namespace, label_selector=selector)
+        found = self.cluster.items(kind, self.namespace, label_selector=selector)
         return [each["metadata"]["name"] for each in found]
 
     def https(self) -> httpx.Client:
@@ -118,7 +118,9 @@ class Site:
 
     def log(self, name: str, container: str = "c") -> str:
         return " ".join(
-            self.cluster.run(self.client.logs, self.namespace, name, container=container).split()
+            self.cluster.run(
+                self.client.pod(name, self.namespace).logs, container=container
+            ).split()
         )
 
     def says(self, script: str, *more: Any) -> str:
@@ -129,7 +131,7 @@ class Site:
     def exec(self, name: str, script: str, container: str = "c") -> str:
         command = ["busybox", "sh", "-c", script]
         done = self.cluster.run(
-            self.client.exec, self.namespace, name, command, container=container
+            self.client.pod(name, self.namespace).exec, command, container=container
         )
         return " ".join((done.stdout + done.stderr).decode().split())
 
@@ -153,7 +155,7 @@ class Site:
     def events(self, reason: str) -> list[str]:
         return [
             e["message"]
-            for e in self.cluster.list("events", self.namespace)
+            for e in self.cluster.items("events", self.namespace)
             if e["reason"] == reason
         ]
 

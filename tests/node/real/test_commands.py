@@ -1,6 +1,5 @@
 """Commands beside a container's program, and containers beside each other, in our own runtimes."""
 
-from functools import partial
 from pathlib import Path
 from subprocess import CalledProcessError
 from typing import Any
@@ -37,7 +36,7 @@ def test_a_command_ends_whoever_still_holds_its_output(site: Site) -> None:
 
     async def run() -> tuple[int, bytes]:
         with anyio.fail_after(30):
-            done = await site.client.exec(site.namespace, "a", ["busybox", "sh", "-c", script])
+            done = await site.client.pod("a", site.namespace).exec(["busybox", "sh", "-c", script])
         return done.returncode, done.stdout
 
     assert site.cluster.run(run) == (3, b"x\n")
@@ -48,7 +47,7 @@ def test_a_command_ends_whoever_still_holds_its_output(site: Site) -> None:
 
 def test_a_command_gets_eof_from_a_client_that_leaves_as_it_begins(site: Site) -> None:
     site.running("a")
-    run = partial(site.client.exec, site.namespace, "a")
+    run = site.client.pod("a", site.namespace).exec
     reader = ["busybox", "grep", "777"]
 
     async def leave() -> None:
@@ -57,7 +56,7 @@ def test_a_command_gets_eof_from_a_client_that_leaves_as_it_begins(site: Site) -
         takes_s = anyio.current_time() - began_s
         for step in range(60):
             with anyio.move_on_after(takes_s * step / 40):
-                async with site.client.exec_stream(site.namespace, "a", reader, stdin=True):
+                async with site.client.pod("a", site.namespace).exec_stream(reader, stdin=True):
                     await anyio.sleep_forever()
 
     site.cluster.run(leave)
@@ -78,7 +77,9 @@ def test_what_cannot_be_run_is_told_in_plain_words(site: Site) -> None:
     site.comes(lambda: site.exec("a", "ls /tmp/text"), "/tmp/text")
     site.pod("b", "", "command: [nothing]")
     try:
-        said = str(site.cluster.run(site.client.exec, site.namespace, "a", ["/tmp/text"]).stderr)
+        said = str(
+            site.cluster.run(site.client.pod("a", site.namespace).exec, ["/tmp/text"]).stderr
+        )
     except StatusError as error:
         said = str(error)
     assert "permi" in said.lower()
@@ -117,24 +118,24 @@ def test_to_ask_a_runtime_for_its_version_leaves_nothing(
 
 def test_a_program_has_a_terminal_and_follows_a_log(site: Site) -> None:
     site.running("a", "echo one; until [ -e /tmp/copy ]; do sleep 0.01; done; cat /tmp/copy")
-    client, where = site.client, (site.namespace, "a")
+    pod = site.client.pod("a", site.namespace)
 
     async def talk() -> tuple[bytes, int | None, bytes]:
         # An OCI runtime passes the size on to a terminal of its own, in its own time.
         sized = "until busybox stty size 2>&1 | grep '33 101'; do sleep 0.01; done"
         script = ["busybox", "sh", "-c", f"echo up; read _; {sized}; exit 5"]
-        async with client.exec_stream(*where, script, stdin=True, tty=True) as shell:
+        async with pod.exec_stream(script, stdin=True, tty=True) as shell:
             await shell.receive()
             await shell.resize(101, 33)
             await shell.send(b"\n")
             said = b"".join([each async for each in shell])
-        async with client.follow_logs(*where) as log:
+        async with pod.follow_logs() as log:
             heard = await anext(log)
-            await client.exec(*where, ["sh", "-c", "echo two >/tmp/n; mv /tmp/n /tmp/copy"])
+            await pod.exec(["sh", "-c", "echo two >/tmp/n; mv /tmp/n /tmp/copy"])
             while b"two" not in heard:
                 heard += await anext(log)
         with pytest.raises(StatusError, match="nothing"):
-            async with client.follow_logs(*where, container="nothing") as log:
+            async with pod.follow_logs(container="nothing") as log:
                 await anext(log)
         return said, shell.exit_code, heard
 
@@ -144,28 +145,28 @@ def test_a_program_has_a_terminal_and_follows_a_log(site: Site) -> None:
 
 def test_a_program_copies_files_there_and_back(site: Site, tmp_path: Path) -> None:
     site.running("a")
-    cluster, run, where = site.cluster.cluster, site.cluster.run, (site.namespace, "a")
+    pod, run = site.client.pod("a", site.namespace), site.cluster.run
     (deep := tmp_path / "here" / ("long" * 40)).mkdir(parents=True)
     (deep / "large").write_bytes(large := bytes(range(251)) * 10_000)
     (script := tmp_path / "here/-ä b").write_text("echo ran")
     script.chmod(0o4700)
-    run(cluster.copy_to, *where, tmp_path / "here", "/tmp/there")
-    run(cluster.copy_to, *where, script, "/tmp/")
+    run(pod.copy_to, tmp_path / "here", "/tmp/there")
+    run(pod.copy_to, script, "/tmp/")
     assert site.exec("a", "cd /tmp; stat -c %a -- -*; cp -- -* there/x; cd there") == "700"
     assert site.exec("a", "cd /tmp/there; ln x hard; ln -s /tmp/-* soft") == ""
 
-    run(cluster.copy_from, *where, "/tmp/there", back := tmp_path / "back")
+    run(pod.copy_from, "/tmp/there", back := tmp_path / "back")
     assert (back / deep.name / "large").read_bytes() == large
     assert {(back / name).read_text() for name in ("x", "hard", "soft", "-ä b")} == {"echo ran"}
-    run(cluster.copy_from, *where, "/tmp/-ä b", back / deep.name)
+    run(pod.copy_from, "/tmp/-ä b", back / deep.name)
     assert (back / deep.name / "-ä b").stat().st_mode & 0o7777 == 0o700
 
     with pytest.raises(CalledProcessError, match="No such file"):
-        run(cluster.copy_from, *where, "/tmp/nothing", tmp_path / "nothing")
+        run(pod.copy_from, "/tmp/nothing", tmp_path / "nothing")
     with pytest.raises(CalledProcessError, match="No such file"):
-        run(cluster.copy_to, *where, script, "/nowhere/")
+        run(pod.copy_to, script, "/nowhere/")
     with pytest.raises(FileNotFoundError):
-        run(cluster.copy_to, *where, tmp_path / "nothing", "/tmp/nothing")
+        run(pod.copy_to, tmp_path / "nothing", "/tmp/nothing")
     assert sorted(each.name for each in tmp_path.iterdir()) == ["back", "here"]
 
 
@@ -176,7 +177,7 @@ def test_a_program_runs_a_pod_and_debugs_it(site: Site) -> None:
         async with cluster.run_pod(site.namespace, "a", IMAGE, shell, timeout_s=120) as first:
             await first.send(b"sleep 777 & echo up\n")
             up = await first.receive()
-            async with cluster.debug(site.namespace, "a", IMAGE, shell, target="a") as second:
+            async with cluster.pod("a", site.namespace).debug(IMAGE, shell, target="a") as second:
                 look = f"until {SLEEPERS}; do sleep 0.01; done; exit\n"
                 await second.send(look.encode())
                 seen = b"".join([each async for each in second])

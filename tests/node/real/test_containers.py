@@ -167,7 +167,7 @@ def test_a_deadline_ends_it_and_a_class_adds_its_overhead(site: Site) -> None:
     site.wait("pod/a", "jsonpath={.status.reason}=DeadlineExceeded")
     site.cluster.delete("runtimeclasses", "heavy")
     # A consistent read brings the one master's cache up to date.
-    site.cluster.list("runtimeclasses")
+    site.cluster.items("runtimeclasses")
     with pytest.raises(StatusError, match="not found"):
         site.pod("b", "", "", "runtimeClassName: heavy")
 

@@ -252,11 +252,11 @@ def test_it_is_probed_talked_to_and_asked_to_end(site: Site, tmp_path: Path) -> 
     script = "trap 'exit 7' TERM; touch /tmp/x; sleep 999 & wait"
     site.running("a", script, probe, "terminationGracePeriodSeconds: 100")
     command = ["sh", "-c", "timeout 60 cat >&2 && exit 4"]
-    done = site.cluster.run(site.client.exec, site.namespace, "a", command, stdin=b"hello\n")
+    done = site.cluster.run(site.client.pod("a", site.namespace).exec, command, stdin=b"hello\n")
     assert (done.returncode, done.stdout, done.stderr) == (4, b"", b"hello\n")
     if site.mode.startswith("cri"):
         with pytest.raises(StatusError, match=r"^[^:]*: error executing [^:]*: failed to exec"):
-            site.cluster.run(site.client.exec, site.namespace, "a", ["nothing"])
+            site.cluster.run(site.client.pod("a", site.namespace).exec, ["nothing"])
     config = site.cluster.write_kubeconfig(tmp_path / "config")
     kubectl = [
         KUBECTL,
@@ -281,14 +281,14 @@ def test_a_program_attaches_to_it_and_connects_to_its_port(site: Site) -> None:
     )
 
     async def talk() -> None:
-        async with site.client.attach(site.namespace, "a", stdin=True) as stream:
+        async with site.client.pod("a", site.namespace).attach(stdin=True) as stream:
             await stream.send(b"a\n")
             assert (await stream.receive(), stream.source) == (b"aa\n", "stdout")
-        async with site.client.port_forward(site.namespace, "a", 8080) as stream:
+        async with site.client.pod("a", site.namespace).port_forward(8080) as stream:
             await stream.send(b"GET /p HTTP/1.0\r\n\r\n")
             assert b"".join([each async for each in stream]).endswith(b"page\n")
         with pytest.raises(StatusError, match="error forwarding port 1:"):
-            async with site.client.port_forward(site.namespace, "a", 1) as stream:
+            async with site.client.pod("a", site.namespace).port_forward(1) as stream:
                 await stream.receive()
 
     site.cluster.run(talk)
@@ -301,7 +301,7 @@ def test_a_port_is_forwarded_to_its_own_loopback(site: Site) -> None:
     site.running("a", script, probe)
 
     async def fetch() -> bytes:
-        async with site.client.port_forward(site.namespace, "a", 8080) as stream:
+        async with site.client.pod("a", site.namespace).port_forward(8080) as stream:
             await stream.send(b"GET /p HTTP/1.0\r\n\r\n")
             return b"".join([each async for each in stream])
 
@@ -314,7 +314,7 @@ def test_its_input_ends_with_who_attached_only_if_it_says_so(site: Site) -> None
         site.running(name, "cat; echo ended", f"stdin: true, stdinOnce: {once}")
 
     async def say(name: str, line: bytes) -> None:
-        async with site.client.attach(site.namespace, name, stdin=True) as stream:
+        async with site.client.pod(name, site.namespace).attach(stdin=True) as stream:
             await stream.send(line)
             assert await stream.receive() == line
             await stream.send_eof()
@@ -382,9 +382,9 @@ def test_an_attached_client_without_stdin_leaves_a_stdin_once_pipe_open(site: Si
     site.running("a", "cat", "stdin: true, stdinOnce: true")
 
     async def attach_twice() -> bytes:
-        async with site.client.attach(site.namespace, "a"):
+        async with site.client.pod("a", site.namespace).attach():
             pass
-        async with site.client.attach(site.namespace, "a", stdin=True) as stream:
+        async with site.client.pod("a", site.namespace).attach(stdin=True) as stream:
             await stream.send(LINE)
             return await stream.receive()
 
@@ -483,7 +483,7 @@ def test_many_rules_reach_the_kernel(site: Site) -> None:
     for number in range(7):
         site.make("Service", f"s{number}", spec={"selector": {"app": "a"}, "ports": ports})
     site.serving("a", 1)
-    site.cluster.chaos("crash", "proxy/node-2")
+    site.cluster.faults.crash("proxy/node-2")
     site.serving("b", 2)
     site.comes(lambda: site.fetch("b", "s4:100"), "a")
 

@@ -142,7 +142,7 @@ async def until_ok(cluster: Cluster, pod: str, port: int, path: str, body: str =
     except TimeoutError as error:
         error.add_note(f"the last of {len(responses)} responses: {responses[-1:]}")
         with anyio.move_on_after(10):
-            error.add_note(await cluster.client.logs("default", pod, tail_lines=100))
+            error.add_note(await cluster.client.pod(pod).logs(tail_lines=100))
         raise
 
 
@@ -153,7 +153,7 @@ async def test_patroni_fails_over_when_the_node_of_its_leader_is_isolated() -> N
 
     async def sql(pod: str, query: str) -> str:
         command = [f"{POSTGRES}/psql", "-qtA", "-h/tmp", "-Upostgres", "-c", query]
-        return (await cluster.client.exec("default", pod, command)).stdout.decode().strip()
+        return (await cluster.client.pod(pod).exec(command)).stdout.decode().strip()
 
     async def until_rows(pod: str, count: int) -> None:
         async def ask() -> None:
@@ -195,7 +195,7 @@ async def test_etcd_loses_an_acknowledged_write_only_without_fsync(unsafe: bool)
         await cluster.client.apply(manifest)
         await cluster.wait_for("pod/etcd", "Ready", timeout_s=PATIENCE_S)
         await call("put", b"old")
-        await cluster.client.exec("default", "etcd", ["sync", "--file-system", "/data"])
+        await cluster.client.pod("etcd").exec(["sync", "--file-system", "/data"])
         await call("put", b"new")
         await cluster.faults.kill("node/node-1", for_s=1).wait()
         kept = [key for key in (b"old", b"new") if '"kvs"' in await call("range", key)]

@@ -38,7 +38,7 @@ def test_pods_services_and_ports_of_nodes_answer_by_ipv6(site: Site) -> None:
     ):
         site.comes(partial(site.fetch, "client", where), "web-2")
     site.comes(partial(site.fetch, "web-2", "six"), "web-2")
-    site.cluster.chaos("partition", ["node/node-1", "node/node-2"])
+    site.cluster.faults.partition("node/node-1", "node/node-2")
     site.comes(partial(site.fetch, "client", f"[{ipv6_counterpart(far)}]"), "-")
 
 
@@ -65,7 +65,7 @@ def test_policies_hold_for_both(site: Site) -> None:
 def test_what_is_delayed_comes_late_and_whole(site: Site) -> None:
     far, _ = site.serving("web-3", 3), site.serving("client", 1)
     whole = site.exec("web-3", "head -c 100000 /dev/urandom | tee /tmp/f | md5sum")
-    site.cluster.chaos("delay", ["node/node-3", "0.1"])
+    site.cluster.faults.delay("node/node-3", 0.1)
     for where in (far, f"[{ipv6_counterpart(far)}]"):
         timed = f"time -f %e wget -qO /dev/null {where}"
         # A handshake and an answer are two round trips.

@@ -40,10 +40,10 @@ def targets(site: Site, namespace: str = "") -> tuple[Targets, Targets]:
             for address in subset.get("addresses", ())
             for port in subset["ports"]
         }
-        for each in site.cluster.list("endpoints", namespace or site.namespace)
+        for each in site.cluster.items("endpoints", namespace or site.namespace)
     }
     sliced: Targets = {}
-    for each in site.cluster.list("endpointslices", namespace or site.namespace):
+    for each in site.cluster.items("endpointslices", namespace or site.namespace):
         sliced.setdefault(each["metadata"]["labels"][OWNER], set()).update(
             (endpoint["addresses"][0], port["port"])
             for endpoint in each.get("endpoints") or ()

@@ -53,9 +53,9 @@ def test_isolated_node_takes_the_api_from_its_pods(site: Site) -> None:
         return "".join(log.read_text() for log in logs).split()[-1:]
 
     site.comes(latest, ["reached"])
-    site.cluster.chaos("partition", ["node/node-1"])
+    site.cluster.faults.partition("node/node-1")
     site.comes(latest, ["lost"])
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     site.comes(latest, ["reached"])
 
 
@@ -73,7 +73,7 @@ def test_partition_between_pods_holds_through_a_service_and_for_new_pods(site: S
     site.comes(
         lambda: (site.fetch("other", address), reaches_api(site, "client-1")), ("web-1", True)
     )
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     site.comes(partial(site.fetch, "client-2", address), "web-1")
 
 
@@ -92,7 +92,7 @@ def test_skewed_pod_reads_another_time_until_it_is_healed(site: Site, target: st
     selector = pod(site, "watch") if target == "pod" else "node/node-1"
     handle = inject(site, faults.ClockSkew(selector, -3 * 86400))
     site.comes(days_ahead, [-3])
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     site.comes(days_ahead, [])
     assert not handle.warnings
 
@@ -104,7 +104,7 @@ def test_pod_fails_its_probes_while_it_is_cut_off_or_paused(site: Site) -> None:
     for fault in (faults.Loss(web, 1.0, direction="out"), faults.Pause(web)):
         inject(site, fault)
         site.wait("pod/web", lambda web: not web["status"]["containerStatuses"][0]["ready"])
-        site.cluster.chaos("heal")
+        site.cluster.faults.heal()
         site.wait("pod/web", "Ready")
 
 
@@ -122,17 +122,17 @@ def test_killed_node_neither_closes_nor_refuses_connections(site: Site) -> None:
         "client", f"{connect}; echo closed >> /tmp/seen; sleep 999", "", "nodeName: node-1"
     )
     site.comes(partial(site.exec, "client", "cat /tmp/seen"), "open")
-    site.cluster.chaos("kill", "node/node-3")
+    site.cluster.faults.kill("node/node-3")
     site.comes(lambda: site.cluster.cluster.wiring.nodes["node-3"].pods, ())
     assert "connect" not in site.exec("client", f"timeout 1 nc {address} 80")
     assert site.exec("client", "cat /tmp/seen") == "open"
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     site.comes(partial(site.fetch, "client", site.serving("web-2", 3)), "web-2")
 
 
 def test_outside_client_finds_a_new_endpoint_while_the_first_node_is_dead(site: Site) -> None:
     service = site.make("Service", "web", "spec: {selector: {app: web}, ports: [{port: 80}]}")
-    site.cluster.chaos("kill", "node/node-1")
+    site.cluster.faults.kill("node/node-1")
     site.serving("web", 2)
 
     async def answer() -> bytes:
@@ -174,9 +174,9 @@ def test_disk_volume_loses_unsynced_writes_at_a_power_cut_and_fills_up(site: Sit
         str(site.cluster.cluster._run.resources.files) not in Path("/proc/self/mounts").read_text()
     )
     site.exec("db", "cd /data; echo synced | dd of=a conv=fsync; echo unsynced > b")
-    site.cluster.chaos("kill", f"node/{node}")
+    site.cluster.faults.kill(f"node/{node}")
     site.comes(partial(loop_devices, site), 0)
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     assert site.says("cat /data/*", MOUNT, VOLUME) == "synced"
     assert "No space left" in site.says("dd if=/dev/zero of=/data/c bs=1M count=17", MOUNT, VOLUME)
     site.running("bystander", "exec sleep 999", "", f"nodeName: {node}")

@@ -75,7 +75,7 @@ def test_power_cut_keeps_what_is_synced_and_names_what_it_takes(site: Site):
     site.exec("db", f"cd /data; echo -n a | dd of=log conv=fsync; {appends}")
     handle = inject(site, faults.Kill("node/node-1"))
     assert servers(site) == 0
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     kept = site.says("tr -d '\\0' < /data/log", MOUNT, VOLUME)
     assert kept.rstrip("b") == "a"
     assert handle.losses == [
@@ -126,11 +126,11 @@ def test_retried_fsync_succeeds_without_saving_the_data(site: Site):
     site.exec("db", write.format("old"))
     inject(site, faults.IoError(pod, methods="fsync"))
     assert "Input/output error" in site.exec("db", write.format("new"))
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     assert "error" not in site.exec("db", write.format("''"))
     assert site.exec("db", "cat /data/a") == "new"
     [loss] = inject(site, faults.Kill("node/node-1")).losses
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     assert (site.says("cat /data/a", MOUNT, VOLUME), loss.assumption) == ("old", "failed sync")
 
 
@@ -153,7 +153,7 @@ def test_each_fault_shows_in_the_pod_until_it_is_healed(site: Site):
     for fault, script, symptom in cases:
         handle = inject(site, fault)
         assert symptom in site.exec("db", script), fault
-        site.cluster.chaos("heal")
+        site.cluster.faults.heal()
         assert symptom not in site.exec("db", script), fault
         assert handle.affected, fault
     inject(site, faults.DiskSlow(pod, 1.0))
@@ -206,7 +206,7 @@ def test_fault_does_not_take_back_what_is_written_to_an_mmap(site: Site, fault):
     site.comes(partial(site.log, "db"), "mapped")
     inject(site, fault(pod))
     site.exec("db", "cat /data/map")  # An open makes the kernel write the file's pages out.
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     site.exec("db", "touch /data/healed")
     site.ended("db")
     assert site.log("db") == "mapped new"
@@ -223,7 +223,7 @@ def test_delay_ends_when_it_is_healed_or_its_pod_is_killed(site: Site):
         return site.log("db")
 
     stalled = stall()
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     site.comes(lambda: len(site.log("db")) > len(stalled) + 2, True)
     stall()
     inject(site, faults.ContainerExit(pod))

@@ -43,7 +43,7 @@ def test_pods_reach_each_other_services_names_and_the_api(site: Site) -> None:
         rule = {"from": [{"podSelector": {"matchLabels": {"app": whom}}}]}
         site.make("NetworkPolicy", "p", spec={"ingress": [rule]})
         site.comes(partial(site.fetch, "client", "web"), wanted)
-    site.cluster.chaos("delay", ["node/node-2", "0.1"])
+    site.cluster.faults.delay("node/node-2", 0.1)
     site.comes(lambda: float(site.exec("client", "time -f %e wget -qO /dev/null web")) > 0.39, True)
 
 

@@ -25,15 +25,11 @@ def test_pods_reach_each_other_nodes_and_the_api_until_a_link_is_cut(site: Site)
     for where, who in ((near, "web-2"), (far, "web-3"), (node_address(site, 2), "node-2")):
         site.comes(partial(fetch, where), who)
     site.comes(lambda: site.exec("web-1", "nc kubernetes.default 443 -e echo -n; echo $?"), "0")
-    site.cluster.chaos("partition", ["node/node-1", "node/node-3"])
+    site.cluster.faults.partition("node/node-1", "node/node-3")
     site.comes(lambda: (fetch(near), fetch(far)), ("web-2", "-"))
-    site.cluster.chaos("heal")
+    site.cluster.faults.heal()
     site.comes(partial(fetch, far), "web-3")
-
-    async def lose() -> None:
-        site.cluster.cluster.faults.lose("node/node-3", 0.3)
-
-    site.cluster.run(lose)
+    site.cluster.faults.loss("node/node-3", 0.3)
     site.comes(lambda: "-" in fetch(far), True)
 
 
@@ -44,7 +40,7 @@ def test_a_service_follows_its_pods_and_refuses_without_any(site: Site) -> None:
     site.serving("web-1", 1)
     site.serving("web-3", 3)
     site.comes(lambda: site.fetch("web-1", "web", 10), "web-1 web-3")
-    site.cluster.chaos("crash", "proxy/node-1")
+    site.cluster.faults.crash("proxy/node-1")
     site.patch("pods", "web-1", "metadata: {labels: {app: other}}")
     site.comes(lambda: site.fetch("web-1", "web", 20), "web-3")
 
@@ -155,10 +151,10 @@ def test_a_pod_is_kept_in_from_its_first_packet_and_may_ask_for_names(site: Site
 
 WHOLE_OR_NOT = """
 import anyio, contextlib
-from kube_actors.network import Fabric, table
+from kube_actors.network import ClusterNetwork, table
 
 async def main():
-    with contextlib.closing(Fabric("10.0.0.1")) as fabric:
+    with contextlib.closing(ClusterNetwork("10.0.0.1")) as fabric:
         rules = [f"tcp dport {port} ip saddr 10.0.0.2 counter accept" for port in range(1, 501)]
         good = table("ip t", {"c": ("type filter hook input priority 0", *rules)})
         with contextlib.suppress(OSError):
@@ -188,7 +184,7 @@ def test_a_port_is_forwarded_to_wherever_a_pod_listens(site: Site, address: str,
     site.running("a", script, probe, spec)
 
     async def fetch() -> bytes:
-        async with site.client.port_forward(site.namespace, "a", port) as stream:
+        async with site.client.pod("a", site.namespace).port_forward(port) as stream:
             await stream.send(b"GET /p HTTP/1.0\r\n\r\n")
             return b"".join([each async for each in stream])
 

@@ -19,7 +19,7 @@ def test_a_status_names_its_mounts_and_an_event_its_sort_of_container(site: Site
     ]
 
     def places() -> set[str]:
-        events = site.cluster.list("events", site.namespace)
+        events = site.cluster.items("events", site.namespace)
         return {each["involvedObject"].get("fieldPath", "") for each in events} - {""}
 
     site.comes(places, {"spec.initContainers{i}", "spec.containers{c}"})

@@ -54,7 +54,7 @@ def start(site: Site, name: str, container: str, probe: str, spec: str = "") -> 
 
 def run(site: Site, name: str, script: str) -> str:
     command = ["bash", "-c", script]
-    done = site.cluster.run(site.client.exec, site.namespace, name, command)
+    done = site.cluster.run(site.client.pod(name, site.namespace).exec, command)
     return " ".join((done.stdout + done.stderr).decode().split())
 
 

@@ -189,7 +189,7 @@ async def test_nonsense_about_a_session_is_its_error(
         await cluster.client.apply(pod("a", container()))
         await cluster.wait_for("pod/a", "Ready", timeout_s=PATIENCE_S)
         with pytest.raises(StatusError, match="cannot connect to the engine's streaming server"):
-            await cluster.client.exec("default", "a", ["ls"])
+            await cluster.client.pod("a").exec(["ls"])
     assert all("cannot reach Services" in each for each in lines(caplog))
 
 

@@ -11,13 +11,14 @@ from kube_actors.operators import (
     Command,
     InjectionPoint,
     InvalidTest,
+    JudgedRecord,
     OperatorTest,
     Program,
-    Record,
     read_deployment,
     run_once,
 )
 from kube_actors.operators.record import IncidentType
+from kube_actors.operators.report import describe
 from tests.operators.widgets import OPERATOR, manifests, widget
 from tests.support.programs import KUBECTL
 
@@ -43,7 +44,9 @@ def with_conversion() -> dict[str, Any]:
     return objects
 
 
-def run(operator: Any, objects: dict[str, Any], *faults: InjectionPoint, **options: Any) -> Record:
+def run(
+    operator: Any, objects: dict[str, Any], *faults: InjectionPoint, **options: Any
+) -> JudgedRecord:
     deployment = read_deployment(list(objects.values()), namespace="ops")
     options = {"steps": [widget(size=3)], "without": "idempotent", "settle_s": 20, **options}
     return run_once(OperatorTest(operator, deployment=deployment, **options), 0, faults)
@@ -89,7 +92,7 @@ def test_an_operator_process_sees_updates_to_a_mounted_secret_and_has_a_private_
 @pytest.mark.usefixtures("no_workloads")
 def test_a_test_step_is_retried_while_the_operators_webhook_is_down() -> None:
     record = run(Program(OPERATOR), rendered(), InjectionPoint("kill:operator", 1), expect=EXPECTED)
-    assert (record.violations, record.happened) == ({}, {0})
+    assert (record.symptoms, record.happened) == ({}, {0})
 
 
 @pytest.mark.system
@@ -121,7 +124,7 @@ def test_a_test_step_that_the_operators_webhook_denies_is_a_usage_error() -> Non
 def test_a_verb_missing_from_the_operators_rbac_role_is_a_finding() -> None:
     objects = rendered()
     objects["Role"]["rules"][1]["verbs"] = ["get"]
-    assert "is forbidden" in run(Program(OPERATOR), objects).violations["progress"].text
+    assert "is forbidden" in describe(run(Program(OPERATOR), objects).symptoms["progress"])
 
 
 def test_missing_config_map_of_the_pod_is_named_in_the_error() -> None:

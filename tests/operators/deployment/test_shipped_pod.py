@@ -56,7 +56,7 @@ async def operator() -> None:
 def obstacle(*objects: Any) -> str:
     deployment = read_deployment(list(objects), namespace="shop")
     test = OperatorTest(Program(operator), deployment=deployment, without=["idempotent", "alive"])
-    violations = run_once(test, 0).violations
+    violations = run_once(test, 0).symptoms
     assert violations.keys() <= {"goal"}
     return violations["goal"].text if violations else ""
 

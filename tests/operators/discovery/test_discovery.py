@@ -16,7 +16,7 @@ from kube_actors.campaign.charts import render
 from kube_actors.cli import main
 from kube_actors.cli import operators as commands
 from kube_actors.faults import Traced
-from kube_actors.operators import Record
+from kube_actors.operators import JudgedRecord
 from kube_actors.operators.discovery import Candidates, NotDiscovered, discover
 from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.observation import (
@@ -497,7 +497,9 @@ def test_fields_that_the_api_rejects_are_replaced_with_values_from_the_schema() 
     repository({"examples/widget.yaml": json.dumps(widget(size="large", old=1))})
     inputs = Candidates({}).inputs
     seen = Observation(served_kinds(render(CRD)), [], "default")
-    rejection = Reaction(Grade.REJECTED, "spec.size: Invalid value; .spec.old: unknown", Record(0))
+    rejection = Reaction(
+        Grade.REJECTED, "spec.size: Invalid value; .spec.old: unknown", JudgedRecord(0)
+    )
     mended = repair_input(inputs.custom(seen)[0], rejection, seen, inputs, Defects(None, inputs))
     assert mended
     assert mended.main["spec"] == {"size": 2}
@@ -553,7 +555,7 @@ def test_writing_only_finalizers_or_kopf_annotations_does_not_count_as_operator_
     before: dict[str, Any] = {"metadata": {}}
     write = Moment(0, 1, Traced(at_s=0, verb="patch", code=200, version=7, **key._asdict()))
     changed = Moment(0, 1, Change(7, key, before, before | change))
-    record = Record(0, [write, changed], {key: before | change})
+    record = JudgedRecord(0, [write, changed], {key: before | change})
     assert assess(record).grade is grade
     assert (Unmet(UnmetType.ONLY_BOOKKEEPING) in unfinished_work(record, 1)) == (
         grade is Grade.IDLE

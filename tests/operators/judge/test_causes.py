@@ -7,9 +7,17 @@ from attrs import evolve
 
 from kube_actors.campaign.redaction import Redactor
 from kube_actors.faults import Traced
-from kube_actors.operators import Diagnosis, Difference, Key, Mask, Moment, Record, Remark, Verdict
+from kube_actors.operators import (
+    Diagnosis,
+    Difference,
+    JudgedRecord,
+    Key,
+    Mask,
+    Moment,
+    Remark,
+    Verdict,
+)
 from kube_actors.operators.judge.failures import add_finding
-from kube_actors.operators.judge.judged_record import Facts
 from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.record import (
     CleanUpStarted,
@@ -18,6 +26,7 @@ from kube_actors.operators.record import (
     last_error,
     split_log,
 )
+from tests.operators.records import violate
 
 ONLY_THIS_SCHEDULE = "; another fault-free schedule passed, so this is a race"
 
@@ -33,10 +42,10 @@ def output(text):
 
 def failed(fault, missing, log, usual=""):
     point = parse_point(f"{fault},step=1,verb=create,resource={missing}")
-    record = Record(0, [Moment(0, 1, Remark("fault", fault))], output=output(log))
-    record.violate("final-state", "differs")
+    record = JudgedRecord(0, [Moment(0, 1, Remark("fault", fault))], output=output(log))
+    violate(record, "final-state", "differs")
     differences = (Difference(Key("", missing, "n", "a"), ".data", "1", "2"),)
-    reference = Record(0, output=output(usual))
+    reference = JudgedRecord(0, output=output(usual))
     return Diagnosis("final-state", (point,), record, differences=differences, reference=reference)
 
 
@@ -89,9 +98,9 @@ def test_secret_leaks_are_grouped_into_one_finding_if_they_share_a_secret_or_a_l
 ):
     def leak(key, *secrets):
         logged = tuple(SecretValue(key, Key("", "secrets", "n", name)) for name in secrets)
-        record = Record(0)
-        record.violate(
-            "no-secret-logged", f"{logged[0]} is in the operator's output", Facts(logged=logged)
+        record = JudgedRecord(0)
+        violate(
+            record, "no-secret-logged", f"{logged[0]} is in the operator's output", logged=logged
         )
         return Diagnosis("no-secret-logged", (), record)
 
@@ -121,8 +130,8 @@ def test_secret_leaks_are_grouped_into_one_finding_if_they_share_a_secret_or_a_l
     ],
 )
 def test_a_violation_keeps_the_id_that_earlier_releases_gave_it(invariant, text, detail, stored):
-    record = Record(0)
-    record.violate(invariant, text, Facts(detail))
+    record = JudgedRecord(0)
+    violate(record, invariant, text, detail)
     assert Diagnosis(invariant, (), record).id == stored
 
 
@@ -152,8 +161,8 @@ def test_a_traceback_is_found_in_any_field_of_a_json_log_line(entry, padding):
 
 
 def test_a_finding_mentions_the_operator_restart_that_the_test_itself_performed():
-    record = Record(0, [Moment(0, 2, RestartRequested()), Moment(0, 2, CleanUpStarted())])
-    record.violate("finalizers", "it does not go")
+    record = JudgedRecord(0, [Moment(0, 2, RestartRequested()), Moment(0, 2, CleanUpStarted())])
+    violate(record, "finalizers", "it does not go")
     text = str(Diagnosis("finalizers", (), record))
     assert "the test killed and restarted the operator, then deleted" in text
     assert "no fault" not in text
@@ -161,9 +170,9 @@ def test_a_finding_mentions_the_operator_restart_that_the_test_itself_performed(
 
 @pytest.mark.parametrize(("name", "index"), [("a", 0), ("b", 1)])
 def test_a_stuck_deletion_and_the_failed_recreation_of_that_object_are_one_finding(name, index):
-    record = Record(0)
-    record.violate("finalizers", "it does not go", Facts(stuck=Key("", "pods", "n", "a")))
-    record.violate("path-independence", "differs")
+    record = JudgedRecord(0)
+    violate(record, "finalizers", "it does not go", stuck=Key("", "pods", "n", "a"))
+    violate(record, "path-independence", "differs")
     difference = Difference(Key("", "pods", "n", name), ".metadata.deletionTimestamp", "*", None)
     recreated = Diagnosis("path-independence", (), record, differences=(difference,))
     assert add_finding([Diagnosis("finalizers", (), record)], recreated) == index
@@ -174,8 +183,8 @@ def test_failing_to_apply_a_fields_change_and_failing_to_apply_its_removal_are_o
     path, index
 ):
     def stale(path, expected):
-        record = Record(0)
-        record.violate("path-independence", "differs")
+        record = JudgedRecord(0)
+        violate(record, "path-independence", "differs")
         difference = Difference(Key("", "configmaps", "n", "a"), path, "1", expected)
         return Diagnosis("path-independence", (), record, differences=(difference,))
 
@@ -194,5 +203,5 @@ def test_a_field_in_a_path_independence_finding_is_not_also_listed_as_varying_be
     finding = evolve(failed("conflict", "secrets", ""), invariant="path-independence")
     key, path, *_ = finding.differences[0]
     mask = Mask().hide([(key, path), (key, ".token")]).with_reported([(key, path)])
-    verdict = Verdict(Record(0), mask, findings=[finding])
+    verdict = Verdict(JudgedRecord(0), mask, findings=[finding])
     assert [each.subject for each in verdict.exemptions] == ["secrets n/a .token"]

@@ -8,7 +8,7 @@ import orjson
 import pytest
 
 from kube_actors.faults import Traced
-from kube_actors.operators import Change, Key, Mask, Moment, Record, redact_secret
+from kube_actors.operators import Change, JudgedRecord, Key, Mask, Moment, redact_secret
 
 
 def obj(resource: str, name: str, owner: str = "", metadata: Any = None, **fields: Any) -> Any:
@@ -17,7 +17,7 @@ def obj(resource: str, name: str, owner: str = "", metadata: Any = None, **field
     return Key("", resource, "n", name), {"metadata": meta, **fields}
 
 
-def run(*objects: Any) -> Record:
+def run(*objects: Any) -> JudgedRecord:
     for number, (_, body) in enumerate(objects):
         body["metadata"]["uid"] = f"{number:08x}-0000-0000-0000-000000000000"
     uids = {key.name: body["metadata"]["uid"] for key, body in reversed(objects)}
@@ -25,16 +25,16 @@ def run(*objects: Any) -> Record:
         for owner in body["metadata"].get("ownerReferences", ()):
             owner["uid"] = uids[owner["name"]]
     lines = [Traced(at_s=0, verb="create", resource=key.resource, code=201) for key, _ in objects]
-    return Record(0, [Moment(0, 1, line) for line in lines], dict(objects))
+    return JudgedRecord(0, [Moment(0, 1, line) for line in lines], dict(objects))
 
 
-def differences(mask: Mask, one: Record, other: Record) -> list[tuple[Any, ...]]:
+def differences(mask: Mask, one: JudgedRecord, other: JudgedRecord) -> list[tuple[Any, ...]]:
     resources = {key.resource for key in other.end}
     found = mask.differences(one.end, other.end, resources)
     return [(str(key), path, actual, expected) for key, path, actual, expected in found]
 
 
-def deployment(seed: int, image: str = "v1") -> Record:
+def deployment(seed: int, image: str = "v1") -> JudgedRecord:
     name, hashed, suffix = (Random(f"{seed}{number}").randbytes(4).hex() for number in range(3))
     worker = f"worker-{name}"
     labels = {"labels": {"pod-template-hash": hashed}}
@@ -62,7 +62,7 @@ def test_objects_owned_by_an_object_with_a_generated_name_are_compared_in_full(s
 def test_objects_with_the_same_generate_name_are_paired_across_runs_by_owner_and_similarity() -> (
     None
 ):
-    def jobs(*owners_and_data: tuple[str, str]) -> Record:
+    def jobs(*owners_and_data: tuple[str, str]) -> JudgedRecord:
         job_objects = (
             obj("jobs", f"job-{number}", owner, {"generateName": "job-"}, data=data)
             for number, (owner, data) in enumerate(owners_and_data)
@@ -89,7 +89,7 @@ def test_list_lengths_are_compared_between_runs_unless_the_list_holds_log_lines(
 
 
 def test_kopf_retry_count_is_ignored_but_the_handlers_outcome_is_compared() -> None:
-    def handled(retries: int, success: bool) -> Record:
+    def handled(retries: int, success: bool) -> JudgedRecord:
         progress = {"retries": retries, "success": success}
         annotations = {"example.com/create": orjson.dumps(progress).decode()}
         status = {"kopf": {"progress": {"create": progress}}}
@@ -100,7 +100,7 @@ def test_kopf_retry_count_is_ignored_but_the_handlers_outcome_is_compared() -> N
 
 
 def test_a_map_with_generated_keys_is_ignored_but_its_sibling_fields_are_still_compared() -> None:
-    def run_with(key: str, size: int = 1) -> Record:
+    def run_with(key: str, size: int = 1) -> JudgedRecord:
         return run(obj("widgets", "a", status={"sessions": {key: 1}, "size": size}))
 
     mask = Mask().learn(run_with("x1"), run_with("x2"))
@@ -110,7 +110,7 @@ def test_a_map_with_generated_keys_is_ignored_but_its_sibling_fields_are_still_c
 
 
 def test_annotation_differences_are_listed_last_and_omit_kopfs_last_handled_configuration() -> None:
-    def run_with(value: str) -> Record:
+    def run_with(value: str) -> JudgedRecord:
         metadata = {
             "annotations": {"a": value, "kopf.zalando.org/last-handled-configuration": value}
         }
@@ -163,7 +163,7 @@ def test_a_field_that_keeps_changing_until_the_end_of_a_run_is_excluded_from_com
 def test_a_json_copy_of_an_object_in_an_annotation_is_compared_without_kind_and_api_version(
     size: int, count: int
 ) -> None:
-    def with_copy(**copy: Any) -> Record:
+    def with_copy(**copy: Any) -> JudgedRecord:
         annotations = {"spec": orjson.dumps(copy).decode()}
         return run(obj("ingresses", "a", metadata={"annotations": annotations}))
 

@@ -5,14 +5,14 @@ from typing import Any
 
 import pytest
 
-from kube_actors.operators import Key, Mask, Record
+from kube_actors.operators import JudgedRecord, Key, Mask
 from kube_actors.operators.record import digest
 from tests.operators.records import CONFIG, WIDGET, data, status, writing
 
 SECRET = Key("", "secrets", "n", "login")
 TOKENS = [f"{letter}Xq7mPz2w" for letter in "abcd"]
 UUIDS = [f"{letter * 8}-0000-4000-8000-00000000000a" for letter in "abcd"]
-Scenario = Callable[[str, str], Record]
+Scenario = Callable[[str, str], JudgedRecord]
 
 
 def differences(scenario: Scenario, values: list[str], *ignored: str) -> list[str]:

@@ -8,7 +8,7 @@ import pytest
 
 from kube_actors.campaign.redaction import Redactor
 from kube_actors.faults import Traced
-from kube_actors.operators import Change, Key, Mask, Moment, Record, Remark, redact_secret
+from kube_actors.operators import Change, JudgedRecord, Key, Mask, Moment, Remark, redact_secret
 from kube_actors.operators.judge.goal import unfinished_work
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.paths import (
@@ -26,10 +26,10 @@ POD = Key("", "pods", "n", "server")
 NOW = "2026-01-01T00:00:00Z"
 
 
-def run(*writes: tuple[Key, Any], first: int = 100) -> Record:
+def run(*writes: tuple[Key, Any], first: int = 100) -> JudgedRecord:
     """Record writes with revisions from ``first`` on; None deletes the object."""
     state: dict[Key, Any] = {}
-    record = Record(0, end=state)
+    record = JudgedRecord(0, end=state)
     for revision, (key, fields) in enumerate(writes, first):
         before = state.pop(key, None)
         if fields is not None:
@@ -45,7 +45,7 @@ def widget(generation: int = 1, **status: Any) -> tuple[Key, Any]:
     return WIDGET, {"metadata": {"generation": generation}, "status": status}
 
 
-def paths(record: Record, expected: Record) -> list[str]:
+def paths(record: JudgedRecord, expected: JudgedRecord) -> list[str]:
     return [difference.path for difference in Mask().compare(record, expected)]
 
 
@@ -143,7 +143,7 @@ HISTORIES = {
 }
 
 
-def run_through_states(status: Any, *states: str) -> Record:
+def run_through_states(status: Any, *states: str) -> JudgedRecord:
     return run(*(widget(**status(list(states[: number + 1]))) for number in range(len(states))))
 
 
@@ -166,7 +166,7 @@ def test_member_lists_and_status_conditions_are_not_mistaken_for_history_lists(s
 
 
 def test_a_timestamped_list_of_object_names_is_not_mistaken_for_a_history_list() -> None:
-    def listing(*lists: list[str]) -> Record:
+    def listing(*lists: list[str]) -> JudgedRecord:
         return run((POD, {}), (SECRET, {}), *(widget(made=timestamped(names)) for names in lists))
 
     assert paths(listing(["login"]), listing(["server"], ["server", "login"]))
@@ -286,7 +286,7 @@ def test_a_write_forbidden_only_during_operator_startup_is_treated_as_optional(
     lines = (
         Traced(at_s=0, verb="create", resource="pods", code=code) for code in (403, later_code)
     )
-    record = Record(0, [Moment(0, step, line) for step, line in enumerate(lines)])
+    record = JudgedRecord(0, [Moment(0, step, line) for step, line in enumerate(lines)])
     assert forbidden_at_start(record) == ["create pods"] * optional
 
 
@@ -297,7 +297,7 @@ def test_the_learned_duration_of_a_step_includes_failed_connections_if_idle_time
     operator = SimpleNamespace(pace=1, linger_s=35, skips_idle=skips_idle)
     test = SimpleNamespace(operator=operator, steps=[None], settle_s=30, quiet_s=1)
     moments = [Moment(at_s, step, Remark("user", "")) for step, at_s in enumerate((0, 1, 40))]
-    record = Record(0, moments)
+    record = JudgedRecord(0, moments)
     record.refusals += [(30, "database"), (45, "database")]
     assert learn_timing(test, record, Mask().matters).steps_s == (0, expected_s)
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from kube_actors.operators import Difference, Key, Record
+from kube_actors.operators import Difference, JudgedRecord, Key
 from kube_actors.operators.judge import Doubt, Failure, Symptom, SymptomType, Unmet, UnmetType
 from kube_actors.operators.judge.losses import Loss
 from kube_actors.operators.record import IncidentType, SecretValue
-from kube_actors.operators.report import WordedFailure, failures
+from kube_actors.operators.report import Diagnosis, failures
 from tests.operators.records import CONFIG, WIDGET
 
 LOGIN = Key("", "secrets", "n", "login")
@@ -57,7 +57,7 @@ def test_a_finding_id_stays_the_same_when_the_findings_message_is_reworded(
     released_id, monkeypatch
 ):
     symptom = RELEASED[released_id]
-    assert Failure.of(symptom, Record(0)).id == released_id
+    assert Failure.of(symptom, JudgedRecord(0)).id == released_id
     monkeypatch.setattr(failures, "describe", lambda symptom: "other words")
-    reworded = WordedFailure.wording(Failure.of(symptom, Record(0)))
+    reworded = Diagnosis.wording(Failure.of(symptom, JudgedRecord(0)))
     assert (reworded.text, reworded.id) == ("other words", released_id)

@@ -25,7 +25,7 @@ from kube_actors.operators.record import (
     digest,
     line_digests,
 )
-from kube_actors.operators.report import WordedFailure, notes
+from kube_actors.operators.report import Diagnosis, notes
 from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, WIDGET, data, status, writing
 
@@ -153,7 +153,7 @@ def test_a_finding_about_missing_ready_replicas_names_the_unready_pod_and_the_re
     assert finding.unready_pods == [
         Unmet(UnmetType.NOT_STARTING, POD, message="CreateContainerConfigError")
     ]
-    (line,) = (line for line in WordedFailure.wording(finding).lines() if "n/web-0" in line)
+    (line,) = (line for line in Diagnosis.wording(finding).lines() if "n/web-0" in line)
     assert "CreateContainerConfigError" in line
 
 

@@ -10,7 +10,14 @@ from typing import Any, NamedTuple
 import pytest
 from attrs import evolve
 
-from kube_actors.operators import Mask, OperatorTest, Record, read_deployment, run_once, search
+from kube_actors.operators import (
+    JudgedRecord,
+    Mask,
+    OperatorTest,
+    read_deployment,
+    run_once,
+    search,
+)
 from kube_actors.operators.deployment.volumes import summarize
 from kube_actors.operators.judge.goal import outside_calls, unfinished_work
 from kube_actors.operators.judge.losses import loss
@@ -83,9 +90,9 @@ class Runs(NamedTuple):
 
     test: OperatorTest
     mask: Mask
-    faulty: Record
-    fault_free: Record
-    direct: Record
+    faulty: JudgedRecord
+    fault_free: JudgedRecord
+    direct: JudgedRecord
 
 
 def make_runs(test: OperatorTest, fault: str) -> Runs:
@@ -148,7 +155,7 @@ def test_renaming_objects_and_keys_changes_no_verdict(real: dict[str, Runs], see
         texts = [json.dumps(encode(record)) for record in runs[2:]]
         records = [json.loads(rename(text), object_hook=decode) for text in texts]
         records = [  # Only the observations are stored.
-            Record.of(record, symptoms=run.symptoms, leaks=run.leaks)
+            JudgedRecord.of(record, symptoms=run.symptoms, leaks=run.leaks)
             for record, run in zip(records, runs[2:], strict=True)
         ]
         assert records[0].end != runs.faulty.end
@@ -160,7 +167,7 @@ def test_renaming_objects_and_keys_changes_no_verdict(real: dict[str, Runs], see
 def test_harmless_log_lines_change_no_verdict(real: dict[str, Runs], seed: int) -> None:
     random = Random(seed)
 
-    def chatty(record: Record) -> Record:
+    def chatty(record: JudgedRecord) -> JudgedRecord:
         texts = random.sample(LINES, 3)
         added = [
             LogLine(moment.at_s, position, text)
@@ -175,10 +182,10 @@ def test_harmless_log_lines_change_no_verdict(real: dict[str, Runs], seed: int) 
         assert judged(Runs(runs.test, runs.mask, *records)) == judged(runs), name
 
 
-Damage = Callable[[Record, Random], Iterator[tuple[str, Record]]]
+Damage = Callable[[JudgedRecord, Random], Iterator[tuple[str, JudgedRecord]]]
 
 
-def compared_keys(record: Record) -> list[Key]:
+def compared_keys(record: JudgedRecord) -> list[Key]:
     """List the objects that the operator wrote, and its files."""
     keys = {key_of(line) for line in record.lines if is_write(line)}
     return sorted(key for key in record.end if key in keys or key.resource == VOLUME_FILES)
@@ -193,7 +200,7 @@ def leaves(value: Any) -> Iterator[tuple[Any, Any]]:
             yield value, index
 
 
-def changed_field(record: Record, random: Random) -> Iterator[tuple[str, Record]]:
+def changed_field(record: JudgedRecord, random: Random) -> Iterator[tuple[str, JudgedRecord]]:
     for key in compared_keys(record):
         obj = deepcopy(record.end[key])
         parent, index = random.choice(list(leaves(obj)))
@@ -202,7 +209,7 @@ def changed_field(record: Record, random: Random) -> Iterator[tuple[str, Record]
         yield f"{key} {index}: {old!r}", evolve(record, end={**record.end, key: obj})
 
 
-def changed_file(record: Record, random: Random) -> Iterator[tuple[str, Record]]:
+def changed_file(record: JudgedRecord, random: Random) -> Iterator[tuple[str, JudgedRecord]]:
     for path in record.files:
         key, end = Key("", VOLUME_FILES, "", path), dict(record.end)
         if key in end:
@@ -211,7 +218,7 @@ def changed_file(record: Record, random: Random) -> Iterator[tuple[str, Record]]
         yield path, evolve(record, end=end, files={**record.files, path: "#damaged"})
 
 
-def flipped_condition(record: Record, random: Random) -> Iterator[tuple[str, Record]]:
+def flipped_condition(record: JudgedRecord, random: Random) -> Iterator[tuple[str, JudgedRecord]]:
     for key in filter(is_custom, compared_keys(record)):
         obj = deepcopy(record.end[key])
         conditions = obj.setdefault("status", {}).setdefault("conditions", [])
@@ -224,7 +231,7 @@ def flipped_condition(record: Record, random: Random) -> Iterator[tuple[str, Rec
         yield f"{key} {conditions}", evolve(record, end={**record.end, key: obj})
 
 
-def lost_object(record: Record, random: Random) -> Iterator[tuple[str, Record]]:
+def lost_object(record: JudgedRecord, random: Random) -> Iterator[tuple[str, JudgedRecord]]:
     key = random.choice(compared_keys(record))
     yield str(key), evolve(record, end={k: obj for k, obj in record.end.items() if k != key})
 

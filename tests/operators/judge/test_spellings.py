@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from kube_actors.campaign.redaction import Redactor, with_spellings
-from kube_actors.operators import Key, OperatorTest, Record
+from kube_actors.operators import JudgedRecord, Key, OperatorTest
 from kube_actors.operators.record import split_log
 from kube_actors.operators.run.observer import Observer
 from tests.operators.never_run import never_run
@@ -93,7 +93,7 @@ def test_a_line_wrapped_secret_is_found_and_redacted_and_a_different_key_is_not(
 async def test_a_short_secret_is_detected_in_logs_only_if_base64_encoded_or_shaped_like_a_password(
     value: str, log: str, is_found: bool
 ) -> None:
-    observer = Observer(OperatorTest(never_run(), steps="wait 1s"), Record(0))
+    observer = Observer(OperatorTest(never_run(), steps="wait 1s"), JudgedRecord(0))
     secret = {"metadata": {}, "data": {"password": b64encode(value.encode()).decode()}}
     observer._redact(Key("", "secrets", "n", "login"), secret)
     assert any(spelling in log for spelling in with_spellings(observer.secrets, log)) == is_found

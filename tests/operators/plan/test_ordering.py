@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from kube_actors.faults import Traced
-from kube_actors.operators import Change, InjectionPoint, Key, Moment, Record
+from kube_actors.operators import Change, InjectionPoint, JudgedRecord, Key, Moment
 from kube_actors.operators.plan.ordering import Plan, PlanQueue, name_of
 from kube_actors.operators.record import LogLine
 
@@ -14,9 +14,9 @@ def plan(fault: str, verb: str, nth: int = 1) -> Plan:
     return Plan(0, (InjectionPoint(fault, 1, verb, "pods", nth),), "--point 1", origin="point")
 
 
-def creating(*names: str) -> Record:
+def creating(*names: str) -> JudgedRecord:
     lines = (Traced(at_s=0, verb="create", resource="pods", name=name, code=201) for name in names)
-    return Record(0, [Moment(0, 1, line) for line in lines])
+    return JudgedRecord(0, [Moment(0, 1, line) for line in lines])
 
 
 def test_crashes_after_a_create_are_tried_first_starting_with_objects_not_yet_covered() -> None:
@@ -31,18 +31,18 @@ def test_crashes_after_a_create_are_tried_first_starting_with_objects_not_yet_co
 @pytest.mark.parametrize(
     ("record", "found", "verb"),
     [
-        (Record(0), 0, "get"),
-        (Record(0), 1, "list"),
+        (JudgedRecord(0), 0, "get"),
+        (JudgedRecord(0), 1, "list"),
         (creating("a"), 0, "list"),
-        (Record(0, output=[LogLine(0, 0, "rolling back")]), 0, "list"),
+        (JudgedRecord(0, output=[LogLine(0, 0, "rolling back")]), 0, "list"),
     ],
 )
 def test_findings_and_novel_behaviour_raise_the_priority_of_similar_runs(
     record: Any, found: int, verb: str
 ) -> None:
     plans = [plan("api-status:429", verb, nth) for nth in (1, 2) for verb in ("get", "list")]
-    queue = PlanQueue(plans, Record(0), lambda run: 0)
-    queue.observe(queue.pop(), Record(0), 0)
+    queue = PlanQueue(plans, JudgedRecord(0), lambda run: 0)
+    queue.observe(queue.pop(), JudgedRecord(0), 0)
     queue.observe(queue.pop(), record, found)
     assert queue.pop().faults[0].verb == verb
 
@@ -54,13 +54,13 @@ def test_a_restart_with_a_stale_cache_is_tried_first_at_the_step_that_recreates_
         Plan(0, (InjectionPoint("time-travel", number, span=2),), "--point 1", origin="point")
         for number in (2, 3)
     ]
-    assert PlanQueue(plans, Record(0, changes), lambda run: 0).pop() == plans[1]
+    assert PlanQueue(plans, JudgedRecord(0, changes), lambda run: 0).pop() == plans[1]
 
 
 def test_runs_that_failed_in_earlier_searches_are_tried_before_runs_that_passed() -> None:
     plans = [plan("crash-after", "create"), plan("conflict", "patch"), Plan(3, (), "--seed 3")]
     turns = dict(zip(map(name_of, plans), (1, 0, -1), strict=True))
-    queue = PlanQueue(plans, Record(0), turns.__getitem__)
+    queue = PlanQueue(plans, JudgedRecord(0), turns.__getitem__)
     assert [queue.pop() for _ in plans] == plans[::-1]
 
 
@@ -81,5 +81,5 @@ def test_the_last_update_of_each_object_is_failed_before_any_earlier_update(faul
         Plan(0, (InjectionPoint(fault, step, verb, resource, nth),), "--point 1", origin="point")
         for step, verb, resource, _, nth in updates
     ]
-    queue = PlanQueue(plans, Record(0, moments), lambda run: 0)
+    queue = PlanQueue(plans, JudgedRecord(0, moments), lambda run: 0)
     assert [plans.index(queue.pop()) for _ in plans] == [2, 4, 1, 3, 0]

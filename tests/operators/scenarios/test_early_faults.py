@@ -87,4 +87,4 @@ def test_a_race_in_real_time_is_confirmed_as_soon_as_one_more_run_reproduces_it(
     monkeypatch.setattr(test.operator, "real_time", True)
     monkeypatch.setattr(baseline, "run_once", runs)
     (race,) = search(test).findings
-    assert (list(race.record.violations), runs.call_count) == (["race"], 5 + 2)
+    assert (list(race.record.symptoms), runs.call_count) == (["race"], 5 + 2)

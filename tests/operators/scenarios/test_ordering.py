@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from kube_actors.faults import Traced
-from kube_actors.operators import InjectionPoint, Key, Mask, Moment, Record
+from kube_actors.operators import InjectionPoint, JudgedRecord, Key, Mask, Moment
 from kube_actors.operators.judge.paths import compare_paths
 from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.plan.steps import Step
@@ -15,9 +15,9 @@ from kube_actors.operators.scenarios.mutations import Mutation
 from kube_actors.operators.scenarios.novelty import InjectionQueue, ScenarioQueue
 
 
-def record_with_patch(resource: str, end: Any = ()) -> Record:
+def record_with_patch(resource: str, end: Any = ()) -> JudgedRecord:
     line = Traced(at_s=0.0, verb="patch", resource=resource, code=200)
-    return Record(0, [Moment(0.0, 1, line)], dict(end))
+    return JudgedRecord(0, [Moment(0.0, 1, line)], dict(end))
 
 
 def change_scenario(field: str, number: int = 0) -> Scenario:
@@ -46,7 +46,7 @@ def test_scenarios_change_every_field_once_before_they_change_any_field_twice() 
     while queue:
         scenario = queue.pop()
         order.append(scenario.name)
-        queue.observe(scenario, Record(0))
+        queue.observe(scenario, JudgedRecord(0))
     assert order == ["delete", "x.a0", "y.c0", "x.b0", "x.a1"]
 
 
@@ -106,7 +106,7 @@ def request(step, verb, resource, name):
 
 def first_point(moments, points):
     queue = InjectionQueue()
-    queue.add(Scenario("steps", [Step("set")] * 3), Record(0, moments), points)
+    queue.add(Scenario("steps", [Step("set")] * 3), JudgedRecord(0, moments), points)
     return queue.pop().point
 
 
@@ -126,7 +126,7 @@ def test_a_stale_cache_restart_is_tried_before_a_crash_if_the_operator_deleted_t
 
 
 def test_an_injection_point_identifies_a_create_by_object_name_if_the_name_is_stable():
-    record = Record(0, [request(1, "create", "secrets", name) for name in ("x7", "tls")])
+    record = JudgedRecord(0, [request(1, "create", "secrets", name) for name in ("x7", "tls")])
     points = [InjectionPoint("crash-after", 1, "create", "secrets", nth) for nth in (1, 2)]
     queue = InjectionQueue()
     queue.add(change_scenario("a"), record, points, {"tls"})

@@ -30,7 +30,7 @@ async def main(program: str, directory: Path) -> None:
     async with Cluster(1, 0, runtime="simulated", dns=False) as cluster:
         kubeconfig = cluster.write_kubeconfig(directory / "config")
         for ours in ("controllers/1", "scheduler/1"):
-            cluster.chaos("kill", ours)
+            cluster.faults.kill(ours)
         command = [program, f"--kubeconfig={kubeconfig}", *_FLAGS]
         with (directory / "log").open("w") as log:
             async with await anyio.open_process(command, stderr=log) as process:

@@ -13,7 +13,7 @@ from tests.scheduler.recorded.playing import OUTCOMES, play
 @pytest.mark.anyio
 async def test_a_pod_goes_where_kube_scheduler_might_have_put_it() -> None:
     async with replay_cluster(nodes=0) as cluster:
-        cluster.chaos("kill", "controllers/1")
+        cluster.faults.kill("controllers/1")
         ours = await play(cluster.client)
     recorded = orjson.loads(lzma.decompress(OUTCOMES.read_bytes()))
     assert ours.keys() == recorded.keys()

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from kube_actors.faults import Schedule
+from kube_actors.faults import BitRot, Destroy, DiskLoss, Entry, Schedule
 from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster import INVARIANTS, Change
 from kube_actors.selftest.cluster.checkers import history_checker
@@ -17,7 +17,6 @@ from kube_actors.selftest.cluster.checkers.objects import requests
 from kube_actors.selftest.cluster.faults import Shape
 from kube_actors.selftest.cluster.history import History
 from kube_actors.selftest.cluster.scenarios import GENERAL, ClusterScenario
-from kube_actors.simulation import Fault
 
 
 @pytest.mark.parametrize(
@@ -81,9 +80,9 @@ def test_run_lists_faults_skipped_to_preserve_a_quorum() -> None:
     plan = evolve(GENERAL, shape=Shape(nodes=1, faults_s=3.0), users=0, registers=False)
     schedule = Schedule(
         [
-            Fault(0.5, "disk-lost", ("store/1",), 2.5),
-            Fault(1.0, "disk-rot", ("store/2",), 2.0),
-            Fault(1.5, "dead", ("master/3",)),
+            Entry.at(0.5, DiskLoss("store/1"), 2.5),
+            Entry.at(1.0, BitRot("store/2"), 2.0),
+            Entry(1.5, Destroy("master/3")),
         ]
     )
     run = ClusterScenario("one", "", plan).run(1, schedule=schedule)

@@ -7,9 +7,8 @@ import pytest
 from attrs import evolve
 
 from kube_actors.campaign.recording import Recording
-from kube_actors.faults import Schedule
+from kube_actors.faults import Campaign, Crash, Entry, Kill, Loss, Schedule
 from kube_actors.invariants import Violations
-from kube_actors.selftest import parse_schedule
 from kube_actors.selftest.cluster import INVARIANTS, ClusterSimulation, Plan
 from kube_actors.selftest.cluster import read_only as cluster_read_only
 from kube_actors.selftest.cluster.coverage_points import COVERAGE_POINTS
@@ -17,15 +16,14 @@ from kube_actors.selftest.cluster.faults import PATTERNS, Shape, draw_schedule
 from kube_actors.selftest.cluster.scenarios import FULL, GENERAL
 from kube_actors.selftest.scenario import find_scenario, load_scenarios
 from kube_actors.selftest.schedule import ScheduleError
-from kube_actors.simulation import Fault
 from tests.selftest.runs import assert_seeds_pass, shared_run
 
 SMALL = Plan(shape=Shape(nodes=3, faults_s=6.0))
 SHORT = Schedule(
     [
-        Fault(0.5, "kill", ("master/1",), 3.0),
-        Fault(1.0, "drop", ("master/2", "master/3"), 2.0, 0.3),
-        Fault(4.0, "crash", ("controllers/2",)),
+        Entry.at(0.5, Kill("master/1"), 3.0),
+        Entry.at(1.0, Loss("master/2", 0.3, peers="master/3"), 2.0),
+        Entry(4.0, Crash("controllers/2")),
     ]
 )
 
@@ -143,14 +141,12 @@ def test_exception_in_a_workload_is_a_crash_violation() -> None:
 @pytest.mark.parametrize(
     ("fault", "message"),
     [
-        (Fault(1.0, "melt", ("master/1",)), "there is no such verb"),
-        (Fault(1.0, "kill", ("master/9",), 2.0), "master/9"),
-        (Fault(1.0, "kill", ("master/1",)), "until_s"),
-        (Fault(1.0, "cut", ("master/1",), 2.0), "targets"),
-        (Fault(1.0, "drop", ("master/1", "master/2"), 2.0, 7.0), "amount"),
+        (Entry(1.0, Campaign("store/1")), "does not support"),
+        (Entry(1.0, Kill("master/9"), 1.0), "master/9"),
+        (Entry(1.0, Kill("master/1"), 999.0), "must end by"),
     ],
 )
-def test_invalid_schedule_is_rejected_before_the_run(fault: Fault, message: str) -> None:
+def test_invalid_schedule_is_rejected_before_the_run(fault: Entry, message: str) -> None:
     with pytest.raises(ScheduleError, match=message):
         ClusterSimulation(1, schedule=Schedule([fault]))
     with pytest.raises(ScheduleError, match=message):
@@ -167,16 +163,18 @@ def test_fault_generator_uses_every_pattern_and_respects_its_limits() -> None:
     seen: dict[str, None] = {}
     for seed in range(200):
         schedule = draw_schedule(seed, Shape())
-        seen.update(dict.fromkeys(schedule.verbs))
-        dead = [fault.fault.targets[0] for fault in schedule.faults if fault.verb == "destroy"]
+        seen.update(dict.fromkeys(entry.fault.name for entry in schedule.entries))
+        dead = [
+            fault.fault.targets[0] for fault in schedule.entries if fault.fault.name == "destroy"
+        ]
         assert sum(name.startswith("master/") for name in dead) <= 1
         assert sum(name.startswith("node/") for name in dead) <= 2
-        drifts = [fault for fault in schedule.faults if fault.verb == "clock-drift"]
+        drifts = [fault for fault in schedule.entries if fault.fault.name == "clock-drift"]
         assert all(0.5 < fault.fault.rate < 2 for fault in drifts)
         for first, second in combinations(drifts, 2):
             assert first.fault.targets != second.fault.targets or first.until_s <= second.at_s
         ClusterSimulation(seed, schedule=schedule)  # It validates the schedule.
-        assert parse_schedule(schedule.to_json_lines()) == schedule
+        assert Schedule.parse(schedule.to_text()) == schedule
     assert set(seen) == {pattern.build(("a", "b"), 1).name for pattern in PATTERNS.values()}
 
 

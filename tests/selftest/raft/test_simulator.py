@@ -65,7 +65,7 @@ def test_same_seed_gives_the_same_run(name: str) -> None:
 @pytest.mark.system
 def test_another_process_with_another_hash_seed_repeats_the_run() -> None:
     program = (
-        "from kube_actors.simulation import find_scenario as find\n"
+        "from kube_actors.selftest import find_scenario as find\n"
         f"for name in {SCENARIOS}:\n"
         "    for seed in (1, 2, 3): print(find(name).run(seed).digest)"
     )
@@ -90,7 +90,7 @@ def test_seeds_generate_every_supported_fault() -> None:
     seen: set[str] = set()
     for name in SCENARIOS:
         for seed in range(60):
-            seen.update(raft_scenario(name).prepare(seed)[1].verbs)
+            seen.update(each.fault.name for each in raft_scenario(name).prepare(seed)[1].entries)
     # Each of these is covered by another fault or by the swarm configuration.
     implied = {"crash", "reorder", "duplicate", "corrupt", "straggler", "torn-write", "clock-skew"}
     implied.add("disk-read-only")
@@ -105,7 +105,7 @@ def test_fault_budget_skips_corruption_of_a_majority_of_disks() -> None:
         f'{{"at_s": {2 + member / 10}, "verb": "crash", "targets": ["{member}"], "until_s": 2.5}}'
         for member in (1, 2, 3)
     ]
-    schedule = parse_schedule("\n".join(rot))
+    schedule = parse_schedule("\n".join(rot), scenario, 1)
     assert scenario.run(1, schedule=schedule).findings == ()
     simulation = RaftSimulation(1, SwarmConfig(members=3, operations=50), schedule)
     assert simulation.run().withheld == 2

@@ -4,13 +4,11 @@ from collections import Counter
 
 import pytest
 
-from kube_actors._compat.verbs import RULES
 from kube_actors.campaign import Recording
-from kube_actors.faults import Schedule
+from kube_actors.faults import Crash, DiskLoss, Entry, Schedule
 from kube_actors.selftest import ScheduleError, find_scenario, load_scenarios
 from kube_actors.selftest.harness import STORE_COVERAGE_POINTS
 from kube_actors.selftest.store import INVARIANTS, StoreSimulation, SwarmConfig
-from kube_actors.simulation import Fault
 from kube_actors.store.state import Keyspace
 from tests.selftest.runs import assert_seeds_pass, shared_run
 
@@ -57,32 +55,12 @@ def test_recording_does_not_change_the_run(name: str) -> None:
 
 
 def test_schedule_with_an_unknown_target_is_rejected() -> None:
-    with pytest.raises(ScheduleError, match="there is no 'store/9'"):
-        find_scenario("store").run(1, schedule=Schedule((Fault(0.1, "crash", ("store/9",)),)))
-
-
-@pytest.mark.system
-@pytest.mark.parametrize("verb", RULES["store"])
-def test_store_survives_each_legacy_fault_verb(verb: str) -> None:
-    rule = RULES["store"][verb]
-    targets = ("store/4", "store/2") if verb.startswith("add") else ("store/1", "store/2")
-    fault = Fault(
-        0.3,
-        verb,
-        targets[: rule.targets[0]],
-        1.2 if rule.window else None,
-        min(0.3, rule.amount[1]),
-    )
-    swarm = SwarmConfig(spare=1, faults_s=1.5, holders=0)
-    simulation = StoreSimulation(1, swarm, Schedule((fault,)))
-    simulation.run()
-    assert simulation.violations.first == {}
-    assert simulation.injector.withheld == []
-    assert simulation.responses.count > 5
+    with pytest.raises(ScheduleError, match="nothing here is called 'store/9'"):
+        find_scenario("store").run(1, schedule=Schedule((Entry(0.1, Crash("store/9")),)))
 
 
 def test_fault_budget_skips_the_loss_of_a_majority_of_disks() -> None:
-    lost = [Fault(1.0 + slot / 10, "disk-lost", (f"store/{slot}",), 3.0) for slot in (1, 2, 3)]
+    lost = [Entry.at(1.0 + slot / 10, DiskLoss(f"store/{slot}"), 3.0) for slot in (1, 2, 3)]
     simulation = StoreSimulation(1, SwarmConfig(faults_s=3.0), Schedule(lost))
     simulation.run()
     assert simulation.violations.first == {}

@@ -59,9 +59,9 @@ def replayed():
                 manifest = WORKLOAD.replace("NAME", name) % (replicas, command.split())
                 await cluster.client.apply(manifest)
             await anyio.sleep(20)
-            await disturb(cluster, {pod: await cluster.logs("default", pod) for pod in pods})
+            await disturb(cluster, {pod: await cluster.pod(pod).logs() for pod in pods})
             await anyio.sleep(40)
-            return {pod: await cluster.logs("default", pod) for pod in pods}
+            return {pod: await cluster.pod(pod).logs() for pod in pods}
 
     def run(*arguments, backend="asyncio"):
         options = {"virtual_time": True, "seed": 3, "backend": backend}

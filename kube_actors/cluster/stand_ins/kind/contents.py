@@ -74,9 +74,9 @@ async def export_logs(cluster: Cluster, directory: Path) -> None:
             last = status["restartCount"]
             for run in range(max(last - 1, 0), last + 1):
                 with suppress(StatusError):  # The container has not started, or the pod is gone.
-                    files[folder / name / f"{run}.log"] = await cluster.client.logs(
-                        metadata["namespace"], metadata["name"], container=name, previous=run < last
-                    )
+                    files[folder / name / f"{run}.log"] = await cluster.client.pod(
+                        metadata["name"], metadata["namespace"]
+                    ).logs(container=name, previous=run < last)
     await run_in_thread(partial(_write, directory, files))
 
 

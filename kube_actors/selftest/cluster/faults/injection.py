@@ -96,8 +96,7 @@ class ClusterInjector(ScheduleInjector):
                 self._administrator.begin(fault, _master_number(name))
             return
         if isinstance(fault, faults.Destroy):
-            is_old_verb = hasattr(fault, "names_actors")
-            names = fault.targets if is_old_verb else self._select(fault, self._faults.machines)
+            names = self._select(fault, self._faults.machines)
             self._check_fault_budget([name for name in names if name.startswith("master/")])
             fault = faults.Kill(names)
         elif isinstance(fault, faults.ClockReset):

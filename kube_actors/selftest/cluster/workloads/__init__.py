@@ -4,9 +4,6 @@ Many of their requests are rejected; the checkers decide from the history whethe
 behaved correctly.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.selftest.cluster.workloads.anti_affinity import run_anti_affinity_pods
 from kube_actors.selftest.cluster.workloads.claims import claim_and_release
 from kube_actors.selftest.cluster.workloads.devices import (
@@ -32,6 +29,3 @@ __all__ = [
     "run_anti_affinity_pods",
     "write_and_delete_range",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

@@ -43,7 +43,7 @@ async def main(network, directory):
         client, faults = cluster.client, cluster.faults
 
         async def shell(*words):
-            done = await client.exec("default", "db", ["sh", "-c", *words])
+            done = await client.pod("db").exec(["sh", "-c", *words])
             return (done.stdout + done.stderr).decode().strip()
 
         await client.apply(OBJECTS)
