@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from benchmarks.harness.report import Row, publish
-from kube_actors.operators import InjectionPoint, OperatorTest, Program, Record, search
+from kube_actors.operators import InjectionPoint, JudgedRecord, OperatorTest, Program, search
 from kube_actors.operators.plan.ordering import Plan, PlanQueue, kind_of
 from kube_actors.operators.search.checkpoints import Checkpoints
 
@@ -30,10 +30,10 @@ STEPS: dict[str, list[str | Path]] = {
     "stuck_finalizer": [DELETE],
     "logged_secret": [RESIZE],
 }
-Runs = Mapping[InjectionPoint, Record]
+Runs = Mapping[InjectionPoint, JudgedRecord]
 
 
-def explore(name: str, limit: int | None) -> tuple[Record, Runs]:
+def explore(name: str, limit: int | None) -> tuple[JudgedRecord, Runs]:
     """Return the fault-free run, and that of each point in the order of their numbers."""
     program, setup = Program(FOLDER / f"{name}.py"), FOLDER / "setup.yaml"
     test = OperatorTest(program, setup=setup, steps=STEPS[name], schedules=1, settle_s=10)
@@ -44,7 +44,7 @@ def explore(name: str, limit: int | None) -> tuple[Record, Runs]:
     return verdict.fault_free, runs
 
 
-def runs_by_yield(fault_free: Record, runs: Runs) -> int:
+def runs_by_yield(fault_free: JudgedRecord, runs: Runs) -> int:
     """Count the runs up to the first that fails, when each is chosen after the one before."""
     plans = [Plan(0, (point,), f"--point {n}", origin="point") for n, point in enumerate(runs, 1)]
     queue, count = PlanQueue(plans, fault_free, lambda run: 0), 1
@@ -55,7 +55,7 @@ def runs_by_yield(fault_free: Record, runs: Runs) -> int:
     return count
 
 
-def summarize(explored: Mapping[str, tuple[Record, Runs]]) -> list[Row]:
+def summarize(explored: Mapping[str, tuple[JudgedRecord, Runs]]) -> list[Row]:
     rows = []
     for name, (fault_free, runs) in explored.items():
         number = next(n for n, record in enumerate(runs.values(), 1) if record.symptoms)

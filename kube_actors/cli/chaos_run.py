@@ -248,10 +248,10 @@ class _Test:
         if not result.repeats:
             outcome = "the time limit left no time to repeat it alone"
         echo(f"{run_title(result)}: {outcome}")
-        if result.series and not result.recurrences:
+        if result.record.series and not result.recurrences:
             results = self.outcome.results
             number = next(index for index, each in enumerate(results) if each is result)
-            replay = self._commands.replay(result, number, result.series)
+            replay = self._commands.replay(result, number, result.record.series)
             echo(f"replay together with the earlier faults: {replay}")
 
     def failed_later(self, result: "Result") -> None:

@@ -93,9 +93,11 @@ class Commands:
         from kube_actors.serialization import output_kinds, write_attachment
 
         # The limits did not apply to such a run, and would fail its replay for another reason.
-        is_series = schedule is result.series
+        is_series = schedule is result.record.series
         is_of_limit = result.violation is None or result.violation.invariant.startswith("max-")
-        unused = _LIMIT_FLAGS if result.is_preparation or (is_series and not is_of_limit) else ()
+        unused = (
+            _LIMIT_FLAGS if result.record.is_preparation or (is_series and not is_of_limit) else ()
+        )
         words = [*plan_words(self._options, unused), "--seed", str(result.seed)]
         if path_of_ids := self._campaign.accepted_path:
             words += ["--accepted", path_of_ids]
@@ -121,7 +123,7 @@ class Commands:
         from kube_actors.chaos.report import save_history
         from kube_actors.workloads import WORKLOADS, model_of
 
-        audit, report = result.history, self._campaign.report
+        audit, report = result.verdict.history, self._campaign.report
         if audit is None or not (audit.anomaly or audit.doubt):
             return ""
         directory = report or self._temporary("")
@@ -184,11 +186,13 @@ class Commands:
         """If real pods' data passed without disk faults, return the command that tries them."""
         from kube_actors.chaos.plan import CORRUPTION, DAMAGING
 
-        faults = {hit.fault.name for run in results for hit in run.hits}
+        faults = {hit.fault.name for run in results for hit in run.record.hits}
         if self._campaign.interrupted or faults & DAMAGING or any(r.violation for r in results):
             return ""
-        checked = [run for run in results if run.writes or run.history]
-        if not any(CORRUPTION in r.real_pod_faults and r.application.provisioners for r in checked):
+        checked = [run for run in results if run.verdict.writes or run.verdict.history]
+        if not any(
+            CORRUPTION in r.record.real_pod_faults and r.application.provisioners for r in checked
+        ):
             return ""
         # A single pod cannot keep a limit on a damaged disk, and there will be no drain.
         limits = [flag.removeprefix("--").replace("-", "_") for flag in _LIMIT_FLAGS]

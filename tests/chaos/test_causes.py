@@ -315,7 +315,7 @@ def test_a_longer_timeout_is_not_advised_for_a_liveness_probe_that_gets_status_4
 )
 def test_a_fault_label_shows_the_sides_of_a_partition_separately(fault, text):
     result = result_of(application(), {0: "ab"}, [Hit(1, 2, fault, ("pod/default/a",))])
-    assert label(result, (WEB,), result.hits) == text
+    assert label(result, (WEB,), result.record.hits) == text
 
 
 def test_an_outage_explanation_that_covers_only_some_failed_requests_also_gives_the_total():

@@ -376,7 +376,7 @@ def test_partitioning_the_primary_exposes_a_split_brain_in_a_simulated_store(
     with closing(runs):
         assert (baseline := next(runs)).violation is None
         split = next(runs)
-    assert baseline.groups[0].members[0] == "pod/default/db-1"
+    assert baseline.record.groups[0].members[0] == "pod/default/db-1"
     assert split.name == "partition of the primary of db from its peers"
     assert {each.invariant for each in split.violations} == invariants
 
@@ -405,7 +405,7 @@ def test_member_numbers_follow_a_failover_unless_a_disk_was_damaged(fault, next_
     first = "member 1 of statefulset/db"
     entries = [faults.Entry(1, fault(first), 1), faults.Entry(200, faults.PodFailure(first), 1)]
     plan = store_plan(tmp_path, serve, size=3, primary="db-1")
-    hits = chaos.run_once(evolve(plan, schedule=faults.Schedule(entries)), 0).hits
+    hits = chaos.run_once(evolve(plan, schedule=faults.Schedule(entries)), 0).record.hits
     assert [hit.targets for hit in hits] == [("pod/default/db-1",), (f"pod/default/{next_hit}",)]
 
 
@@ -473,7 +473,7 @@ def test_a_replication_group_depends_on_the_servers_that_its_pods_connect_to():
     manifests = [*manifests_of("db", 2), *manifests_of("etcd"), *manifests_of("web")]
     images = {"db": dialling("db", "etcd"), "etcd": serve, "web": dialling("db")}
     plan = chaos.Plan(manifests, schedule=faults.Schedule(), masters=1, nodes=1, rate=0.2)
-    (group,) = chaos.run_once(evolve(plan, cluster={"images": images}), 0).groups
+    (group,) = chaos.run_once(evolve(plan, cluster={"images": images}), 0).record.groups
     assert group.dependencies == ("deployment/default/etcd",)
 
 

@@ -101,7 +101,7 @@ def test_a_rollout_warns_about_each_misconfigured_workload_and_about_no_correct_
     assert {name: expected.get(name, "?") in found[name] for name in found} == dict.fromkeys(
         expected, True
     )
-    assert result.unfinished == ["deployment/default/rolling"]
+    assert list(result.record.unfinished) == ["deployment/default/rolling"]
     traffic = {name.split("/")[2]: each for name, each in result.traffic.items()}
     assert traffic["local"].reasons[NO_LOCAL_POD] > 50
     assert 9 <= traffic["local"].outage_s + 3 <= 11

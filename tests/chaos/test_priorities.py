@@ -120,7 +120,7 @@ def test_a_proxy_that_fails_while_its_backend_starts_is_said_to_need_that_backen
         traffic={**record.traffic, "service/default/proxy": evolve(SLOW, workloads=(name,))},
     )
     (result,), _ = judged(record)
-    assert result.diagnoses[1].cause == kinds.Dependency((SITE,), 0)
+    assert result.verdict.diagnoses[1].cause == kinds.Dependency((SITE,), 0)
 
 
 def paused(traffic):
@@ -152,7 +152,9 @@ def test_the_verdict_has_the_longest_outage_under_each_kind_of_fault(limits):
         is_title = lines[1].startswith(" ")  # The headline may serve as the first finding's title.
         text = "\n".join(lines if is_title else lines[1:])
         cases = [
-            (each.outage_s, r.hits[0].fault.name) for r in results for each in r.traffic.values()
+            (each.outage_s, r.record.hits[0].fault.name)
+            for r in results
+            for each in r.traffic.values()
         ]
         for fault, outage_s in {fault: s for s, fault in sorted(cases) if s}.items():
             length = re.escape(f"{outage_s:g} s")

@@ -20,7 +20,7 @@ QUOTA = {
 
 
 def exemptions(result):
-    return {each.exemption.name for each in result.exempted}
+    return {each.exemption.name for each in result.verdict.exempted}
 
 
 def test_a_rollout_blocked_by_a_quota_fails_and_the_suggested_fix_is_tried():
@@ -50,14 +50,14 @@ def test_an_unschedulable_rollout_fails_if_pinned_to_one_node_but_not_to_a_node_
     manifests = app("web", container=port, pod={"nodeSelector": {label: "first"}})
     nodes = [NodeSpec("simulated", "first", {"pool": "first"}), NodeSpec("simulated", "second")]
     result = chaos.run_once(plan_of(manifests, ROLLOUT, cluster={"nodes": nodes}), 0)
-    assert result.unfinished == [*ROLLOUT.targets]
+    assert list(result.record.unfinished) == [*ROLLOUT.targets]
     assert (result.violation and result.violation.invariant) == failure
 
 
 def test_a_slow_rollout_may_exceed_the_recovery_timeout_while_it_makes_progress():
     slow = {"simulate.kube-actors.dev/ready-s": "40"}
     result = chaos.run_once(plan_of(app("web", 3, container=PROBE, annotations=slow), ROLLOUT), 0)
-    assert (result.violation, result.unfinished) == (None, [])
+    assert (result.violation, list(result.record.unfinished)) == (None, [])
     assert result.end_s > 120
 
 

@@ -109,9 +109,9 @@ def test_lost_writes_fail_the_run_with_a_pagination_hint_if_an_earlier_read_was_
 
 def test_a_write_from_an_earlier_run_counts_in_a_later_run_only_if_it_is_lost_there():
     whole = history(30, range(30), earlier=20)
-    assert conclude(PLAN, record(writes=whole)).writes == (10, 0, (), ())
+    assert conclude(PLAN, record(writes=whole)).verdict.writes == (10, 0, (), ())
     damaged = evolve(whole, rounds=history(30, range(1, 30)).rounds)
-    assert conclude(PLAN, record(writes=damaged)).writes == (11, 0, whole.writes[:1], ())
+    assert conclude(PLAN, record(writes=damaged)).verdict.writes == (11, 0, whole.writes[:1], ())
 
 
 @pytest.mark.parametrize(

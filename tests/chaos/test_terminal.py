@@ -199,7 +199,7 @@ def test_a_run_that_restarts_everything_is_titled_as_a_restart_not_by_its_faults
     result = stuck(group=group)
     assert chaos.RunLog().lines(result, "")[0] == f"{title}: FAILED"
     assert f"FAILED recovery of deployment/web under {title}" in screen([result], [])
-    assert (label(result, (), result.hits), result.name) == (title, str(POD_KILL))
+    assert (label(result, (), result.record.hits), result.name) == (title, str(POD_KILL))
 
 
 def test_repeated_hits_on_one_workload_are_not_counted_as_workloads():

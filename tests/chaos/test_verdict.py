@@ -54,7 +54,9 @@ def verdict(plan):
 
 
 def diagnosis_of(row):
-    return next(each for each in row.result.diagnoses if each.subject == row.weakness.subject)
+    return next(
+        each for each in row.result.verdict.diagnoses if each.subject == row.weakness.subject
+    )
 
 
 def summary(rows):

@@ -71,7 +71,7 @@ def test_lost_and_duplicated_writes_are_reported_but_late_or_unacknowledged_writ
     special[12] = (202, [35])
     store = Store(lambda number: special.get(number, (200, [0])))
     result = chaos.run_once(evolve(plan(store), recover_s=60), 0)
-    audit = result.writes
+    audit = result.verdict.writes
     assert [[write.value[-2:] for write in found] for found in (audit.lost, audit.duplicated)] == [
         ["02"],
         ["06"],
@@ -88,7 +88,7 @@ def test_lost_and_duplicated_writes_are_reported_but_late_or_unacknowledged_writ
 
 def test_a_store_that_loses_no_writes_passes_and_the_result_lists_what_was_checked(plan):
     result = chaos.run_once(plan(store := Store()), 0)
-    assert (result.violation, result.writes.acknowledged) == (None, store.count)
+    assert (result.violation, result.verdict.writes.acknowledged) == (None, store.count)
     assert "acknowledged writes" in result.evidence.checked
     assert result.traffic["service/default/web:80/rows (writes)"].failed > 0
 
@@ -100,7 +100,10 @@ def test_reading_values_one_at_a_time_detects_a_write_that_is_duplicated_later(p
         lambda store, rows: (200, rows) if rows else (404, [store.key]),
     )
     result = chaos.run_once(plan(store, "?$VALUE"), 0)
-    assert (result.violation.invariant, len(result.writes.duplicated)) == ("duplicate-writes", 1)
+    assert (result.violation.invariant, len(result.verdict.writes.duplicated)) == (
+        "duplicate-writes",
+        1,
+    )
 
 
 @pytest.mark.parametrize(
@@ -169,7 +172,7 @@ def test_a_server_that_keeps_crashing_after_the_faults_has_not_recovered(crashes
     fault = faults.Entry(1, faults.PodKill("pod[app=web]"))
     changes = {"cluster": {"images": {"web": serve}}, "schedule": faults.Schedule([fault])}
     result = chaos.run_once(evolve(plan(store), **changes), 0)
-    assert result.crashes
+    assert result.verdict.crashes
     assert [each.invariant for each in result.violations] == invariants
 
 

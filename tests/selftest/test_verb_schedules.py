@@ -12,14 +12,17 @@ from kube_actors.selftest.cluster import ClusterSimulation
 from kube_actors.selftest.store import SwarmConfig
 from kube_actors.selftest.verb_schedules import CLUSTER_RULES, RAFT_RULES, STORE_RULES
 
+RAFT = find_scenario("raft-storage")
+SEED = next(seed for seed in range(20) if RAFT.prepare(seed)[0].members == 3)
+
 
 def line(at_s, verb, targets=(), until_s=None, amount=0.0) -> str:
     fields = {"at_s": at_s, "verb": verb, "targets": targets, "until_s": until_s, "amount": amount}
     return json.dumps(fields)
 
 
-def read(scenario: str, *lines: str, seed: int = 0) -> Schedule:
-    return parse_schedule("\n".join(lines), find_scenario(scenario), seed)
+def read(scenario: str, *lines: str) -> Schedule:
+    return parse_schedule("\n".join(lines), find_scenario(scenario), SEED)
 
 
 def test_verbs_and_catalogue_faults_are_read_in_the_order_of_their_times() -> None:
@@ -80,7 +83,7 @@ def test_malformed_fault_is_rejected_with_its_line_number(text: str, message: st
 )
 def test_unsupported_fault_is_rejected_with_its_line_number(fault: str, message: str) -> None:
     with pytest.raises(ScheduleError) as caught:
-        read("raft-5", line(0, "lose", (), 1, 0.5), fault)
+        read(RAFT.name, line(0, "lose", (), 1, 0.5), fault)
     assert caught.value.line == 2
     assert message in str(caught.value)
 
@@ -103,8 +106,6 @@ def test_unsupported_fault_is_rejected_with_its_line_number(fault: str, message:
 def test_catalogue_fault_gives_the_same_raft_run_as_its_verbs(
     fault: faults.Fault, verbs: list
 ) -> None:
-    scenario = find_scenario("raft-storage")
-    seed = next(seed for seed in range(20) if scenario.prepare(seed)[0].members == 3)
     end_s = None if fault.name == "destroy" else 0.375
     amount = {"delay": 0.1, "loss": 0.5, "crash-in-write": 0.5}.get(fault.name, 0.0)
     instant = ("add-learner", "joint", "dead")
@@ -113,12 +114,10 @@ def test_catalogue_fault_gives_the_same_raft_run_as_its_verbs(
     )
     schedules = (
         Schedule([Entry(0.25, fault, 0.125 if fault.spec.lasting else None)]),
-        read("raft-storage", *written, seed=seed),
+        read(RAFT.name, *written),
         Schedule(),
     )
-    typed, by_verbs, without = (
-        scenario.run(seed, schedule=schedule).digest for schedule in schedules
-    )
+    typed, by_verbs, without = (RAFT.run(SEED, schedule=schedule).digest for schedule in schedules)
     assert typed == by_verbs != without
 
 
@@ -127,9 +126,9 @@ def test_a_raft_group_accepts_each_verb(verb: str) -> None:
     rule = RAFT_RULES[verb]
     targets = ("1>2" if rule.of_links else "2",) * rule.targets[0]
     text = line(0.1, verb, targets, None if rule.lasts is False else 0.2, min(rule.amount[1], 2))
-    schedule = read("raft-5", text)
+    schedule = read(RAFT.name, text)
     assert len(schedule.entries) == 1
-    assert find_scenario("raft-5").run(0, schedule=schedule).schedule == schedule
+    assert RAFT.run(SEED, schedule=schedule).schedule == schedule
 
 
 @pytest.mark.parametrize("verb", CLUSTER_RULES)

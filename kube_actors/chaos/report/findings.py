@@ -110,7 +110,7 @@ def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
 
 def without_log_lines(text: str, result: Result) -> str:
     """Remove the quoted log lines of crashed containers from a text; they are shown separately."""
-    for crash in result.crashes:
+    for crash in result.verdict.crashes:
         if crash.lines:
             text = text.replace(f"; {last_lines(crash)}", "")
     return text
@@ -155,7 +155,7 @@ def _of_check(check: FailedCheck) -> FindingText:
     if violation.invariant not in LIMIT_CHECKS:
         lines += loss_lines(run.losses, 1)
     else:
-        own = (each for each in run.diagnoses if each.subject == violation.object)
+        own = (each for each in run.verdict.diagnoses if each.subject == violation.object)
         lines += unprovoked([crash for each in own for crash in each.crashes], run)
     for secret, keys in run.record.changed_secrets.items():
         lines.append(f"the upgrade changed {', '.join(keys)} of {secret}")

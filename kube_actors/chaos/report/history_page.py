@@ -25,7 +25,7 @@ def save_history(result: Result, number: int, directory: Path) -> str:
 
 def history_blocks(result: Result, file_name: str) -> Iterator[Block]:
     """Yield the report's blocks on a run's client operations: counts, file link and any anomaly."""
-    if (audit := result.history) is None:
+    if (audit := result.verdict.history) is None:
         return
     yield (
         f"Operations checked for {audit.model}: {audit.ok:,} succeeded, {audit.failed:,} had no "

@@ -31,14 +31,14 @@ def _lines(result: Result) -> list[LogLine]:
             f"[{gap.lines:,} lines omitted, beyond the size limit]",
             "fault",
         )
-        for gap in result.log_gaps
+        for gap in result.record.log_gaps
     )
     return sorted(lines, key=lambda line: line.at_s)
 
 
 def log_file(result: Result) -> str:
     """Return the content of a run's log file, with IP addresses as the programs logged them."""
-    names = (f"# {address} {name}\n" for address, name in sorted(result.addresses.items()))
+    names = (f"# {address} {name}\n" for address, name in sorted(result.record.addresses.items()))
     lines = (
         f"{line.at_s:8.2f} s  {line.source}  {printable(without_colours(line.text))}\n"
         for line in _lines(result)
@@ -53,7 +53,7 @@ def log_block(result: Result, href: str) -> Log:
     anchor = bisect_left(lines, fault_s, key=lambda line: line.at_s)
     first = max(min(anchor - count // 10, len(lines) - count), 0)
     shown = [
-        line._replace(text=_named(without_colours(line.text), result.addresses))
+        line._replace(text=_named(without_colours(line.text), result.record.addresses))
         for line in lines[first : first + count]
     ]
     return Log("Pod logs", shown, min(anchor - first, len(shown) - 1), len(lines), href)
@@ -63,7 +63,7 @@ def quoted_block(log_lines: Sequence[tuple[str, str]], result: Result) -> list[C
     """Group (container, line) pairs into one quoted block per container."""
     by_container: dict[str, list[str]] = {}
     for container, line in log_lines:
-        text = _named(without_colours(line), result.addresses)
+        text = _named(without_colours(line), result.record.addresses)
         by_container.setdefault(container, []).append(printable(text.rstrip().expandtabs()))
     return [
         Code("\n".join(lines), f"Log of {container}", tone="quote")

@@ -118,7 +118,10 @@ def write_page(
         found = None
         if result.violation:
             found = finding_with_names(finding_of(result, commands.get(result.name, "")), result)
-        about_run = [*run_notes(result), *filter(None, [describe_exemptions(result.exempted)])]
+        about_run = [
+            *run_notes(result),
+            *filter(None, [describe_exemptions(result.verdict.exempted)]),
+        ]
         if found or index < _DETAILED_MAX or result.name in cited:
             title = f"{run_title(result)}: {_outcome(result)}"
             title += f"; down: {', '.join(down[:3])}" if (down := outages(result)) else ""
@@ -205,26 +208,32 @@ def _lines_near(finding: FindingText) -> list[tuple[str, str]]:
         ]
 
     if violation.invariant in (*READINESS_CHECKS, "unchecked-writes"):
-        timelines = (run.pods.get(name, ()) for name in workloads_of(violation.object, run.record))
+        timelines = (
+            run.record.pods.get(name, ()) for name in workloads_of(violation.object, run.record)
+        )
         last = [pod for timeline in timelines if timeline for pod in timeline[-1][1]]
         unready = [pod for pod in last if pod.state != READY] or last
         return logged_by((pod.name for pod in unready), -math.inf)[-_QUOTED_MAX:]
-    if violation.invariant in DATA_CHECKS and run.hits:
-        targets = {target for hit in run.hits for target in hit.targets}
-        states = run.pods_at(tuple(run.pods), run.hits[0].begin_s)
+    if violation.invariant in DATA_CHECKS and run.record.hits:
+        targets = {target for hit in run.record.hits for target in hit.targets}
+        states = run.pods_at(tuple(run.record.pods), run.record.hits[0].begin_s)
         targets |= {pod.name for pod in states if pod.node in targets}
-        return logged_by(targets, run.hits[0].begin_s)[:_QUOTED_MAX]
+        return logged_by(targets, run.record.hits[0].begin_s)[:_QUOTED_MAX]
     return []
 
 
 def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[str, str]) -> Table:
     """Return the overview table: the worst harm to the data and to each Service, by fault type."""
-    runs = [run for run in results if run.hits and (run.writes or not run.is_preparation)]
+    runs = [
+        run
+        for run in results
+        if run.record.hits and (run.verdict.writes or not run.record.is_preparation)
+    ]
 
     def label(result: Result, *, with_nodes: bool) -> str:
-        if len(result.hits) > 1:
+        if len(result.record.hits) > 1:
             return "combinations"
-        hit = result.hits[0]
+        hit = result.record.hits[0]
         nodes = [name.removeprefix("node/") for name in hit.targets if name.startswith("node/")]
         return f"{hit.fault.name} {', '.join(nodes) if with_nodes else ''}".strip()
 
@@ -241,7 +250,7 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
             if _did_not_recover(subject, result):
                 return Text("not recovered", "cell down", f"#{anchors[result.name]}")
         if not (measured := [result for result in column if subject in result.traffic]):
-            is_exempt = all(result.is_preparation for result in column)
+            is_exempt = all(result.record.is_preparation for result in column)
             return Text("not judged" if is_exempt else "not measured", "cell faint")
         urgent = [result for result in measured if (result.name, subject) in red]
         tone = "cell down" if urgent else "cell hurt"
@@ -263,7 +272,7 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
         (short_name(name, subjects), *(cell(name, column) for column in columns.values()))
         for name in subjects
     ]
-    if any(result.writes for result in runs):
+    if any(result.verdict.writes for result in runs):
         lines.insert(0, ("acknowledged writes", *(_data(c, anchors) for c in columns.values())))
     return Table(("Service", *columns), lines)
 
@@ -274,7 +283,7 @@ def _did_not_recover(subject: str, result: Result) -> bool:
 
 
 def _data(results: Sequence[Result], anchors: Mapping[str, str]) -> Text:
-    audits = {result.name: result.writes for result in results if result.writes}
+    audits = {result.name: result.verdict.writes for result in results if result.writes}
     for fate, text in (("lost", "lost"), ("duplicated", "applied twice")):
         counts = {name: len(getattr(audit, fate)) for name, audit in audits.items()}
         if total := sum(counts.values()):
@@ -287,11 +296,11 @@ def _data(results: Sequence[Result], anchors: Mapping[str, str]) -> Text:
 
 def _observations(result: Result, directory: Path, anchor: str) -> Iterator[Block]:
     """Yield the report's blocks for one run, and write the run's log file."""
-    if result.writes:
-        yield summarize_writes([result.writes])
+    if result.verdict.writes:
+        yield summarize_writes([result.verdict.writes])
     hurt = {name: traffic for name, traffic in result.traffic.items() if traffic.failed}
     yield timeline_of(result)
-    if (audit := result.writes) and (audit.lost or audit.duplicated):
+    if (audit := result.verdict.writes) and (audit.lost or audit.duplicated):
         fates = [(write, "lost") for write in audit.lost[:_WRITES_MAX]]
         fates += [(write, "applied twice or more") for write in audit.duplicated[:_WRITES_MAX]]
         yield Table(

@@ -174,9 +174,9 @@ def _as_code(text: str) -> str:
 
 def _earlier_faults(run: Result) -> str:
     """List the last steps before this run on the same installation, which may share the blame."""
-    if run.series is None:
+    if run.record.series is None:
         return ""
-    earlier = run.series.entries[: -len(run.schedule.entries)][-_EARLIER_STEPS_MAX:]
+    earlier = run.record.series.entries[: -len(run.schedule.entries)][-_EARLIER_STEPS_MAX:]
     lines = "".join(f"\n- {_as_text(str(entry.fault))}" for entry in earlier)
     return (
         "\n\nThe store had seemed to recover from earlier faults, whose damage may show only now. "
@@ -211,7 +211,7 @@ def _add_volume(volume: SavedVolume, top: str, folder: str, tar: tarfile.TarFile
 
 
 def _files(plan: Plan, run: Result, redactor: Redactor) -> Iterator[tuple[str, str | bytes]]:
-    lost = run.writes.lost if run.writes else ()
+    lost = run.verdict.writes.lost if run.writes else ()
     yield "lost-writes.txt", "".join(f"{write.value}\n" for write in lost)
     yield "history.edn", run.history_file and zlib.decompress(run.history_file)
     if plan.client and plan.client.path.is_file():

@@ -56,8 +56,8 @@ def _accepted(result: "Result") -> list[tuple[Violation, tuple[str, ...]]]:
 class Result:
     """One run of a chaos test: what it observed, how that was judged, and views of both.
 
-    A view has the meaning of the field with its name in ``Record`` or ``RunVerdict``, unless it
-    has a description of its own.
+    A view words or selects what they hold, and outlasts ``drop_details``. One without a description
+    has the meaning of the ``Record``'s field with its name.
 
     Attributes:
         remarks: The warnings about the run, which also depend on its plan.
@@ -77,42 +77,18 @@ class Result:
 
     seed = _View(lambda run: run.record.seed)
     schedule = _View(lambda run: run.record.schedule)
-    series = _View(lambda run: run.record.series)
     group = _View(lambda run: run.record.group)
     title = _View(lambda run: run.record.title)
-    is_preparation = _View(lambda run: run.record.is_preparation)
     end_s = _View(lambda run: run.record.end_s)
     application = _View(lambda run: run.record.application)
-    groups = _View(lambda run: run.record.groups)
-    links = _View(lambda run: run.record.links)
-    addresses = _View(lambda run: run.record.addresses)
-    hits = _View(lambda run: run.record.hits)
-    ready = _View(lambda run: run.record.ready)
-    pods = _View(lambda run: run.record.pods)
-    holdups = _View(lambda run: run.record.holdups)
-    unfinished = _View(lambda run: list(run.record.unfinished))
     traffic = _View(lambda run: run.record.judged_traffic)
-    requests = _View(lambda run: run.record.requests)
-    visits = _View(lambda run: run.record.visits)
-    properties = _View(lambda run: list(run.record.properties))
     pod_logs = _View(lambda run: list(run.record.pod_logs))
-    log_gaps = _View(lambda run: run.record.log_gaps)
-    scripted = _View(lambda run: set(run.record.scripted))
-    real_pod_faults = _View(lambda run: run.record.real_pod_faults)
-    has_skipped = _View(lambda run: run.record.has_skipped)
     log = _View(lambda run: list(run.record.errors))
     """The first errors that the cluster's components logged."""
     refused_starts = _View(lambda run: [member.pod for member in run.record.refused_starts])
     """The pods that refused to start on a damaged disk."""
     sent = _View(lambda run: run.record.writes.own if run.record.writes else ())
     """The writes that this run's client sent, without those of earlier runs."""
-
-    exempted = _View(lambda run: list(run.verdict.exempted))
-    crashes = _View(lambda run: list(run.verdict.crashes))
-    writes = _View(lambda run: run.verdict.writes)
-    reads = _View(lambda run: run.verdict.reads)
-    history = _View(lambda run: run.verdict.history)
-    diagnoses = _View(lambda run: run.verdict.diagnoses)
 
     _violations = _View(lambda run: wording.violations(run.record, run.verdict))
     violation = _View[Violation | None](lambda run: next(iter(run._violations), None))
@@ -207,7 +183,7 @@ class Result:
 
     def pods_at(self, workloads: tuple[str, ...], time_s: float) -> list[PodState]:
         """Return the states of the pods that ``workloads`` had just before ``time_s``."""
-        return pods_at(self.pods, workloads, time_s)
+        return pods_at(self.record.pods, workloads, time_s)
 
 
 def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:

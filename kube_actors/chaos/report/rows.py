@@ -76,7 +76,7 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
     for result in results:
         for name in result.traffic.keys() - found.keys() - twins(result.record).keys():
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
-            if any(Exempted(NO_SPARE, name) in run.exempted for run in results):
+            if any(Exempted(NO_SPARE, name) in run.verdict.exempted for run in results):
                 cause += ", except under faults during which no system can stay available"
             service = name.partition(":")[0]  # Strip the suffix that names a probe or the writes.
             own = [case for case in cases if case[0].object == service]
@@ -93,7 +93,11 @@ def extent(violation: Violation, result: Result) -> int:
 
     It is 0 for a check that has no measure, such as ``recovery``.
     """
-    writes, reads, traffic = result.writes, result.reads, result.traffic.get(violation.object)
+    writes, reads, traffic = (
+        result.verdict.writes,
+        result.verdict.reads,
+        result.traffic.get(violation.object),
+    )
     match violation.invariant:
         case "lost-writes" if writes:
             return len(writes.lost)
@@ -107,8 +111,8 @@ def extent(violation: Violation, result: Result) -> int:
             return int(traffic.outage_s)
         case "max-errors" if traffic:
             return traffic.failed
-        case "max-drain" | "blocked-drain" if violation.object in result.holdups:
-            return int(result.holdups[violation.object].duration_s)
+        case "max-drain" | "blocked-drain" if violation.object in result.record.holdups:
+            return int(result.record.holdups[violation.object].duration_s)
     return 0
 
 
@@ -140,7 +144,7 @@ def _distinct(rows: list[Row]) -> list[Row]:
         On a tie, responses that stayed changed until the end rank higher, then a run with a single
         fault, and then a run whose fault is routine (a rollout).
         """
-        weakness, is_single = row.weakness, len(row.result.hits) <= 1
+        weakness, is_single = row.weakness, len(row.result.record.hits) <= 1
         is_routine = weakness.kind != "errors" and weakness.under == "rollout-restart"
         is_lasting = weakness.kind == "changed" and bool(weakness.signals)
         length = int(weakness.outage_s), bool(weakness.outage_s)

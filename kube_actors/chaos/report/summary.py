@@ -78,10 +78,10 @@ def run_notes(result: Result, *, known_crashes: Collection[CrashKey] = ()) -> li
     """
     first = {
         crash.name: crash
-        for crash in reversed(result.crashes)
+        for crash in reversed(result.verdict.crashes)
         if crash.seen_s >= 0 and crash_key(crash) not in known_crashes
     }
-    groups, absent = () if result.injected else result.groups, result.verdict.absent_file
+    groups, absent = () if result.injected else result.record.groups, result.verdict.absent_file
     return [
         *(f"replica group: {_members(group)}" for group in groups),
         *(f"not injected: {with_names(text, result)}" for text in result.skipped),
@@ -109,12 +109,12 @@ def headline(
     others = [row for row in rows if not row.weakness.is_single_replica]
     failed = [result for result in results if result.violation]
     parts = list(_wrong_data(results))
-    if gone := sum(len(result.reads.vanished) for result in results if result.reads):
+    if gone := sum(len(result.verdict.reads.vanished) for result in results if result.reads):
         parts.append(f"{gone:,} value{' was' if gone == 1 else 's were'} read and then gone")
     if failed:
         parts.append(f"{len(failed)} of {len(results)} runs failed ({_checks(results, rows)})")
     parts += _worst_outages([row for row in others if row.weakness.outage_s])
-    crashes = (crash for result in results for crash in result.crashes if crash.seen_s >= 0)
+    crashes = (crash for result in results for crash in result.verdict.crashes if crash.seen_s >= 0)
     if crashed := len({(crash.workload, crash.container) for crash in crashes}):
         parts.append(f"{counted(crashed, 'container')} crashed")
     if singles and not parts:
@@ -179,7 +179,7 @@ def _visits(results: Sequence[Result]) -> dict[str, Visit]:
 
     A Service that the ``--client`` file writes to is left out, unless it also served working pages.
     """
-    visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
+    visits = {name: visit for run in reversed(results) for name, visit in run.record.visits.items()}
     measured = {name for run in results for name in run.traffic}
     return {
         name: visit
@@ -195,13 +195,13 @@ def services_with_only_errors(results: Sequence[Result]) -> list[str]:
 
 def _wrong_data(results: Sequence[Result]) -> Iterator[str]:
     rollbacks = (run.verdict.rollback for run in results if run.verdict.rollback)
-    audits = [run.writes for run in results if run.writes]
+    audits = [run.verdict.writes for run in results if run.writes]
     audits += (each.writes for each in rollbacks if each.writes)
     lost, doubled = sum(len(a.lost) for a in audits), sum(len(a.duplicated) for a in audits)
     for count, fate in ((lost, "lost"), (doubled, "applied twice")):
         if count:
             yield f"{count:,} acknowledged write{' was' if count == 1 else 's were'} {fate}"
-    invalid = [run.history for run in results if run.history and run.history.anomaly]
+    invalid = [run.verdict.history for run in results if run.history and run.history.anomaly]
     if names := dict.fromkeys(each.anomaly.name for each in invalid if each.anomaly):
         yield f"the history is invalid for {invalid[0].model} ({', '.join(names)})"
 
@@ -299,23 +299,23 @@ def notes(
     ]
     warnings += more_warnings
     lines = [*_load_lines(results), *ageing_notes(results)]
-    if audits := [result.writes for result in results if result.writes]:
-        unread = sum(bool(run.injected and not run.writes) for run in results)
+    if audits := [result.verdict.writes for result in results if result.writes]:
+        unread = sum(bool(run.injected and not run.verdict.writes) for run in results)
         lines.append(summarize_writes(audits))
         if unread:
             runs = counted(unread, "run")
             lines[-1] += f"; not counting {runs} that ended before the final reads"
-    if histories := [result.history for result in results if result.history]:
+    if histories := [result.verdict.history for result in results if result.history]:
         lines.append(summarize_operations(histories))
-    if text := describe_reads([result.reads for result in results if result.reads]):
+    if text := describe_reads([result.verdict.reads for result in results if result.reads]):
         lines.append(f"reads: {text}")
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings) if text not in printed)
-    if with_details and any(result.has_skipped and result.injected for result in results):
+    if with_details and any(result.record.has_skipped and result.injected for result in results):
         lines.append(
             "note: TIME_WAIT, conntrack and ARP entries expire on the machine's clock: if an "
             "outage may depend on one, repeat this command with --no-jumps"
         )
-    if images := {image for result in results for image in result.scripted}:
+    if images := {image for result in results for image in result.record.scripted}:
         lines.append(
             f"note: {len(images)} of the images did not run (see --images). Unless annotations say "
             "otherwise, their pods listen at once, stop at SIGTERM and call no other Service."
@@ -381,7 +381,7 @@ def crashes_of(results: Sequence[Result]) -> Iterator[Crashes]:
     """Yield the container crashes of all runs, grouped by workload, container and exit code."""
     crashes: dict[CrashKey, list[tuple[Exit, Result]]] = {}
     for result in results:
-        for crash in result.crashes:
+        for crash in result.verdict.crashes:
             crashes.setdefault(crash_key(crash), []).append((crash, result))
     for found in crashes.values():
         crash, result = min(found, key=lambda pair: pair[0].seen_s < 0)
@@ -404,4 +404,4 @@ def unprovoked(crashes: Sequence[Exit], result: Result) -> list[str]:
 
 def exemptions_of(results: Sequence[Result]) -> list[Exempted]:
     """Return the failures that the runs observed but did not count, each with the reason."""
-    return [each for result in results for each in result.exempted]
+    return [each for result in results for each in result.verdict.exempted]

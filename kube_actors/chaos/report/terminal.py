@@ -69,7 +69,7 @@ class RunLog:
         lines = [f"{run_title(result)}: {outcome}", *self._failure(result, replay)]
         lines += [f"history: {check}"] if check else []
         lines += (f"  {text}" for text in run_notes(result, known_crashes=self._crashed))
-        self._crashed |= {crash_key(crash) for crash in result.crashes if crash.seen_s >= 0}
+        self._crashed |= {crash_key(crash) for crash in result.verdict.crashes if crash.seen_s >= 0}
         if down := outages(result):
             lines.append(f"  down: {', '.join(down)}")
         for remark in result.remarks:

@@ -20,14 +20,16 @@ def timeline_of(result: Result) -> Timeline:
     """
     hurt = {name: traffic for name, traffic in result.traffic.items() if traffic.failed}
     series = [Series(f"Failed requests a second to {name}", _steps(hurt[name])) for name in hurt]
-    for name, counts in result.ready.items():
-        if len(counts) > 1 or len(result.ready) == 1:
+    for name, counts in result.record.ready.items():
+        if len(counts) > 1 or len(result.record.ready) == 1:
             series.append(Series(f"Ready replicas of {name}", counts))
-    for name, requests in result.requests.items():
+    for name, requests in result.record.requests.items():
         errors = [at_s for at_s, _, succeeded in requests if not succeeded]
         title = f"{name}: latency in ms; {len(errors)} of {len(requests)} requests failed (red)"
         points = [(at_s, 1000 * took_s) for at_s, took_s, _ in requests]
-        if points and result.writes and name != "API":  # The load ends before the final reads.
+        if (
+            points and result.verdict.writes and name != "API"
+        ):  # The load ends before the final reads.
             points.append((points[-1][0] + 1, 0))
         series.append(Series(title, points, errors))
     lanes = [*_anomaly_lane(result), *_write_lane(result), *list(_pod_lanes(result))[:_LANES_MAX]]
@@ -44,13 +46,13 @@ def _steps(traffic: Traffic) -> list[tuple[float, float]]:
 
 
 def _anomaly_lane(result: Result) -> Iterator[Lane]:
-    if result.history and (anomaly := result.history.anomaly) and anomaly.calls:
+    if result.verdict.history and (anomaly := result.history.anomaly) and anomaly.calls:
         marks = {"failed": [call.began_s for call in anomaly.calls]}
         yield Lane("The operations that show the anomaly (red)", marks=marks)
 
 
 def _write_lane(result: Result) -> Iterator[Lane]:
-    if (audit := result.writes) is None:
+    if (audit := result.verdict.writes) is None:
         return
     fates = ((audit.lost, "lost"), (audit.duplicated, "applied twice"))
     wrong = "".join(f"{len(writes):,} {fate} (red), " for writes, fate in fates if writes)
@@ -67,12 +69,15 @@ def _pod_lanes(result: Result) -> Iterator[Lane]:
 
     If the run checked data, every pod gets a row.
     """
-    led = (*result.groups[:1], *(group for group in result.groups if len(group.workloads) == 1))
+    led = (
+        *result.record.groups[:1],
+        *(group for group in result.groups if len(group.workloads) == 1),
+    )
     primaries = {group.members[0] for group in led if not group.is_tied}
-    checks_data = result.writes or result.history
-    grouped = [name for group in result.groups for name in group.workloads]
-    for workload in dict.fromkeys([*grouped, *(result.pods if checks_data else ())]):
-        changes = result.pods.get(workload, [])
+    checks_data = result.verdict.writes or result.verdict.history
+    grouped = [name for group in result.record.groups for name in group.workloads]
+    for workload in dict.fromkeys([*grouped, *(result.record.pods if checks_data else ())]):
+        changes = result.record.pods.get(workload, [])
         for name in sorted({pod.name for _, pods in changes for pod in pods}):
             states = [
                 (at_s, next((p for p in pods if p.name == name), None)) for at_s, pods in changes
@@ -89,7 +94,7 @@ def _spans(
         if pod is None:
             continue
         yield at_s, end_s, "well" if pod.state == READY else "down", f"{pod.state}, on {pod.node}"
-        for hit in result.hits:
+        for hit in result.record.hits:
             is_aimed = pod.name in hit.targets or pod.node in hit.targets
             if is_aimed and at_s <= hit.begin_s < end_s:
                 yield hit.begin_s, hit.end_s, "fault", with_names(str(hit.fault), result)

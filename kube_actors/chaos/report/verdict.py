@@ -65,7 +65,7 @@ def finding_of(result: Result, replay: str) -> Finding:
     details = [f"  {entry}" for entry in result.schedule.entries]
     details += (f"also {v.invariant}, by {v.object}: {v.text}" for v in result.further_violations)
     details += loss_lines(result.losses)
-    details += unprovoked(result.crashes, result)
+    details += unprovoked(result.verdict.crashes, result)
     if result.repeats:
         details.append(result.recurrence)
     ids = dict.fromkeys(each for ids in result.ids for each in ids)
@@ -86,7 +86,7 @@ def _accepted(results: Sequence[Result]) -> list[Finding]:
 def _untested(results: Sequence[Result]) -> Iterator[str]:
     untested = dict.fromkeys(each for run in results for each in run.verdict.untested)
     yield from map(describe_untested, untested)
-    properties = [found for result in results for found in result.properties]
+    properties = [found for result in results for found in result.record.properties]
     met = {(found.kind, found.message) for found in properties if not found.missed}
     yield from dict.fromkeys(str(p) for p in properties if (p.kind, p.message) not in met)
 
@@ -100,7 +100,7 @@ def total_evidence(results: Sequence[Result]) -> Evidence:
 
 
 def _summarize(result: Result, replay: str) -> RunSummary:
-    details = [*run_notes(result), describe_exemptions(result.exempted)]
+    details = [*run_notes(result), describe_exemptions(result.verdict.exempted)]
     details = list(filter(None, details))
     if result.violation is None:
         return RunSummary(run_title(result), details=details)

@@ -114,25 +114,29 @@ def weaknesses_of(result: Result) -> Iterator[Weakness]:
 
     A fix is left out if the manifests already contain it.
     """
-    diagnosed = {d.subject for d in result.diagnoses if isinstance(d.harm, kinds.FailedRequests)}
+    diagnosed = {
+        d.subject for d in result.verdict.diagnoses if isinstance(d.harm, kinds.FailedRequests)
+    }
     for name, traffic in result.traffic.items():
         if (traffic.failed or traffic.outage_s) and name not in diagnosed:
             text = f"{traffic.failed:,} of {traffic.sent:,} requests failed"
             yield Weakness(
                 name,
                 "errors",
-                label(result, traffic.workloads, result.hits),
+                label(result, traffic.workloads, result.record.hits),
                 text if traffic.failed else f"requests {WAITED}",
                 outage_s=traffic.outage_s,
                 failed=traffic.failed,
-                faults=frozenset(hit.fault.name for hit in result.hits),
+                faults=frozenset(hit.fault.name for hit in result.record.hits),
             )
         for change, count in traffic.changes.most_common(1):
             text = f"{count:,} requests {change}, unlike before the faults"
             text += "; this lasted until the end" if traffic.stays_changed else ""
             keys = ("stays changed",) if traffic.stays_changed else ()
-            yield Weakness(name, "changed", label(result, (), result.hits), text, signals=keys)
-    for diagnosis in result.diagnoses:
+            yield Weakness(
+                name, "changed", label(result, (), result.record.hits), text, signals=keys
+            )
+    for diagnosis in result.verdict.diagnoses:
         if isinstance(diagnosis.harm, kinds.FailedRequests):
             found = _of_requests(result, diagnosis, diagnosis.harm)
         else:
@@ -147,7 +151,7 @@ def weaknesses_of(result: Result) -> Iterator[Weakness]:
 
 def _of_requests(result: Result, diagnosis: Diagnosis, harm: kinds.FailedRequests) -> Weakness:
     app, subject, cause = result.application, diagnosis.subject, diagnosis.cause
-    traffic, is_sole = result.traffic[subject], len(result.hits) == 1 or bool(result.group)
+    traffic, is_sole = result.traffic[subject], len(result.record.hits) == 1 or bool(result.group)
     waits = (word_wait(wait, app.workloads[diagnosis.workloads[0]]) for wait in diagnosis.waits)
     details = list(dict.fromkeys(waits))  # Each back-off of a crash loop is another wait.
     details += (quote(each, app).text for each in diagnosis.obstacles)
@@ -181,7 +185,9 @@ def _is_due_to_single_replica(result: Result, diagnosis: Diagnosis) -> bool:
         return False
     match diagnosis.cause:
         case kinds.Dependency(needs, lingered_s) if lingered_s < LINGER_MIN_S:
-            needed = (each for each in result.diagnoses if each.subject.partition(":")[0] in needs)
+            needed = (
+                each for each in result.verdict.diagnoses if each.subject.partition(":")[0] in needs
+            )
             return all(_is_due_to_single_replica(result, each) for each in needed)
         case kinds.EveryNode():
             return sum(result.application.workloads[n].replicas for n in diagnosis.workloads) == 1
@@ -278,7 +284,9 @@ def _log_lines(result: Result, diagnosis: Diagnosis) -> tuple[tuple[str, str], .
     is_open = diagnosis.cause is None or isinstance(diagnosis.cause, kinds.Dependency)
     if not (isinstance(harm, kinds.FailedRequests) and is_open):
         return ()
-    states = (pod for name in diagnosis.workloads for _, pods in result.pods[name] for pod in pods)
+    states = (
+        pod for name in diagnosis.workloads for _, pods in result.record.pods[name] for pod in pods
+    )
     names = {pod.name.rpartition("/")[2] for pod in states}
     seen, found = set[str](), []
     for time_s, container, line in result.pod_logs:
@@ -301,7 +309,7 @@ def label(result: Result, workloads: tuple[str, ...], hits: Sequence[Hit]) -> st
 
     def name_fault(hit: Hit) -> str:
         name, targets = hit.fault.name, set(hit.targets)
-        if zones.keys().isdisjoint(targets) and victims(result.pods, workloads, hit):
+        if zones.keys().isdisjoint(targets) and victims(result.record.pods, workloads, hit):
             return name
         zone = zones.get(hit.targets[0]) if len(targets) > 1 else ""
         if zone and targets == {node for node in zones if zones[node] == zone}:
@@ -312,6 +320,6 @@ def label(result: Result, workloads: tuple[str, ...], hits: Sequence[Hit]) -> st
         peers = getattr(hit.fault, "peers", ())
         return f"{text} peers={','.join(peers)}" if peers else text
 
-    labels = [name_fault(hit) for hit in result.hits if hit in hits]
+    labels = [name_fault(hit) for hit in result.record.hits if hit in hits]
     counts = {text: labels.count(text) for text in labels}
     return " + ".join(f"{text} ×{n}" if n > 1 else text for text, n in counts.items()) or "no fault"

@@ -119,7 +119,9 @@ class Search:
         self._results = outcome.results
         # On skipped time, repeats take long, so they follow when every finding has been printed.
         self._first_pass = evolve(plan, repeats=0) if plan.skip_idle else plan
-        self._budget = Budget(expired=lambda: options.expired() and bool(self._results[-1].hits))
+        self._budget = Budget(
+            expired=lambda: options.expired() and bool(self._results[-1].record.hits)
+        )
 
     def run(self) -> None:
         """Make the sweep and the seeds' runs, confirm the failures, and try the suggested fixes.
@@ -241,7 +243,13 @@ class Search:
         # Damage at one point may show only at the next, so say that its replay is not certain.
         failed = (run for run in self._results if run.group == DISK_POINT and run.violation)
         first = next(failed, None)
-        if first and first.series and not first.repeats and plan.repeats is None and expired():
+        if (
+            first
+            and first.record.series
+            and not first.repeats
+            and plan.repeats is None
+            and expired()
+        ):
             self._progress.confirmed(first)
 
     def _make_control_runs(self) -> None:
@@ -252,7 +260,7 @@ class Search:
             self._add_findings(upgrade, find_deadlock(plan, self._options.seeds[0]))
         mark_unprovoked(plan, results)
         for number, run in enumerate(results):
-            keys = set(map(crash_key, run.crashes))
+            keys = set(map(crash_key, run.verdict.crashes))
             crashes = [each for each in run.unprovoked if crash_key(each) in keys]
             if crashes and all(each.verdict.passed for each in results):
                 self._add_findings(number, [crash_finding(each) for each in crashes])

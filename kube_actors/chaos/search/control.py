@@ -21,8 +21,8 @@ _HOLD_S_MAX: Final = 300.0
 def mark_unprovoked(plan: Plan, results: Sequence[Result]) -> None:
     """If a server crashed under faults, set each result's ``unprovoked`` from a control run."""
     lives_s: dict[object, float] = {}
-    for run in (run for run in results if run.hits):
-        for crash in run.crashes:
+    for run in (run for run in results if run.record.hits):
+        for crash in run.verdict.crashes:
             if crash.is_server and crash.seen_s >= 0 and crash.pod not in run.refused_starts:
                 known_s = lives_s.get(crash_key(crash), math.inf)
                 lives_s[crash_key(crash)] = min(known_s, _life_s(crash, run.record))

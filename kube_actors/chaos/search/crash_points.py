@@ -115,7 +115,9 @@ class _PointSearch:
         if result.verdict.passed and not result.not_measured:
             self._failures_left = _FAILURES_MAX
             aged = result.application
-            self.corruptions += aged_corruptions(plan, young, aged, result.groups, activity.writes)
+            self.corruptions += aged_corruptions(
+                plan, young, aged, result.record.groups, activity.writes
+            )
         if self._is_limited:
             self.deadline_s = time.monotonic() + _POINTS_S
         return self._queue

@@ -61,7 +61,7 @@ def more_rollouts(plan: Plan, results: Sequence[Result]) -> list[Experiment]:
         for result in results
         for name, workload in result.application.workloads.items()
         if result.group == f"rollout {name}" and may_drift(workload) and name not in crowded
-        if result.verdict.passed and not result.unfinished
+        if result.verdict.passed and not result.record.unfinished
     }
     if not (runs and is_wanted("kill", plan.faults)):
         return []
@@ -107,7 +107,7 @@ def _same_kill(one: _Crowd, other: _Crowd) -> bool:
 
 def _crowds(result: Result) -> Iterator[_Crowd]:
     """Yield each workload's fullest node and fullest zone, after each drain or rollout."""
-    if not moves_pods(result.group) or result.unfinished or not result.verdict.passed:
+    if not moves_pods(result.group) or result.record.unfinished or not result.verdict.passed:
         return
     entries, zones = result.schedule.entries, result.application.zones
     ends_s = [*(entry.at_s - 0.01 for entry in entries[1:]), result.end_s - 0.01]

@@ -78,7 +78,7 @@ def compared(row: Row, reruns: Sequence[Result]) -> Row:
     if not reruns or len(traffic) < len(reruns):
         return evolve(row, helps=False, after="the application does not start with the patch")
     failed_runs = [run for run in reruns if run.verdict.failed_check == "recovery"]
-    if any(before.kind != "rollout" or not run.unfinished for run in failed_runs):
+    if any(before.kind != "rollout" or not run.record.unfinished for run in failed_runs):
         return evolve(
             row, after="unknown, because the application did not recover in the repeated run"
         )

@@ -136,5 +136,7 @@ def confirm(plan: Plan, results: Iterable[Result]) -> Iterator[Result]:
 
 def _run_alone(plan: Plan, result: Result) -> Result:
     plan = evolve(plan, volume_copies=None)
-    experiment = Experiment(result.group, result.schedule, result.is_preparation, result.title)
+    experiment = Experiment(
+        result.group, result.schedule, result.record.is_preparation, result.title
+    )
     return conclude(plan, new_run(plan, result.seed, experiment).execute(), may_miss=True)

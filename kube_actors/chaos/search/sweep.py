@@ -71,12 +71,14 @@ def run_sweep(
         baseline = done[0]
         if not baseline.verdict.passed:
             return
-        app, inside = baseline.application, baseline.real_pod_faults
+        app, inside = baseline.application, baseline.record.real_pod_faults
         # Real pods would not move in the same way again.
         follows_moves = not plan.real_time and (not groups or MOVED in groups)
         first = [
             found
-            for found in sweep(plan, app, baseline.scripted, inside, seed, baseline.groups)
+            for found in sweep(
+                plan, app, baseline.record.scripted, inside, seed, baseline.record.groups
+            )
             if not groups or found.group in groups or (follows_moves and moves_pods(found.group))
         ]
         yield announced(first)

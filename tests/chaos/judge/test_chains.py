@@ -172,7 +172,11 @@ def test_an_outage_without_a_cause_shows_its_failed_requests_and_new_log_errors(
     record = site_and_stores(range(11, 90), stores=(), pod_logs=logs)
     record = evolve(record, application=evolve(record.application, webhooks={}))
     (row,) = chaos.worst_rows([conclude(PLAN, record)])
-    assert (row.result.diagnoses[0].cause, row.weakness.failed, row.advice) == (None, 79, "")
+    assert (row.result.verdict.diagnoses[0].cause, row.weakness.failed, row.advice) == (
+        None,
+        79,
+        "",
+    )
     assert row.weakness.log_lines == (("web-0/main", "FATAL: no database"),)
 
 

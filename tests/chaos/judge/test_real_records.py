@@ -87,8 +87,8 @@ def run(restart):
 
 def test_a_replica_that_catches_up_late_passes_and_is_named_in_the_output():
     result = conclude(*run("catches up"))
-    assert (result.violation, result.crashes) == (None, [])
-    assert ("stale-read", "pod/default/shop-1") in [(e.name, s) for e, s in result.exempted]
+    assert (result.violation, result.verdict.crashes) == (None, ())
+    assert ("stale-read", "pod/default/shop-1") in [(e.name, s) for e, s in result.verdict.exempted]
 
 
 def test_a_replica_that_stays_empty_after_a_restart_is_reported_as_losing_writes():

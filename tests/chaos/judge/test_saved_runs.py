@@ -28,7 +28,7 @@ def test_a_rollout_stuck_on_a_file_lock_is_not_blamed_on_an_event_from_the_simul
     row = chaos.worst_rows([result])[0]
     assert result.violation.invariant == "recovery"
     assert "NotEnforced" not in row.weakness.cause + result.violation.text
-    (cause,) = (each.cause for each in result.diagnoses if each.cause)
+    (cause,) = (each.cause for each in result.verdict.diagnoses if each.cause)
     assert (type(cause), cause.claims) == (kinds.CrashBesideOldPod, ("web",))
     assert "BlockingIOError" in row.weakness.log_lines[-1][1]
     assert row.advice == "strategy: Recreate (untried)"
@@ -39,8 +39,8 @@ def test_a_liveness_restart_of_a_paused_container_is_not_reported():
     record = saved("paused-worker")
     assert "Killing" in reasons(record)
     result = conclude(PLAN, record)
-    assert (result.diagnoses, result.crashes) == ((), [])
+    assert (result.verdict.diagnoses, result.verdict.crashes) == ((), ())
 
 
 def test_a_liveness_restart_that_no_pause_fault_caused_is_reported_as_a_crash():
-    assert conclude(PLAN, evolve(saved("paused-worker"), injections=())).crashes
+    assert conclude(PLAN, evolve(saved("paused-worker"), injections=())).verdict.crashes
