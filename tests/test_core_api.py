@@ -196,7 +196,7 @@ async def test_a_cluster_that_does_not_run_says_so(has_run, tmp_path):
         *("pod", "kind", "kind_of", "acting_as", "with_timeouts", "logging_warnings"),
         *("write_kubeconfig", "scripted_refusals", "simulated_packets", "between", "describe"),
         *("is_up", "suspects", "targets", "stopping", "ended"),
-        *("chaos", "carry_out", "heal", "revive", "resume"),  # A teardown may heal.
+        *("heal", "revive", "resume"),  # A teardown may heal.
     }
     assert answered.keys() == (harmless if has_run else set()), answered
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 import kube_actors
+from tests.docs.api_reference import CORE_API
 from tests.test_dependencies import OPTIONAL
 
 ROOT = Path(__file__).parent.parent
@@ -54,6 +55,16 @@ from kube_actors import connect
 
 def test_the_version_is_that_of_the_distribution() -> None:
     assert kube_actors.__version__ == version("kube-actors")
+
+
+def test_the_manual_lists_exactly_the_names_that_a_public_package_exports() -> None:
+    page = (ROOT / "docs" / "low-level.md").read_text(encoding="utf-8")
+    core = {path.rpartition(".")[2] for paths in CORE_API.values() for path in paths}
+    packages = re.findall(r"^::: (\S+)\n    options: \{members: \[(.*)\]\}", page, re.MULTILINE)
+    assert packages
+    for package, members in packages:
+        exported, listed = set(import_module(package).__all__), set(members.split(", "))
+        assert listed <= exported <= listed | core, package
 
 
 @pytest.mark.system

@@ -157,14 +157,8 @@ def api_bypasses(modules: Modules) -> list[str]:
 
 
 def _offered(tree: ast.Module) -> list[str]:
-    for node in tree.body:
-        if isinstance(node, ast.Assign) and dotted_targets(node) == ["__all__"]:
-            return list(ast.literal_eval(node.value))
-    return []
-
-
-def dotted_targets(node: ast.Assign) -> list[str]:
-    return [each.id for each in node.targets if isinstance(each, ast.Name)]
+    imports = (node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom))
+    return [alias.name for node in imports for alias in node.names]
 
 
 def undocumented(tree: ast.Module) -> Iterator[str]:

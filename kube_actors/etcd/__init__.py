@@ -14,11 +14,4 @@ from kube_actors.etcd.etcd_store import EtcdStore, engine
 from kube_actors.etcd.private_socket import listen_privately
 from kube_actors.etcd.serving import serve_etcd
 
-__all__ = [
-    "ClientCertificates",
-    "EtcdStore",
-    "InvalidAddress",
-    "engine",
-    "listen_privately",
-    "serve_etcd",
-]
+__all__ = ["EtcdStore", "engine", "serve_etcd"]

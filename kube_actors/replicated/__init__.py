@@ -15,13 +15,9 @@ from kube_actors.replicated.streams import Change
 __all__ = [
     "Change",
     "Diverged",
-    "Group",
     "NodeInfo",
     "OutcomeUnknown",
     "Replicated",
     "StoredCall",
     "StoredObject",
-    "join",
-    "node_name",
-    "open_disk",
 ]

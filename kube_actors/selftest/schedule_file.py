@@ -12,7 +12,7 @@ _FAULTS_KEY = re.compile(r"""^(?:[^#\n]*[{,])?[ \t]*["']?faults["']?[ \t]*:""", 
 
 
 def parse_schedule(content: str | bytes, scenario: Scenario, seed: int) -> Schedule:
-    """Read a schedule file, or the JSON lines that version 0.1.0 wrote. Raises ScheduleError.
+    """Read a schedule file, or the older format of JSON lines. Raises ScheduleError.
 
     The meaning of such lines depends on the ``scenario``, and on the configuration of its ``seed``.
     """

@@ -1,4 +1,4 @@
-"""Converts the schedule files of version 0.1.0 to faults of the catalogue.
+"""Converts schedule files of JSON lines, which earlier releases wrote, to faults of the catalogue.
 
 Such a file has one JSON object per line, whose ``verb`` names a fault of one simulation. Most verbs
 are the names of that simulation's patterns, which build their faults.

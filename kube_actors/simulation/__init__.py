@@ -26,4 +26,4 @@ else:
         },
     )
 
-__all__ = ["Nondeterminism", "Patch", "backend_options", "determinism", "inside"]
+__all__ = ["Nondeterminism"]

@@ -19,7 +19,6 @@ from kube_actors.workloads.log import LogWorkload
 from kube_actors.workloads.workload import Mix, Undecided, Workload, run_checker
 
 __all__ = [
-    "WORKLOADS",
     "Anomaly",
     "Call",
     "LinearizableWorkload",
@@ -28,11 +27,4 @@ __all__ = [
     "Mix",
     "Undecided",
     "Workload",
-    "find_workload",
-    "is_register",
-    "load_class",
-    "model_of",
-    "require_register",
-    "run_checker",
-    "workload_of",
 ]

@@ -1,4 +1,4 @@
-"""The schedule files of version 0.1.0, in verbs, are converted to faults of the catalogue."""
+"""Schedule files of JSON lines, in verbs, are converted to faults of the catalogue."""
 
 import json
 

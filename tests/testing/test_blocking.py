@@ -62,7 +62,11 @@ def test_calls_watches_pods_and_actors_block(cluster: BlockingCluster) -> None:
         event = next(iter(events))
     assert (event.type, json.loads(bytes(event.object))["metadata"]["name"]) == ("ADDED", "web")
     cluster.wait_for("pod/web", lambda pod: pod["status"]["phase"] == "Running")
-    lists = cluster.items("pods"), cluster.list("pods"), cluster.client.list("pods")["items"]
+    lists = (
+        cluster.items("pods"),
+        cluster.list("pods")["items"],
+        cluster.client.list("pods")["items"],
+    )
     assert [[pod["metadata"]["name"] for pod in pods] for pods in lists] == [["web"]] * 3
     assert cluster.pod("web").logs() == cluster.pod("web").logs()
     assert cluster.pod("web").exec(["true"]).returncode == 0

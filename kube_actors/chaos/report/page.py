@@ -283,7 +283,7 @@ def _did_not_recover(subject: str, result: Result) -> bool:
 
 
 def _data(results: Sequence[Result], anchors: Mapping[str, str]) -> Text:
-    audits = {result.name: result.verdict.writes for result in results if result.writes}
+    audits = {result.name: result.verdict.writes for result in results if result.verdict.writes}
     for fate, text in (("lost", "lost"), ("duplicated", "applied twice")):
         counts = {name: len(getattr(audit, fate)) for name, audit in audits.items()}
         if total := sum(counts.values()):

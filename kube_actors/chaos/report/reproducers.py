@@ -211,7 +211,7 @@ def _add_volume(volume: SavedVolume, top: str, folder: str, tar: tarfile.TarFile
 
 
 def _files(plan: Plan, run: Result, redactor: Redactor) -> Iterator[tuple[str, str | bytes]]:
-    lost = run.verdict.writes.lost if run.writes else ()
+    lost = run.verdict.writes.lost if run.verdict.writes else ()
     yield "lost-writes.txt", "".join(f"{write.value}\n" for write in lost)
     yield "history.edn", run.history_file and zlib.decompress(run.history_file)
     if plan.client and plan.client.path.is_file():

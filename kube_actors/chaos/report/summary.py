@@ -109,7 +109,9 @@ def headline(
     others = [row for row in rows if not row.weakness.is_single_replica]
     failed = [result for result in results if result.violation]
     parts = list(_wrong_data(results))
-    if gone := sum(len(result.verdict.reads.vanished) for result in results if result.reads):
+    if gone := sum(
+        len(result.verdict.reads.vanished) for result in results if result.verdict.reads
+    ):
         parts.append(f"{gone:,} value{' was' if gone == 1 else 's were'} read and then gone")
     if failed:
         parts.append(f"{len(failed)} of {len(results)} runs failed ({_checks(results, rows)})")
@@ -195,13 +197,17 @@ def services_with_only_errors(results: Sequence[Result]) -> list[str]:
 
 def _wrong_data(results: Sequence[Result]) -> Iterator[str]:
     rollbacks = (run.verdict.rollback for run in results if run.verdict.rollback)
-    audits = [run.verdict.writes for run in results if run.writes]
+    audits = [run.verdict.writes for run in results if run.verdict.writes]
     audits += (each.writes for each in rollbacks if each.writes)
     lost, doubled = sum(len(a.lost) for a in audits), sum(len(a.duplicated) for a in audits)
     for count, fate in ((lost, "lost"), (doubled, "applied twice")):
         if count:
             yield f"{count:,} acknowledged write{' was' if count == 1 else 's were'} {fate}"
-    invalid = [run.verdict.history for run in results if run.history and run.history.anomaly]
+    invalid = [
+        run.verdict.history
+        for run in results
+        if run.verdict.history and run.verdict.history.anomaly
+    ]
     if names := dict.fromkeys(each.anomaly.name for each in invalid if each.anomaly):
         yield f"the history is invalid for {invalid[0].model} ({', '.join(names)})"
 
@@ -299,15 +305,15 @@ def notes(
     ]
     warnings += more_warnings
     lines = [*_load_lines(results), *ageing_notes(results)]
-    if audits := [result.verdict.writes for result in results if result.writes]:
+    if audits := [result.verdict.writes for result in results if result.verdict.writes]:
         unread = sum(bool(run.injected and not run.verdict.writes) for run in results)
         lines.append(summarize_writes(audits))
         if unread:
             runs = counted(unread, "run")
             lines[-1] += f"; not counting {runs} that ended before the final reads"
-    if histories := [result.verdict.history for result in results if result.history]:
+    if histories := [result.verdict.history for result in results if result.verdict.history]:
         lines.append(summarize_operations(histories))
-    if text := describe_reads([result.verdict.reads for result in results if result.reads]):
+    if text := describe_reads([result.verdict.reads for result in results if result.verdict.reads]):
         lines.append(f"reads: {text}")
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings) if text not in printed)
     if with_details and any(result.record.has_skipped and result.injected for result in results):

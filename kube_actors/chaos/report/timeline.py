@@ -46,7 +46,7 @@ def _steps(traffic: Traffic) -> list[tuple[float, float]]:
 
 
 def _anomaly_lane(result: Result) -> Iterator[Lane]:
-    if result.verdict.history and (anomaly := result.history.anomaly) and anomaly.calls:
+    if result.verdict.history and (anomaly := result.verdict.history.anomaly) and anomaly.calls:
         marks = {"failed": [call.began_s for call in anomaly.calls]}
         yield Lane("The operations that show the anomaly (red)", marks=marks)
 
@@ -71,7 +71,7 @@ def _pod_lanes(result: Result) -> Iterator[Lane]:
     """
     led = (
         *result.record.groups[:1],
-        *(group for group in result.groups if len(group.workloads) == 1),
+        *(group for group in result.record.groups if len(group.workloads) == 1),
     )
     primaries = {group.members[0] for group in led if not group.is_tied}
     checks_data = result.verdict.writes or result.verdict.history

@@ -365,7 +365,7 @@ def _parse(ctx: click.Context, options: Any, typed: Any) -> Iterator[Setting]:
     if not isinstance(options, dict | None):
         raise ValueError("expected options with their values, such as `python: operator.py`")
     for key, given in (options or {}).items():
-        # In the files of version 0.5.0 and before, a bare number of seeds is a count.
+        # In a file of an earlier release, a bare number of seeds is a count.
         is_count = key == "seeds" and str(given).isdecimal()
         if is_count and "seed" in (options or {}):
             continue

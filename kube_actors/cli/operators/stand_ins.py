@@ -13,7 +13,7 @@ from kube_actors.cli.parameters import InputPath
 
 if TYPE_CHECKING:
     from kube_actors.api import Object
-    from kube_actors.operators import OperatorTest, JudgedRecord
+    from kube_actors.operators import JudgedRecord, OperatorTest
 
 stand_in_options = together(
     click.option(

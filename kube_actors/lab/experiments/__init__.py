@@ -13,17 +13,4 @@ from kube_actors.lab.experiments.measurement import compare, encoded_size
 from kube_actors.lab.experiments.plot_files import replaceable_plot
 from kube_actors.lab.experiments.results import Results, Row
 
-__all__ = [
-    "SHIPPED",
-    "ClientCounts",
-    "Estimate",
-    "Experiment",
-    "Results",
-    "Row",
-    "compare",
-    "encoded_size",
-    "mean",
-    "percentile",
-    "ratio",
-    "replaceable_plot",
-]
+__all__ = ["Estimate", "Experiment", "Results", "Row", "compare", "mean", "percentile", "ratio"]

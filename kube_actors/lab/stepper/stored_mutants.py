@@ -1,4 +1,4 @@
-"""The names that the mutants of Raft have in traces of version 0.1.0 and 0.2.0."""
+"""The names that the mutants of Raft have in traces of earlier releases."""
 
 from typing import Final
 

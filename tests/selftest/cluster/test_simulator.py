@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors.campaign.recording import Recording
-from kube_actors.faults import Crash, Entry, Kill, Loss, Schedule, fault_from_data
+from kube_actors.faults import Crash, Entry, Kill, Loss, Schedule, StartElection
 from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster import INVARIANTS, ClusterSimulation, Plan
 from kube_actors.selftest.cluster import read_only as cluster_read_only
@@ -142,7 +142,7 @@ def test_exception_in_a_workload_is_a_crash_violation() -> None:
     ("fault", "message"),
     [
         (
-            Entry(1.0, fault_from_data({"fault": "campaign", "targets": ["store/1"]})),
+            Entry(1.0, StartElection("store/1")),
             "does not support",
         ),
         (Entry(1.0, Kill("master/9"), 1.0), "master/9"),
