@@ -1,16 +1,17 @@
 """The documented procedures, one after another on one cluster, which began in the last release."""
 
 import subprocess
+from pathlib import Path
 
 import pytest
 
 from kube_actors.api import has_condition
 from tests.compat.conftest import RELEASES
-from tests.compat.test_examples import git
 from tests.processes.layouts import OneProcess, SeparateProcesses, insist
 
 pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl", "git", "tar")]
 
+ROOT = Path(__file__).parents[2]
 PODS = "/api/v1/namespaces/default/pods"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 SPEC = {"containers": [{"name": "main", "image": "web"}], "terminationGracePeriodSeconds": 1}
@@ -123,7 +124,8 @@ PROCEDURES = {
 def last_release(tmp_path_factory):
     release, directory = RELEASES[-1], tmp_path_factory.mktemp("release")
     try:
-        archive = git("archive", release, "kube_actors")
+        command = ["git", "archive", release, "kube_actors"]
+        archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
     except OSError, subprocess.CalledProcessError:
         pytest.skip(f"commit {release} is not here: this needs a clone with its history")
     subprocess.run(["tar", "-x", "-C", str(directory)], input=archive, check=True)

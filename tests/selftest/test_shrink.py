@@ -4,7 +4,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors.campaign import Finding
-from kube_actors.faults import Entry, Kill, Schedule
+from kube_actors.faults import Entry, Kill, Partition, Schedule
 from kube_actors.selftest import Mutant, Run, shrink_schedule
 from kube_actors.selftest.raft.mutants import MUTANTS
 from tests.selftest.killing_seeds import RAFT
@@ -57,10 +57,12 @@ NOTHING = Schedule()
 
 
 def test_shrinking_keeps_required_faults_and_reduces_their_duration_and_targets() -> None:
-    faults = [Entry(float(i), Kill((f"v{i}", "b")), 8.0) for i in range(20)]
+    faults = [Entry(float(i), Partition(f"v{i},b"), 8.0) for i in range(20)]
 
     def repeat(schedule: Schedule) -> Run:
-        needed = {"v3", "v11"} <= {entry.fault.targets[0] for entry in schedule.entries}
+        needed = {"v3", "v11"} <= {
+            entry.fault.targets[0].removesuffix(",b") for entry in schedule.entries
+        }
         return fake_run({"found"} if needed else set())
 
     run = evolve(fake_run({"found"}), schedule=Schedule(faults))
