@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 import kube_actors
-from kube_actors._compat import moved_names
+from tests.docs.api_reference import CORE_API
 from tests.test_dependencies import OPTIONAL
 
 ROOT = Path(__file__).parent.parent
@@ -33,12 +33,11 @@ LOOK = """
 import importlib, json, pydoc, re, sys
 blocked, packages = json.loads(sys.argv[1])
 sys.modules.update(dict.fromkeys(blocked))
-from kube_actors._compat import moved_names
 listed = {name: dir(importlib.import_module(name)) for name in packages}
 for name in packages:
     text, starred, hidden = pydoc.plain(pydoc.render_doc(sys.modules[name])), {}, []
     exec(f"from {name} import *", starred)
-    for each in set(sys.modules[name].__all__) - set(moved_names(name)):
+    for each in sys.modules[name].__all__:
         is_shown = re.search(rf"^    (class |async )?{each}\\b", text, re.MULTILINE)
         if not (each in listed[name] and each in starred and is_shown):
             hidden.append(each)
@@ -56,6 +55,16 @@ from kube_actors import connect
 
 def test_the_version_is_that_of_the_distribution() -> None:
     assert kube_actors.__version__ == version("kube-actors")
+
+
+def test_the_manual_lists_exactly_the_names_that_a_public_package_exports() -> None:
+    page = (ROOT / "docs" / "low-level.md").read_text(encoding="utf-8")
+    core = {path.rpartition(".")[2] for paths in CORE_API.values() for path in paths}
+    packages = re.findall(r"^::: (\S+)\n    options: \{members: \[(.*)\]\}", page, re.MULTILINE)
+    assert packages
+    for package, members in packages:
+        exported, listed = set(import_module(package).__all__), set(members.split(", "))
+        assert listed <= exported <= listed | core, package
 
 
 @pytest.mark.system
@@ -79,9 +88,7 @@ def test_only_connect_itself_needs_its_extra() -> None:
 def test_mypy_knows_every_name_and_rejects_others(tmp_path: Path) -> None:
     lines = []
     for number, package in enumerate(PUBLIC):
-        names = [
-            name for name in import_module(package).__all__ if name not in moved_names(package)
-        ]
+        names = import_module(package).__all__
         lines += [f"from {package} import {name} as {name}_{number}" for name in names]
         lines.append(f"from {package} import misspelt as misspelt_{number}")
     (tmp_path / "program.py").write_text("\n".join(lines))

@@ -7,9 +7,6 @@ Requests go to the API servers as ``ApiRequest`` actor messages; nothing here ac
 Watches, the work queue and the event recorder are here too.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.client import messages
 from kube_actors.client.apply import MANAGER as APPLY_MANAGER
 from kube_actors.client.apply import apply_all, objects_of, read_manifest
@@ -43,11 +40,11 @@ from kube_actors.client.messages import (
     WatchBatch,
     WatchEvent,
 )
-from kube_actors.client.pod_handle import PodHandle
 from kube_actors.client.rate_limiter import RateLimitedTransport
 from kube_actors.client.servers import ServerList
 from kube_actors.client.streaming import (
     OpenSession,
+    PodHandle,
     PodStream,
     PodStreaming,
     ProxyResponse,
@@ -67,73 +64,20 @@ from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS
 from kube_actors.client.work_queue import WorkQueue
 
 __all__ = [
-    "RateLimitedTransport",
-    "APPLY_MANAGER",
-    "STORED",
-    "AddressAssigned",
-    "ApiRefused",
-    "ApiRequest",
-    "ApiResponse",
-    "AssignAddress",
     "Client",
     "Conditions",
-    "ContainerUsage",
-    "FailoverTransport",
     "ElectionTimes",
-    "EventRecorder",
-    "INITIAL_EVENTS_END",
-    "Informer",
-    "send_to_session",
-    "JobResult",
-    "KubeletRefused",
-    "LazyLeases",
-    "LeaderElector",
-    "Renewal",
-    "LogChunk",
-    "NoAddress",
-    "NoResponse",
-    "NodeUsage",
     "Event",
-    "ObjectTarget",
-    "OpenSession",
-    "accepts_condition_after_name",
-    "apply_all",
-    "find_target",
-    "split_target",
+    "EventRecorder",
+    "Informer",
+    "JobResult",
+    "LeaderElector",
+    "NoResponse",
     "PodHandle",
-    "Predicate",
     "PodStream",
-    "PodStreaming",
-    "PodUsage",
     "ProxyResponse",
-    "QUEUE_MEANINGS",
-    "REQUEST_MEANINGS",
-    "ReadLog",
-    "ReadPods",
-    "ReadUsage",
-    "Record",
-    "ReleaseAddress",
-    "ResponseHead",
-    "ServerList",
-    "SessionEnded",
-    "SessionInput",
-    "SessionOpened",
-    "SessionOutput",
-    "SessionSize",
     "ShutDown",
-    "StopContainers",
     "Watch",
-    "WatchBatch",
-    "WatchEvent",
     "WorkQueue",
-    "messages",
-    "objects_of",
-    "read_manifest",
-    "parse_condition",
-    "pod_unready_reason",
-    "status_of",
     "wait_for",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

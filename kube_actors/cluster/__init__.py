@@ -6,9 +6,6 @@ health checks and fault injection.
 The checks ``always`` and ``eventually`` are here too.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.cluster.addresses import NoFreeBlock, claim_block, hosts_and_subnets_in
 from kube_actors.cluster.checks import Condition
 from kube_actors.cluster.cluster import Cluster
@@ -62,17 +59,13 @@ from kube_actors.faults import FaultRule
 from kube_actors.node.images import Image, PythonImage
 
 __all__ = [
-    "ADMIN_GROUP",
-    "ADMIN_USER",
     "AlreadyRunning",
     "Cluster",
     "ClusterConfig",
     "Condition",
     "DataDirectoryError",
     "DataDirectoryInUse",
-    "EPOCH_S",
     "Engine",
-    "FORKED",
     "FaultHandle",
     "FaultRule",
     "Faults",
@@ -81,42 +74,15 @@ __all__ = [
     "IpFamily",
     "Isolation",
     "Mirror",
-    "NODES_MAX",
-    "NoFreeBlock",
     "NodeSpec",
     "NotReady",
     "NotRunning",
     "PodNetworkName",
-    "PreferPrivate",
     "PythonImage",
     "RuntimeName",
     "SpawnedActor",
-    "StoreAdministration",
     "Timings",
     "UnknownTarget",
-    "claim_block",
-    "cluster_arguments",
-    "cluster_number",
-    "cluster_schema",
-    "expand_groups",
-    "fork_with_loop",
-    "read_cluster_file",
-    "record_master_count",
-    "restoring_store",
     "run",
-    "simulating",
-    "check_not_in_rebuild",
-    "stored_master_count",
-    "record_nodes",
-    "stored_node_count",
-    "cluster_directory",
-    "sweep_scratch",
-    "check_kubeconfig",
-    "in_kubeconfig",
-    "has_one_cluster",
-    "hosts_and_subnets_in",
     "write_kubeconfig",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

@@ -9,9 +9,6 @@ which runs on virtual time. Only faults that Kubernetes allows are injected.
 derives symptoms and exemptions from records, and ``report`` shows them.
 """
 
-from typing import TYPE_CHECKING
-
-from kube_actors._base.compat_hooks import old_names
 from kube_actors.campaign import Check, check_failure, find_unknown_name, read_checks
 from kube_actors.operators.deployment import Deployment, read_deployment
 from kube_actors.operators.judge import JudgedRecord, Mask, Trigger
@@ -34,9 +31,9 @@ from kube_actors.operators.record import (
     redact_secret,
 )
 from kube_actors.operators.report import (
+    Diagnosis,
     OperatorBroken,
     Verdict,
-    WordedFailure,
     junit_xml,
     operator_name,
     regression_tests,
@@ -53,55 +50,28 @@ from kube_actors.operators.search import (
     search,
 )
 
-# The released names of the two classes that programs see.
-Record = JudgedRecord
-Diagnosis = WordedFailure
-
 __all__ = [
-    "Check",
-    "check_failure",
-    "find_unknown_name",
-    "read_checks",
-    "NOISE",
     "Change",
-    "Key",
-    "Moment",
-    "Remark",
-    "redact_secret",
-    "Mask",
-    "Difference",
-    "junit_xml",
-    "regression_tests",
-    "FAULTS",
-    "INVARIANTS",
-    "InvalidTest",
-    "NeedsProcess",
-    "StartFailure",
     "Command",
     "Deployment",
-    "read_deployment",
     "Diagnosis",
+    "FAULTS",
+    "INVARIANTS",
     "InjectionPoint",
+    "InvalidTest",
+    "JudgedRecord",
     "OperatorBroken",
     "OperatorImage",
-    "Program",
-    "Record",
     "OperatorTest",
-    "Trigger",
+    "Program",
+    "Recording",
     "Verdict",
     "draft_stand_ins",
-    "Recording",
+    "read_checks",
+    "read_deployment",
     "record_scenario",
-    "run_once",
+    "regression_tests",
     "search",
-    "Scenario",
-    "list_scenarios",
     "search_scenarios",
     "write_report",
-    "is_accepted",
-    "default_cache",
-    "operator_name",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

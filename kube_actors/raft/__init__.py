@@ -68,8 +68,6 @@ term) instead of entries, and never lead or serve reads. That would add a second
 member to every rule, to save one disk.
 """
 
-from typing import TYPE_CHECKING
-
 from kube_actors.raft.config import RaftConfig, ReadOnly
 from kube_actors.raft.errors import (
     AlreadyAnswered,
@@ -150,92 +148,39 @@ from kube_actors.raft.status import PeerStatus, Status
 from kube_actors.raft.transfers import Transfers
 
 __all__ = [
-    "AlreadyAnswered",
     "Append",
     "AppendReply",
-    "BadChunk",
-    "BadSessions",
     "ChangeType",
-    "ChunkRejection",
-    "ClientRequest",
     "ConfigChange",
     "ConfigState",
-    "CorruptState",
-    "DropReason",
     "Entry",
     "EntryType",
     "HardState",
     "Heartbeat",
     "HeartbeatReply",
-    "Index",
     "InstallSnapshot",
-    "InvalidChange",
-    "LEAVE_JOINT",
-    "LogCompacted",
     "LogStorage",
-    "LogUnavailable",
-    "MESSAGE_TYPES",
     "MemberChange",
-    "MemberId",
     "MemoryLog",
     "Message",
-    "NOBODY",
-    "PeerStatus",
     "PreVote",
     "PreVoteReply",
     "ProposalDropped",
-    "Propose",
-    "Quorum",
     "QuorumSystem",
-    "MAJORITY",
-    "RaftOptions",
-    "quorum_of",
     "Raft",
     "RaftConfig",
     "RaftError",
+    "RaftOptions",
     "RaftState",
-    "ReadDropped",
-    "ReadIndex",
-    "ReadIndexReply",
     "ReadOnly",
     "ReadState",
     "Ready",
     "Role",
-    "SafetyViolation",
-    "SendingState",
-    "SessionFull",
-    "SessionUnknown",
-    "Sessions",
     "Snapshot",
-    "SnapshotBlocks",
-    "SnapshotChunk",
-    "SnapshotChunkReply",
     "SnapshotMetadata",
-    "ReceivedChunk",
-    "SnapshotReceiving",
-    "SnapshotSending",
-    "SnapshotSource",
-    "SoftState",
     "Status",
-    "Term",
-    "TimeoutNow",
-    "TransferLeader",
-    "TransferRejected",
-    "Transfers",
     "Transition",
-    "UnknownMessage",
     "Vote",
     "VoteReply",
-    "VoteResult",
-    "changed",
-    "decode_config",
     "has_ready",
 ]
-
-if not TYPE_CHECKING:
-
-    def __getattr__(name: str) -> object:
-        # Not ``old_names``: importing this package loads nothing else of ours.
-        from kube_actors._compat import old_name
-
-        return old_name(__name__, name)

@@ -1,13 +1,11 @@
 """``Result``: a view of one chaos test run's record and verdict, in the form that reports show."""
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from copy import deepcopy
-from typing import Any
 
-from attrs import Factory, define, evolve, field
+from attrs import define, evolve, field
 
-from kube_actors._base.compat_hooks import accepts_old_results
 from kube_actors.chaos.judge import RunFinding, RunVerdict, id_of
 from kube_actors.chaos.judge.causes import pods_at, signals_of
 from kube_actors.chaos.plan import Plan, PodState, disk_points_of
@@ -35,8 +33,7 @@ class _View[T]:
     def __get__(self, result: "Result | None", owner: type | None = None) -> T:
         if result is None:
             return self  # type: ignore[return-value]
-        given = result.given
-        value: T = given[self._name] if self._name in given else self._compute(result)
+        value = self._compute(result)
         vars(result)[self._name] = value
         return value
 
@@ -60,20 +57,18 @@ def _accepted(result: "Result") -> list[tuple[Violation, tuple[str, ...]]]:
     ]
 
 
-@accepts_old_results
 @define(slots=False)
 class Result:
     """One run of a chaos test: what it observed, how that was judged, and views of both.
 
-    A view has the meaning of the field with its name in ``Record`` or ``RunVerdict``, unless it
-    has a description of its own.
+    A view words or selects what they hold, and outlasts ``drop_details``. One without a description
+    has the meaning of the ``Record``'s field with its name.
 
     Attributes:
         remarks: The warnings about the run, which also depend on its plan.
         repeats: How often the run was repeated because it failed.
         recurrences: How many of those repeats violated the same invariant.
         is_whole: False after ``drop_details``, when the record is no longer fit to be saved.
-        given: Values that replace views, from a program that passed them as arguments.
         unprovoked: The crashes that also happened in a run without faults, as that run saw them.
     """
 
@@ -83,47 +78,22 @@ class Result:
     repeats: int = 0
     recurrences: int = 0
     is_whole: bool = True
-    given: Mapping[str, Any] = field(default=Factory(dict), repr=False)
     unprovoked: tuple[Exit, ...] = ()
 
     seed = _View(lambda run: run.record.seed)
     schedule = _View(lambda run: run.record.schedule)
-    series = _View(lambda run: run.record.series)
     group = _View(lambda run: run.record.group)
     title = _View(lambda run: run.record.title)
-    is_preparation = _View(lambda run: run.record.is_preparation)
     end_s = _View(lambda run: run.record.end_s)
     application = _View(lambda run: run.record.application)
-    groups = _View(lambda run: run.record.groups)
-    links = _View(lambda run: run.record.links)
-    addresses = _View(lambda run: run.record.addresses)
-    hits = _View(lambda run: run.record.hits)
-    ready = _View(lambda run: run.record.ready)
-    pods = _View(lambda run: run.record.pods)
-    holdups = _View(lambda run: run.record.holdups)
-    unfinished = _View(lambda run: list(run.record.unfinished))
     traffic = _View(lambda run: run.record.judged_traffic)
-    requests = _View(lambda run: run.record.requests)
-    visits = _View(lambda run: run.record.visits)
-    properties = _View(lambda run: list(run.record.properties))
     pod_logs = _View(lambda run: list(run.record.pod_logs))
-    log_gaps = _View(lambda run: run.record.log_gaps)
-    scripted = _View(lambda run: set(run.record.scripted))
-    real_pod_faults = _View(lambda run: run.record.real_pod_faults)
-    has_skipped = _View(lambda run: run.record.has_skipped)
     log = _View(lambda run: list(run.record.errors))
     """The first errors that the cluster's components logged."""
     refused_starts = _View(lambda run: [member.pod for member in run.record.refused_starts])
     """The pods that refused to start on a damaged disk."""
     sent = _View(lambda run: run.record.writes.own if run.record.writes else ())
     """The writes that this run's client sent, without those of earlier runs."""
-
-    exempted = _View(lambda run: list(run.verdict.exempted))
-    crashes = _View(lambda run: list(run.verdict.crashes))
-    writes = _View(lambda run: run.verdict.writes)
-    reads = _View(lambda run: run.verdict.reads)
-    history = _View(lambda run: run.verdict.history)
-    diagnoses = _View(lambda run: run.verdict.diagnoses)
 
     _violations = _View(lambda run: wording.violations(run.record, run.verdict))
     violation = _View[Violation | None](lambda run: next(iter(run._violations), None))
@@ -218,7 +188,7 @@ class Result:
 
     def pods_at(self, workloads: tuple[str, ...], time_s: float) -> list[PodState]:
         """Return the states of the pods that ``workloads`` had just before ``time_s``."""
-        return pods_at(self.pods, workloads, time_s)
+        return pods_at(self.record.pods, workloads, time_s)
 
 
 def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
