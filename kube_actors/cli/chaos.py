@@ -15,28 +15,14 @@ from kube_actors.cli.parameters import InputPath, Number
 from kube_actors.cli.sections import SectionedGroup
 
 
-class _OptionsFirst(SectionedGroup):
-    """A group that hands the options before a subcommand's name on to that subcommand."""
-
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Move the group's own options, each of which takes one value, behind the subcommand."""
-        own = {name for each in self.params for name in each.opts}
-        count = 0
-        while count < len(args) and args[count].partition("=")[0] in own:
-            count += 1 if "=" in args[count] else 2
-        end = args.index("--", count) if "--" in args[count:] else len(args)
-        return super().parse_args(ctx, [*args[count:end], *args[:count], *args[end:]])
-
-
 @click.group(
-    cls=_OptionsFirst,
+    cls=SectionedGroup,
     sections={
         "Test manifests in a new cluster": ("run",),
         "Break a running cluster": ("list", "inject", "end", "heal", "api"),
     },
 )
-@kubeconfig_option
-def chaos(**_: object) -> None:
+def chaos() -> None:
     """Inject faults into a running cluster and heal them, or `run` manifests under faults.
 
     TARGET is an actor (store/1, kubelet/node-1), a machine (master/2, node/node-3), a role
