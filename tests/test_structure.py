@@ -157,8 +157,10 @@ def api_bypasses(modules: Modules) -> list[str]:
 
 
 def _offered(tree: ast.Module) -> list[str]:
-    imports = (node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom))
-    return [alias.name for node in imports for alias in node.names]
+    """Return the names that a package's ``__init__`` imports or lists."""
+    nodes = list(ast.walk(tree))
+    listed = [node.value for node in nodes if isinstance(node, ast.Constant)]
+    return [*listed, *(node.name for node in nodes if isinstance(node, ast.alias))]
 
 
 def undocumented(tree: ast.Module) -> Iterator[str]:
