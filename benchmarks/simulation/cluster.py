@@ -21,7 +21,7 @@ from kube_actors import Cluster, run
 from kube_actors.actor import Clock
 from kube_actors.cluster import Timings
 from kube_actors.invariants import Violations
-from kube_actors.selftest.cluster import INVARIANTS, ClusterSimulation, Plan
+from kube_actors.selftest.cluster import INVARIANTS, ClusterSimulation, SimulationPlan
 from kube_actors.selftest.cluster.clients import Acknowledged, register
 from kube_actors.selftest.cluster.faults import Shape
 from kube_actors.selftest.cluster.history import History
@@ -30,7 +30,7 @@ from kube_actors.simulation import determinism
 from kube_actors.store import disks_from_snapshot
 
 OBJECTS = 1_000
-SMOKE_PLAN = Plan(shape=Shape(nodes=1, faults_s=1.0), users=0)
+SMOKE_PLAN = SimulationPlan(shape=Shape(nodes=1, faults_s=1.0), users=0)
 SMOKE_SHAPE = {"masters": 1, "nodes": 1}
 
 
@@ -83,7 +83,7 @@ def lived(
     return took[0]
 
 
-def world(plan: Plan) -> tuple[float, float, float]:
+def world(plan: SimulationPlan) -> tuple[float, float, float]:
     """Return simulated seconds per second of a world, and the times of half of it and its fork."""
     began_s = time.process_time()
     origin = ClusterSimulation(4, plan=plan)
@@ -155,7 +155,7 @@ def main() -> None:
         rows.append(Row(f"an idle hour, {backend}", took_s * 3600 / hour_s, "processor s"))
     took_s = lived("asyncio", idle, hour_s, timings=ETCDS_TIMES, **shape) * 3600 / hour_s
     rows.append(Row("an idle hour at etcd's times, asyncio", took_s, "processor s"))
-    rate, half_s, fork_s = world(SMOKE_PLAN if options.smoke else Plan())
+    rate, half_s, fork_s = world(SMOKE_PLAN if options.smoke else SimulationPlan())
     rows += [
         Row("a world with faults and judges, quick times", rate, "simulated s/s"),
         Row("a fork at half of a world's steps, of the run so far", fork_s / half_s, "times"),

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from benchmarks.harness.report import Row, publish
 from kube_actors.operators import InjectionPoint, JudgedRecord, OperatorTest, Program, search
-from kube_actors.operators.plan.ordering import Plan, PlanQueue, kind_of
+from kube_actors.operators.plan.ordering import PlannedRun, PlanQueue, kind_of
 from kube_actors.operators.search.checkpoints import Checkpoints
 
 FOLDER = Path(__file__).parents[2] / "examples" / "operators"
@@ -46,7 +46,9 @@ def explore(name: str, limit: int | None) -> tuple[JudgedRecord, Runs]:
 
 def runs_by_yield(fault_free: JudgedRecord, runs: Runs) -> int:
     """Count the runs up to the first that fails, when each is chosen after the one before."""
-    plans = [Plan(0, (point,), f"--point {n}", origin="point") for n, point in enumerate(runs, 1)]
+    plans = [
+        PlannedRun(0, (point,), f"--point {n}", origin="point") for n, point in enumerate(runs, 1)
+    ]
     queue, count = PlanQueue(plans, fault_free, lambda run: 0), 1
     assert queue.adapts, "the queue keeps the order of the numbers"
     while not (record := runs[(plan := queue.pop()).faults[0]]).symptoms:

@@ -109,7 +109,7 @@ class Audit:
             self._trail.annotate(_DECISION, "allow" if allowed else "forbid")
             self._trail.annotate(_REASON, reason)
 
-    def brought(self, request: Request) -> None:
+    def body_received(self, request: Request) -> None:
         """Keep the request now that its body has been read, so that the body can be logged."""
         self._request = request
 

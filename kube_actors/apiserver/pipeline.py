@@ -71,10 +71,10 @@ from kube_actors.store.messages import (
 
 _KIND_ATTEMPTS = 8
 _INCLUDE_CHARS_MAX = 256
-_COLLECTIVE = ("list", "watch", "deletecollection")
+_COLLECTION_VERBS = ("list", "watch", "deletecollection")
 _NO_FIELDS = FieldSelector()
 _log = logging.getLogger(__name__)
-Bring = Callable[[Request, User, Target], Awaitable[Request]]
+BodyReader = Callable[[Request, User, Target], Awaitable[Request]]
 """Reads the body of an authorized request and returns the request; raises ``StatusError``."""
 _VERBS: dict[str, Handler] = {
     "get": get,
@@ -87,7 +87,7 @@ _VERBS: dict[str, Handler] = {
     "deletecollection": delete_collection,
 }
 # Handlers of virtual resources, which are not stored.
-_MADE_UP: dict[tuple[str, str, str], Handler] = {
+_VIRTUAL_RESOURCES: dict[tuple[str, str, str], Handler] = {
     ("", "bindings", "create"): bind,
     ("", "componentstatuses", "get"): get_component,
     ("", "componentstatuses", "list"): list_components,
@@ -97,37 +97,45 @@ _MADE_UP: dict[tuple[str, str, str], Handler] = {
     ("metrics.k8s.io", "pods", "list"): list_usage,
 }
 # Subresources that accept and return the whole object; the strategy limits which part may change.
-_OWN_OBJECT = frozenset(("status", "approval", "ephemeralcontainers", "resize"))
+_WHOLE_OBJECT_SUBRESOURCES = frozenset(("status", "approval", "ephemeralcontainers", "resize"))
 
 
-async def handle(server: Server, request: Request, bring: Bring | None = None) -> AnyAnswer:
+async def handle(
+    server: Server, request: Request, read_body: BodyReader | None = None
+) -> AnyAnswer:
     """Serve one request; never raises, except on cancellation.
 
-    If the request's body has not been read yet, pass ``bring``: a function that reads it, called
-    once the request is authorized.
+    If the request's body has not been read yet, pass ``read_body``: a function that reads it,
+    called once the request is authorized.
     """
-    target = _target(server, request)
+    target = _parse_target(server, request)
     audit = begin_audit(server, request, target)
     if audit is None:
-        return await _answer(server, request, target, None, bring)
+        return await _serve_with_metrics(server, request, target, None, read_body)
     with audit:
-        return await audit.answered(await _answer(server, request, target, audit, bring))
+        return await audit.answered(
+            await _serve_with_metrics(server, request, target, audit, read_body)
+        )
 
 
-async def _answer(
-    server: Server, request: Request, target: Target, audit: Audit | None, bring: Bring | None
+async def _serve_with_metrics(
+    server: Server,
+    request: Request,
+    target: Target,
+    audit: Audit | None,
+    read_body: BodyReader | None,
 ) -> AnyAnswer:
     started_s, waited = server.clock.monotonic(), WaitTimer()
     server.requests.begin(target)
     try:
-        answer = await _serve(server, request, target, audit, bring, waited)
+        answer = await _serve(server, request, target, audit, read_body, waited)
     except errors.StatusError as error:
-        answer = _refusal(request, error)
+        answer = _error_response(request, error)
     except ActorError as error:
-        answer = _refusal(request, _store_error(error))
+        answer = _error_response(request, _store_error(error))
     except Exception as error:
         # One request's bug must not end every other request with this apiserver.
-        fault = _fault(request, target, error)
+        fault = _internal_error(request, target, error)
         if audit is not None:
             audit.panicked()
         answer = error_response(fault)
@@ -139,11 +147,11 @@ async def _answer(
     if sizes is not None and isinstance(answer, ApiServerResponse):
         sizes.observe(len(answer.body))
     elif sizes is not None and isinstance(answer, ChunkedResponse):
-        return attrs.evolve(answer, pieces=_measured(answer.pieces, sizes))
+        return attrs.evolve(answer, pieces=_observe_size(answer.pieces, sizes))
     return answer
 
 
-def _measured(pieces: Iterator[bytes], sizes: Histogram) -> Iterator[bytes]:
+def _observe_size(pieces: Iterator[bytes], sizes: Histogram) -> Iterator[bytes]:
     size = 0
     for piece in pieces:
         size += len(piece)
@@ -151,18 +159,18 @@ def _measured(pieces: Iterator[bytes], sizes: Histogram) -> Iterator[bytes]:
     sizes.observe(size)
 
 
-def _fault(request: Request, target: Target, error: Exception) -> errors.StatusError:
+def _internal_error(request: Request, target: Target, error: Exception) -> errors.StatusError:
     """Log an unexpected exception and return the error for the client."""
     missing = shortage(error)
     if missing:
         text = f"this apiserver has run out of {missing}"
         _log.error("%s %s failed: %s", request.method, request.path, text)
         return errors.service_unavailable(text, retry_after_s=1)
-    _tell(request, target, error)
+    _log_exception(request, target, error)
     return errors.internal(f"{type(error).__name__}: {error}")
 
 
-def _tell(request: Request, target: Target, error: Exception) -> None:
+def _log_exception(request: Request, target: Target, error: Exception) -> None:
     if not is_secret(target):
         _log.exception("%s %s failed", request.method, request.path)
         return
@@ -172,14 +180,14 @@ def _tell(request: Request, target: Target, error: Exception) -> None:
     _log.error("%s %s failed: %s\n%s", request.method, request.path, name, where)
 
 
-def _refusal(request: Request, error: errors.StatusError) -> ApiServerResponse:
+def _error_response(request: Request, error: errors.StatusError) -> ApiServerResponse:
     """Return an error response in a media type that the client accepts, by default JSON."""
     answer = error_response(error)
     body, written = encode(plain_type(request.accept), answer.body)
     return attrs.evolve(answer, body=body, content_type=written)
 
 
-def _target(server: Server, request: Request) -> Target:
+def _parse_target(server: Server, request: Request) -> Target:
     watching = request.method == "GET" and bool(request.query.flag("watch"))
     return parse_target(server.kinds, request.method, request.path, watching=watching)
 
@@ -189,7 +197,7 @@ async def _serve(
     request: Request,
     target: Target,
     audit: Audit | None,
-    bring: Bring | None,
+    read_body: BodyReader | None,
     waited: WaitTimer,
 ) -> AnyAnswer:
     user = await authenticate(
@@ -204,11 +212,11 @@ async def _serve(
         if audit is not None:
             audit.acts_as(user)
     await _authorize(server, user, access, audit)
-    if bring is not None:
+    if read_body is not None:
         with waited:
-            request = await bring(request, user, target)
+            request = await read_body(request, user, target)
         if audit is not None and request.body:
-            audit.brought(request)
+            audit.body_received(request)
     check_size(request, server.config.body_bytes_max)
     if "protobuf" in request.accept or "protobuf" in request.content_type:
         await server.side_thread.load_protobuf()
@@ -223,17 +231,17 @@ async def _serve(
     if target.kind is None:
         # The CRD may have just been created through another master.
         await server.read_index.wait()
-        target = _target(server, request)
+        target = _parse_target(server, request)
     for _ in range(_KIND_ATTEMPTS):
         try:
-            return await _act(server, request, target, user, audit, waited)
+            return await _dispatch(server, request, target, user, audit, waited)
         except KindChanged as error:
             await server.wait_for_cache(error.revision)
-            target = _target(server, request)
+            target = _parse_target(server, request)
     raise errors.server_timeout(check_served(target, request.method), target.verb)
 
 
-async def _act(
+async def _dispatch(
     server: Server,
     request: Request,
     target: Target,
@@ -280,14 +288,14 @@ async def _act(
         annotate=discard_annotation if audit is None else audit.annotate,
     )
     try:
-        answer = await _in_time(_handler(target, call), call, timeout_s(effective_request))
+        answer = await _with_timeout(_handler(target, call), call, timeout_s(effective_request))
     except errors.StatusError as error:
         # A field that was dropped as unknown is often why another one is missing.
-        return attrs.evolve(_refusal(request, error), warnings=recorded(call.warnings))
-    return answer if call.output.media == JSON else await _written(call, answer)
+        return attrs.evolve(_error_response(request, error), warnings=recorded(call.warnings))
+    return answer if call.output.media == JSON else await _encode_response(call, answer)
 
 
-async def _in_time(handler: Handler, call: Call, limit_s: float) -> AnyAnswer:
+async def _with_timeout(handler: Handler, call: Call, limit_s: float) -> AnyAnswer:
     """Run a handler with a timeout; for a stream, the timeout covers only its start."""
     if limit_s == math.inf:
         return await handler(call)
@@ -296,7 +304,7 @@ async def _in_time(handler: Handler, call: Call, limit_s: float) -> AnyAnswer:
     raise errors.timeout("request did not complete within requested timeout")
 
 
-async def _written(call: Call, answer: AnyAnswer) -> AnyAnswer:
+async def _encode_response(call: Call, answer: AnyAnswer) -> AnyAnswer:
     """Convert a JSON response to YAML or protobuf, as the client requested."""
     if isinstance(answer, ChunkedResponse) and answer.content_type == JSON:
         answer = await answer.whole()
@@ -310,13 +318,13 @@ async def _written(call: Call, answer: AnyAnswer) -> AnyAnswer:
 
 
 def _handler(target: Target, call: Call) -> Handler:
-    if target.subresource and target.subresource not in _OWN_OBJECT:
+    if target.subresource and target.subresource not in _WHOLE_OBJECT_SUBRESOURCES:
         found = find_subresource(call.kind, target.subresource, target.verb)
         if found is None:
             raise errors.no_such_path()
         return found
     kind = call.kind
-    special = _MADE_UP.get((kind.group, kind.plural, target.verb))
+    special = _VIRTUAL_RESOURCES.get((kind.group, kind.plural, target.verb))
     # A CRD may take the name of a built-in kind that this server does not serve.
     if special and call.server.config.kinds.by_resource(kind.group, kind.version, kind.plural):
         return special
@@ -333,7 +341,7 @@ def attributes(target: Target, query: Query) -> Attributes:
     if not target.is_resource:
         return Attributes(target.verb, path=target.path)
     fields = _NO_FIELDS
-    if target.verb in _COLLECTIVE and query.has("fieldSelector"):
+    if target.verb in _COLLECTION_VERBS and query.has("fieldSelector"):
         # An invalid selector is ignored here; the verb handler rejects it.
         with contextlib.suppress(errors.StatusError):
             fields = parse_field_selector(query.get("fieldSelector"))

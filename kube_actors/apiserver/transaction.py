@@ -1,9 +1,9 @@
 """GuaranteedUpdate: optimistic read-modify-write of one object, retried on a conflict.
 
 The caller supplies a decision function, which looks at the stored object and returns the write to
-make (a ``Plan``). It has no side effects, but may wait for the worker thread. Its first input may
-come from the cache, which can be stale, so every rejection, no-op and dry run is confirmed by a
-fresh read, as in Kubernetes. A "guard" is a comparison in a store transaction.
+make (a ``PlannedWrite``). It has no side effects, but may wait for the worker thread. Its first
+input may come from the cache, which can be stale, so every rejection, no-op and dry run is
+confirmed by a fresh read, as in Kubernetes. A "guard" is a comparison in a store transaction.
 """
 
 from collections.abc import Awaitable, Callable, Iterator
@@ -66,7 +66,7 @@ class KindChanged(Exception):
 
 
 @frozen(kw_only=True)
-class Plan:
+class PlannedWrite:
     """A write to make to one object: store ``value``, or delete the object.
 
     ``also`` are further operations in the same transaction. ``guards`` are further conditions,
@@ -156,7 +156,7 @@ async def transact(server: Server, txn: Txn) -> TxnDone:
     width = max(len(txn.compare), _FAN_OUT)
     tree = Txn(txn.compare, _nested(txn.success, width), _nested(txn.failure, width))
     done = await server.store.txn(tree)
-    return TxnDone(done.revision, done.succeeded, tuple(_leaves(done)))
+    return TxnDone(done.revision, done.succeeded, tuple(_flatten_responses(done)))
 
 
 def _nested(operations: tuple[_Operation, ...], width: int) -> tuple[_Operation, ...]:
@@ -167,10 +167,10 @@ def _nested(operations: tuple[_Operation, ...], width: int) -> tuple[_Operation,
     return operations
 
 
-def _leaves(done: TxnDone) -> Iterator[Ranged | PutDone | DeleteDone]:
+def _flatten_responses(done: TxnDone) -> Iterator[Ranged | PutDone | DeleteDone]:
     for response in done.responses:
         if isinstance(response, TxnDone):
-            yield from _leaves(response)
+            yield from _flatten_responses(response)
         else:
             yield response
 
@@ -190,7 +190,7 @@ async def change(
     kind: Kind,
     namespace: str,
     name: str,
-    decide: Callable[[Stored], Awaitable[Plan | None]],
+    decide: Callable[[Stored], Awaitable[PlannedWrite | None]],
     *,
     dry_run: bool = False,
     known: Stored | None = None,
@@ -220,7 +220,7 @@ async def _attempt(
     kind: Kind,
     namespace: str,
     name: str,
-    decide: Callable[[Stored], Awaitable[Plan | None]],
+    decide: Callable[[Stored], Awaitable[PlannedWrite | None]],
     dry_run: bool,
     current: Stored | None,
     times: int,
@@ -240,7 +240,7 @@ async def _attempt(
                 raise
             current, fresh = latest, True
             continue
-        plan = plan or Plan(value=current.value)
+        plan = plan or PlannedWrite(value=current.value)
         if dry_run or (plan.value == current.value and not (plan.also or plan.delete)):
             latest = current if fresh else await read(server, kind, namespace, name)
             if latest == current:
@@ -261,7 +261,7 @@ async def _attempt(
 
 
 async def _commit(
-    server: Server, key: bytes, current: Stored, plan: Plan
+    server: Server, key: bytes, current: Stored, plan: PlannedWrite
 ) -> tuple[Stored | None, Stored | None, bool]:
     """Commit a plan; return (new state, None, True), or (None, current state, True) on conflict."""
     write = DeleteRange(key) if plan.delete else Put(key, Blob(plan.value))

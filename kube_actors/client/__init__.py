@@ -15,7 +15,7 @@ from kube_actors.client.conditions import Predicate, parse_condition, pod_unread
 from kube_actors.client.election import ElectionTimes, LazyLeases, LeaderElector, Renewal
 from kube_actors.client.errors import NoResponse
 from kube_actors.client.event_recorder import EventRecorder
-from kube_actors.client.informer import Informer, Record
+from kube_actors.client.informer import CacheEntry, Informer
 from kube_actors.client.jobs import JobResult
 from kube_actors.client.messages import (
     STORED,

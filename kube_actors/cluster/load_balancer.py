@@ -68,7 +68,7 @@ class ApiLoadBalancer:
         self.faults = FaultRuleSet(anyio.current_time)
         self._hosts = HostServers()
         self.forwarded = 0
-        self._coming: anyio.Event | None = None
+        self._next_request: anyio.Event | None = None
         self.requests = 0
         self.serving: Callable[[Any], None] = lambda server: None
         """Called with each API server that starts serving."""
@@ -77,9 +77,9 @@ class ApiLoadBalancer:
 
     async def wait_request(self) -> None:
         """Wait until the next request comes."""
-        if self._coming is None:
-            self._coming = anyio.Event()
-        await self._coming.wait()
+        if self._next_request is None:
+            self._next_request = anyio.Event()
+        await self._next_request.wait()
 
     def opened(self, master: int, app: AsgiApp) -> None:
         """Add a master to the load balancer's backends; ``app`` is its API server's ASGI app."""
@@ -119,16 +119,16 @@ class ApiLoadBalancer:
         elif scope["type"] != "http":
             return
         self.requests += 1
-        if self._coming is not None:
-            self._coming.set()
-            self._coming = None
+        if self._next_request is not None:
+            self._next_request.set()
+            self._next_request = None
         path = scope["path"].removeprefix(scope.get("root_path", ""))
         if path.startswith(DEBUG_PREFIX):
             what = path.removeprefix(DEBUG_PREFIX)
             if self._is_administrator(scope):
                 await self.answer_debug(what, receive, send)
             else:
-                await send_error(send, self._refusal(what, scope))
+                await send_error(send, self._debug_auth_error(what, scope))
             return
         pinned = (scope.get("extensions") or {}).get(PINNED_MASTER, {}).get("number")
         if pinned and pinned not in self._masters:
@@ -147,12 +147,12 @@ class ApiLoadBalancer:
         """Forward a watch that came through the host's server, and end it with that server."""
         last: Message = {}
 
-        async def noting_send(message: Message) -> None:
+        async def recording_send(message: Message) -> None:
             nonlocal last
             last = message
             await send(message)
 
-        forward = partial(self._forward, master, scope, receive, noting_send)
+        forward = partial(self._forward, master, scope, receive, recording_send)
         if not await self._hosts.run_until_shutdown(scope.get("server"), forward):
             return
         if not last:
@@ -167,7 +167,7 @@ class ApiLoadBalancer:
         ticket = self.forwarded
         started = False
 
-        async def watched_send(message: Message) -> None:
+        async def tracking_send(message: Message) -> None:
             nonlocal started
             started = True
             await send(message)
@@ -176,7 +176,7 @@ class ApiLoadBalancer:
         master.scopes[ticket] = cut
         try:
             with cut:
-                await master.app(scope, receive, watched_send)
+                await master.app(scope, receive, tracking_send)
         finally:
             master.scopes.pop(ticket, None)
         if not cut.cancelled_caught:
@@ -225,7 +225,7 @@ class ApiLoadBalancer:
         token = bearer_token(scope)
         return bool(token) and hmac.compare_digest(token or b"", self._token.encode())
 
-    def _refusal(self, what: str, scope: Scope) -> StatusError:
+    def _debug_auth_error(self, what: str, scope: Scope) -> StatusError:
         if bearer_token(scope) == b"":
             return unauthorized()
         detail = f"{DEBUG_PREFIX}{what} is for administrators only"

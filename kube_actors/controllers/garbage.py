@@ -19,6 +19,7 @@ from attrs import evolve
 from kube_actors._base.frozen import frozen
 from kube_actors.api import BUILTIN, Kind, Kinds, Object, Propagation
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Delete,
     Effect,
@@ -27,7 +28,6 @@ from kube_actors.controllers.loop import (
     Look,
     OwnerReference,
     Patch,
-    Record,
     Reference,
     RequeueAfter,
     Round,
@@ -48,7 +48,7 @@ _OWNER_CACHES = {"configmaps": "ConfigMap", "secrets": "Secret", "events.events.
 
 
 @frozen
-class GraphNode(Record):
+class GraphNode(CachedObject):
     """A node in the ownership graph: one object's metadata. ``kind`` is its group resource."""
 
     kind: str

@@ -13,7 +13,7 @@ import dns.rdatatype
 import dns.rrset
 
 from kube_actors._base.frozen import frozen
-from kube_actors.dns.zone import Record
+from kube_actors.dns.zone import ResourceRecord
 
 UDP_MAX = 1232
 """Largest UDP response, chosen to avoid fragmentation (DNS flag day 2020); larger ones need TCP."""
@@ -93,9 +93,9 @@ def _refused(message: dns.message.Message, code: dns.rcode.Rcode) -> bytes:
 
 def write_answer(
     question: Question,
-    records: tuple[Record, ...],
-    additional: tuple[Record, ...],
-    authority: Record | None,
+    records: tuple[ResourceRecord, ...],
+    additional: tuple[ResourceRecord, ...],
+    authority: ResourceRecord | None,
     *,
     exists: bool,
     ttl_s: int,
@@ -138,7 +138,9 @@ def _fitting(response: dns.message.Message, size: int) -> bytes:
         return response.to_wire(max_size=size, prefer_truncation=True, want_shuffle=False)
 
 
-def _sets(question: Question, records: tuple[Record, ...], ttl_s: int) -> list[dns.rrset.RRset]:
+def _sets(
+    question: Question, records: tuple[ResourceRecord, ...], ttl_s: int
+) -> list[dns.rrset.RRset]:
     data: dict[tuple[str, str], list[str]] = {}
     for record in records:
         data.setdefault((record.name, record.type), []).append(record.data)

@@ -13,7 +13,7 @@ from kube_actors.dns.messages import (
 )
 from kube_actors.dns.response_cache import ORDERS_MAX, ResponseCache
 from kube_actors.dns.upstreams import Upstreams
-from kube_actors.dns.zone import Answer, Record, Zone
+from kube_actors.dns.zone import Answer, ResourceRecord, Zone
 
 TTL_S = 5
 """CoreDNS' default TTL: how long a client may cache an endpoint that is gone."""
@@ -95,11 +95,11 @@ class QueryHandler:
         return answer
 
 
-def _orders(records: tuple[Record, ...]) -> int:
+def _orders(records: tuple[ResourceRecord, ...]) -> int:
     return max(1, min(len(records), ORDERS_MAX)) if _same_kind(records) else 1
 
 
-def _same_kind(records: tuple[Record, ...]) -> bool:
+def _same_kind(records: tuple[ResourceRecord, ...]) -> bool:
     """Check whether records may be reordered; a CNAME must stay before its target."""
     return len({(record.name, record.type) for record in records}) == 1
 

@@ -20,7 +20,7 @@ CHAIN_MAX = 8
 
 
 @frozen
-class Record:
+class ResourceRecord:
     """A resource record; ``data`` is in zone file syntax, and ``name`` has no trailing dot."""
 
     name: str
@@ -39,8 +39,8 @@ class Answer:
     """
 
     exists: bool = True
-    records: tuple[Record, ...] = ()
-    additional: tuple[Record, ...] = ()
+    records: tuple[ResourceRecord, ...] = ()
+    additional: tuple[ResourceRecord, ...] = ()
     alias: str = ""
     about: str = ""
 
@@ -115,16 +115,16 @@ class Zone:
                 return evolve(self._service(name, kind, inner, found), about=about)
         return Answer(exists=False)
 
-    def _apex(self, kind: str) -> Iterator[Record]:
+    def _apex(self, kind: str) -> Iterator[ResourceRecord]:
         if kind in ("NS", "ANY"):
-            yield Record(self.domain, "NS", f"ns.dns.{self.domain}.")
+            yield ResourceRecord(self.domain, "NS", f"ns.dns.{self.domain}.")
         if kind in ("SOA", "ANY"):
             yield self.authority(1)
 
-    def authority(self, serial: int) -> Record:
+    def authority(self, serial: int) -> ResourceRecord:
         """Return the SOA record, which sets the TTL for negative caching."""
         data = f"ns.dns.{self.domain}. hostmaster.{self.domain}. {serial} 7200 1800 86400 5"
-        return Record(self.domain, "SOA", data)
+        return ResourceRecord(self.domain, "SOA", data)
 
     def _pod(self, name: str, kind: str, pod: str, namespace: str) -> Answer:
         four = pod.count("-") == 3 and "--" not in pod
@@ -135,7 +135,7 @@ class Zone:
         if not self._records.has_namespace(namespace):
             return Answer(exists=False)
         if kind == "SRV":
-            return Answer(records=(Record(name, "SRV", f"0 100 0 {name}."),))
+            return Answer(records=(ResourceRecord(name, "SRV", f"0 100 0 {name}."),))
         return Answer(records=tuple(_addresses(name, kind, (address,))))
 
     def _service(self, name: str, kind: str, inner: list[str], service: ServiceRecord) -> Answer:
@@ -166,7 +166,7 @@ class Zone:
         if inner or is_ip_address(target):
             return Answer(exists=False)
         alias = "" if kind in ("CNAME", "ANY") else target.lower()
-        return Answer(records=(Record(name, "CNAME", f"{target}."),), alias=alias)
+        return Answer(records=(ResourceRecord(name, "CNAME", f"{target}."),), alias=alias)
 
     def _ports(
         self,
@@ -204,7 +204,8 @@ class Zone:
             return Answer(records=tuple(_addresses(name, kind, targets)))
         weight = max(1, 100 // max(1, len(places)))
         records = (
-            Record(name, "SRV", f"0 {weight} {each.number} {host}.") for host, each, _ in places
+            ResourceRecord(name, "SRV", f"0 {weight} {each.number} {host}.")
+            for host, each, _ in places
         )
         additional = (
             record for host, _, addresses in places for record in _addresses(host, "ANY", addresses)
@@ -235,14 +236,16 @@ class Zone:
 
 
 def _only(name: str, kind: str, has: str, data: Iterable[str]) -> Answer:
-    return Answer(records=tuple(Record(name, has, each) for each in data if kind in (has, "ANY")))
+    return Answer(
+        records=tuple(ResourceRecord(name, has, each) for each in data if kind in (has, "ANY"))
+    )
 
 
-def _addresses(name: str, kind: str, addresses: Iterable[str]) -> Iterator[Record]:
+def _addresses(name: str, kind: str, addresses: Iterable[str]) -> Iterator[ResourceRecord]:
     for address in dict.fromkeys(addresses):
         family = "AAAA" if ":" in address else "A"
         if kind in (family, "ANY"):
-            yield Record(name, family, address)
+            yield ResourceRecord(name, family, address)
 
 
 def _address_of(labels: list[str]) -> str | None:

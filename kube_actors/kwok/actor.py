@@ -144,12 +144,12 @@ class _Player:
                 self._queue.forget(key)
             except Exception as error:
                 # Objects and templates are user input: one failure must not stop the others.
-                self._tell(key, error)
+                self._record_failure(key, error)
                 self._queue.add_rate_limited(key)
             finally:
                 self._queue.done(key)
 
-    def _tell(self, key: Key, error: Exception) -> None:
+    def _record_failure(self, key: Key, error: Exception) -> None:
         """Record a FailedStage Event on the object, unless the error is a race or transient."""
         cue = self._cues.get(key)
         replaced = any(each.field == "metadata.uid" for each in getattr(error, "causes", ()))

@@ -12,7 +12,7 @@ from functools import cached_property
 from kube_actors.actor import Actor, Delivery, Metrics, MetricsText, OnDemandHandler
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import Object, restored_between
-from kube_actors.client import Client, Informer, Record, ShutDown, StopContainers
+from kube_actors.client import CacheEntry, Client, Informer, ShutDown, StopContainers
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.evictor import Evictor
@@ -102,7 +102,7 @@ class Kubelet:
         self._reporter = NodeReporter(
             config, self._client, actor.clock, self._troubles, self._node_seen
         )
-        self._view: Informer[Record] = Informer(
+        self._view: Informer[CacheEntry] = Informer(
             self._client,
             "pods",
             field_selector=f"spec.nodeName={config.node_name}",
@@ -210,7 +210,7 @@ class Kubelet:
         if self._had_volumes is None:
             self._had_volumes = bool((node.get("status") or {}).get("volumesInUse"))
 
-    def _seen(self, old: Record | None, new: Record | None) -> None:
+    def _seen(self, old: CacheEntry | None, new: CacheEntry | None) -> None:
         """Handle a pod add, update or delete event from the informer."""
         if new is None or (old is not None and old.uid != new.uid):
             gone = self._pods.get(old.uid) if old is not None else None
@@ -246,7 +246,7 @@ class Kubelet:
             entry.share, entry.ending_since, entry.finish_at = None, None, 0.0
             self._allocator.accept(entry, restored)
 
-    def _accept(self, record: Record) -> None:
+    def _accept(self, record: CacheEntry) -> None:
         pod = record.object()
         entry = PodEntry(
             record.uid, record.namespace, record.name, record, accepted_at=self._clock.now()
@@ -284,7 +284,7 @@ class Kubelet:
                     await run_in_thread(remove_tree, directory)
 
 
-def _downward_metadata(record: Record) -> tuple[object, ...]:
+def _downward_metadata(record: CacheEntry) -> tuple[object, ...]:
     """Return the pod metadata whose change requires refreshing its downward API volumes."""
     metadata = record.object()["metadata"]
     return record.labels, metadata.get("annotations"), metadata.get("generation")

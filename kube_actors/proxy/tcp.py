@@ -65,22 +65,24 @@ async def _accept_all(
     address, port = listener.getsockname()[:2]
 
     @rate_limited
-    def trouble(text: str) -> None:
+    def log_accept_error(text: str) -> None:
         logger.warning("accepting at %s:%d failed: %s", address, port, text)
 
     async def handle(client: ByteStream) -> None:
         try:
             current = forwarding.route()
-            if current is None or not await _carry(client, current, forwarding):
+            if current is None or not await _relay(client, current, forwarding):
                 _reset(client)
         except BaseException:
             _reset(client)
             raise
 
-    await serve_streams(listener, handle, connections, forwarding.limits.connections_max, trouble)
+    await serve_streams(
+        listener, handle, connections, forwarding.limits.connections_max, log_accept_error
+    )
 
 
-async def _carry(client: ByteStream, route: Route, forwarding: Forwarding) -> bool:
+async def _relay(client: ByteStream, route: Route, forwarding: Forwarding) -> bool:
     """Relay one connection; return False if no backend accepted it or it broke."""
     peer = str(client.extra(SocketAttribute.remote_address)[0])
     for backend in forwarding.balancer.order(route, peer, forwarding.clock()):
@@ -122,7 +124,7 @@ async def splice(left: ByteStream, right: ByteStream) -> bool:
 
     async def pump(source: ByteStream, sink: ByteStream) -> None:
         nonlocal whole
-        if not await _pump(source, sink):
+        if not await _copy(source, sink):
             whole = False
             pumps.cancel_scope.cancel()
 
@@ -132,7 +134,7 @@ async def splice(left: ByteStream, right: ByteStream) -> bool:
     return whole
 
 
-async def _pump(source: ByteStream, sink: ByteStream) -> bool:
+async def _copy(source: ByteStream, sink: ByteStream) -> bool:
     try:
         try:
             while True:

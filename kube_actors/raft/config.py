@@ -45,7 +45,7 @@ class RaftConfig:
         step_down_on_removal: A leader steps down once its removal or demotion is committed.
         broadcast_commits: The leader sends each new commit index immediately, in a separate message
             if necessary. If False, the index goes with the next append or heartbeat, unless
-            ``Raft.tell_commit`` is called.
+            ``Raft.send_commit_index`` is called.
         acknowledge_commits: A follower replies to every append. If False, it does not reply to one
             that has no entries and advances its commit index. Should the leader need that reply, it
             asks again after the next heartbeat.

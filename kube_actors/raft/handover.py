@@ -17,7 +17,7 @@ from kube_actors.raft.state import RaftState
 def has_ready(state: RaftState) -> bool:
     """Check whether the next ``Ready`` would contain any work."""
     log = state.log
-    previous_hard, previous_soft = state.given_hard, state.given_soft
+    previous_hard, previous_soft = state.emitted_hard_state, state.given_soft
     return bool(
         state.dirty
         or state.messages
@@ -48,7 +48,7 @@ def take_ready(state: RaftState, number: int) -> Ready:
     committed: Sequence[Entry] = ()
     if log.delivered < log.committed:
         committed = _take_committed(state)
-    previous_hard = state.given_hard
+    previous_hard = state.emitted_hard_state
     hard_state: HardState | None = None
     must_sync = bool(entries) or snapshot is not None
     term = state.term
@@ -56,7 +56,7 @@ def take_ready(state: RaftState, number: int) -> Ready:
     commit = log.committed
     if commit != previous_hard.commit or term != previous_hard.term or vote != previous_hard.vote:
         must_sync = must_sync or term != previous_hard.term or vote != previous_hard.vote
-        hard_state = state.given_hard = HardState(term, vote, commit)
+        hard_state = state.emitted_hard_state = HardState(term, vote, commit)
     soft_state: SoftState | None = None
     previous_soft = state.given_soft
     if state.role is not previous_soft.role or state.leader != previous_soft.leader:

@@ -27,8 +27,8 @@ class Progress:
 
     ``match_index``: the last index known to be stored there. ``next_index``: the next one to send.
     ``paused``: a probe was sent; wait for a reply to it or to a heartbeat. ``must_send``: send an
-    append even if it is empty. ``sent_commit``: the last commit index sent. ``tell_commit``: send
-    the new commit index now although ``broadcast_commits`` is off.
+    append even if it is empty. ``sent_commit``: the last commit index sent. ``send_commit_index``:
+    send the new commit index now although ``broadcast_commits`` is off.
     """
 
     __slots__ = (
@@ -41,11 +41,11 @@ class Progress:
         "must_send",
         "next_index",
         "paused",
+        "send_commit_index",
         "sent_commit",
         "snapshot_index",
         "snapshot_tick",
         "state",
-        "tell_commit",
     )
 
     def __init__(self, next_index: int, inflight_max: int, inflight_bytes_max: int) -> None:
@@ -55,7 +55,7 @@ class Progress:
         self.paused = False
         self.must_send = True
         self.sent_commit = 0
-        self.tell_commit = False
+        self.send_commit_index = False
         self.snapshot_index = 0
         self.snapshot_tick = 0
         self.is_learner = False

@@ -121,7 +121,7 @@ class Raft:
         if current_state is not stored_state:
             # The newer term is in the log only, which a snapshot may replace: persist it
             # before sending messages that depend on it.
-            self._state.given_hard = stored_state
+            self._state.emitted_hard_state = stored_state
             self._state.durable_term = stored_state.term
             self._state.durable_vote = stored_state.vote
         self._ready_number = 0
@@ -253,7 +253,7 @@ class Raft:
         """
         return election.forget_leader(self._state)
 
-    def tell_commit(self, member: int = 0) -> None:
+    def send_commit_index(self, member: int = 0) -> None:
         """Send the leader's commit index to ``member`` (0: all members) without waiting.
 
         With ``broadcast_commits=False``, followers otherwise learn of a commit only from the next
@@ -264,7 +264,7 @@ class Raft:
         Args:
             member: The recipient's ID, or 0 for all members.
         """
-        replication.tell_commit(self._state, member)
+        replication.send_commit_index(self._state, member)
 
     def step_down(self) -> None:
         """Give up leadership, for example because this member's disk has failed."""

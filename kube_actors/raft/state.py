@@ -88,7 +88,7 @@ class RaftState:
         "durable_term",
         "durable_vote",
         "election_elapsed",
-        "given_hard",
+        "emitted_hard_state",
         "given_soft",
         "heard",
         "heartbeat_elapsed",
@@ -151,7 +151,7 @@ class RaftState:
         self.messages: list[Message] = []
         self.after_persist: list[Message] = []
         self.read_states: list[ReadState] = []
-        self.given_hard = hard
+        self.emitted_hard_state = hard
         self.given_soft = SoftState(0, FOLLOWER)
 
     @property

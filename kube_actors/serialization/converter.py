@@ -61,7 +61,7 @@ class StrictConverter:
         return self._converter(detailed=False)
 
     @cached_property
-    def _telling(self) -> "Converter":
+    def _detailed(self) -> "Converter":
         return self._converter(detailed=True)
 
     def read(self, kind: type[T], value: object) -> T:
@@ -77,7 +77,7 @@ class StrictConverter:
         from cattrs import BaseValidationError
 
         try:
-            return self._telling.structure(value, kind)
+            return self._detailed.structure(value, kind)
         except (ValueError, BaseValidationError) as error:
             raise refusal(error, self._rename) from None
 

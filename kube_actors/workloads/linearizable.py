@@ -9,9 +9,9 @@ from kube_actors.checkers.linearizability import (
     CasRegister,
     Event,
     Judgement,
+    Linearizability,
     Lock,
     Model,
-    Verdict,
     check,
     explain,
 )
@@ -31,7 +31,7 @@ class LinearizableWorkload(Workload):
     def check(self, history: Sequence[Call]) -> Anomaly | None:
         """Explain the smallest part of the history that is not linearizable."""
         result = self._check_linearizable(history, explains=True)
-        if result.verdict is Verdict.LINEARIZABLE:
+        if result.verdict is Linearizability.LINEARIZABLE:
             return None
         assert result.bad is not None
         processes = {operation.process for operation in result.bad.operations}
@@ -40,7 +40,7 @@ class LinearizableWorkload(Workload):
 
     def is_violated(self, history: Sequence[Call]) -> bool:
         """Search for a linearization, without explaining a failure."""
-        return self._check_linearizable(history, explains=False).verdict is Verdict.NOT
+        return self._check_linearizable(history, explains=False).verdict is Linearizability.NOT
 
     def _check_linearizable(self, history: Sequence[Call], *, explains: bool) -> Judgement:
         """Convert calls to events, and search for a linearization. Raises Undecided.
@@ -66,7 +66,7 @@ class LinearizableWorkload(Workload):
                 events[call.returned] = Event(number, kind, function, value, key, call.where)
         ordered = [events[position] for position in sorted(events)]
         result = self._search(ordered, explains)
-        if result.verdict is Verdict.UNDECIDED:
+        if result.verdict is Linearizability.UNDECIDED:
             raise Undecided("the history is too hard to check: use fewer clients or more keys")
         return result
 
@@ -94,9 +94,11 @@ class RegisterWorkload(LinearizableWorkload):
         """
         failed = {event.process for event in events if event.type == "fail"}
         relaxed = [event for event in events if event.process not in failed]
-        if failed and not (explains and super()._search(relaxed, False).verdict is Verdict.NOT):
+        if failed and not (
+            explains and super()._search(relaxed, False).verdict is Linearizability.NOT
+        ):
             result = check(events, self.model, steps_max=5000 + 10 * len(events), explain=explains)
-            if result.verdict is not Verdict.UNDECIDED:
+            if result.verdict is not Linearizability.UNDECIDED:
                 return result
         return super()._search(relaxed, explains)
 

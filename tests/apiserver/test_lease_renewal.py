@@ -6,7 +6,7 @@ from typing import Any
 import anyio
 import pytest
 
-from kube_actors.apiserver.transaction import Plan
+from kube_actors.apiserver.transaction import PlannedWrite
 from kube_actors.apiserver.verbs import admission
 from tests.apiserver.world import MERGE, Answered, World, world
 
@@ -29,12 +29,12 @@ def lease(time: str | None, metadata: Any = (), **spec: Any) -> dict[str, Any]:
 
 
 @pytest.fixture
-def short(monkeypatch: pytest.MonkeyPatch) -> list[Plan]:
+def short(monkeypatch: pytest.MonkeyPatch) -> list[PlannedWrite]:
     """What was decided the short way."""
-    made: list[Plan] = []
+    made: list[PlannedWrite] = []
     real = admission.plan_renewal
 
-    def counted(*args: Any) -> Plan | None:
+    def counted(*args: Any) -> PlannedWrite | None:
         plan = real(*args)
         made.extend([plan] if plan else [])
         return plan
@@ -117,7 +117,7 @@ CASES: dict[str, tuple[Any, Callable[[Any], Any], Any, bool]] = {
 
 @pytest.mark.parametrize("case", CASES)
 async def test_both_ways_lead_to_the_same(
-    case: str, short: list[Plan], monkeypatch: pytest.MonkeyPatch
+    case: str, short: list[PlannedWrite], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before, change, options, is_short = CASES[case]
     found = await story(before, change, options)

@@ -12,7 +12,7 @@ import pytest
 from kube_actors.actor import ActorSystem, Address, Child, Supervisor
 from kube_actors.api import StatusError
 from kube_actors.apiserver import ApiServerConfig, run_apiserver
-from kube_actors.client import Client, EventRecorder, Informer, LeaderElector, Record, wait_for
+from kube_actors.client import CacheEntry, Client, EventRecorder, Informer, LeaderElector, wait_for
 from kube_actors.store import MemberConfig, MemoryDisk, run_member
 
 APISERVERS = ("apiserver/1", "apiserver/2", "apiserver/3")
@@ -89,7 +89,7 @@ async def test_a_manifest_is_applied_changed_and_applied_again() -> None:
 async def test_an_informer_follows_through_the_deaths_of_api_servers() -> None:
     async with masters() as world, world.system.client("client/a") as actor:
         client = Client(actor, APISERVERS)
-        informer: Informer[Record] = Informer(client, "configmaps", namespace="default")
+        informer: Informer[CacheEntry] = Informer(client, "configmaps", namespace="default")
         names: list[str] = []
         informer.subscribe(lambda old, new: names.append(new.name) if new and not old else None)
         actor.spawn(informer.run)

@@ -7,7 +7,7 @@ import anyio
 import pytest
 
 from kube_actors.api import StatusError, errors
-from kube_actors.client import ApiRequest, Informer, Record
+from kube_actors.client import ApiRequest, CacheEntry, Informer
 from kube_actors.client.remote import connect
 from tests.client.http_peers import Response, scripted
 from tests.support.polling import until
@@ -128,7 +128,7 @@ async def test_an_informer_lists_again_when_its_version_is_lost(
     off = (422, {}, b"")
     with scripted(tmp_path, off, page("a"), ending, off, page("b", version="3")) as (config, _):
         async with connect(config) as client:
-            informer: Informer[Record] = Informer(client, "configmaps")
+            informer: Informer[CacheEntry] = Informer(client, "configmaps")
             client.actor.spawn(informer.run)
             await until(lambda: informer.resource_version == 3, timeout_s=20)
     assert [each.name for each in informer.values()] == ["b"]

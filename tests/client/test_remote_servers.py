@@ -14,12 +14,12 @@ import yaml
 from kube_actors.api import Object, StatusError, UnknownKind
 from kube_actors.client import (
     ApiRequest,
+    CacheEntry,
     Client,
     ElectionTimes,
     EventRecorder,
     Informer,
     LeaderElector,
-    Record,
 )
 from kube_actors.client.remote import connect
 from kube_actors.plugins import crd_of
@@ -104,7 +104,7 @@ async def check_apply(client: Client) -> None:
 
 async def check_informer_and_waiting(client: Client) -> None:
     await client.create(config_map("before"))
-    informer: Informer[Record] = Informer(
+    informer: Informer[CacheEntry] = Informer(
         client, "configmaps", namespace=client.namespace, label_selector="test"
     )
     client.actor.spawn(informer.run)

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from kube_actors.operators import Command, OperatorTest, Program, search
-from kube_actors.operators.record import Record
+from kube_actors.operators.record import OperatorRecord
 from kube_actors.operators.run_cache import Cache
 from tests.operators.corpus import FOLDER, SETUP
 
@@ -43,9 +43,9 @@ def open_cache(**options: Any) -> Cache:
 @pytest.mark.system
 @pytest.mark.parametrize("name", FILES)
 def test_a_changed_file_invalidates_the_cache(root: Path, name: str) -> None:
-    open_cache().save("run", Record(7))
+    open_cache().save("run", OperatorRecord(7))
     Path("output.log").write_text("This is no input.")
-    assert open_cache().load("run") == Record(7)
+    assert open_cache().load("run") == OperatorRecord(7)
     before = (root / name).stat()
     (root / name).write_text(FILES[name] + "\n")
     os.utime(root / name, ns=(before.st_atime_ns, before.st_mtime_ns))
@@ -56,7 +56,7 @@ def test_a_changed_file_invalidates_the_cache(root: Path, name: str) -> None:
 def test_changed_options_or_environment_invalidate_the_cache(
     root: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    open_cache().save("run", Record(7))
+    open_cache().save("run", OperatorRecord(7))
     assert open_cache(nodes=2).load("run") is None
     assert "the cache is not used" in open_cache(expect=lambda objects: True).notes[0]
     monkeypatch.setenv("MODE", "other")
@@ -65,7 +65,7 @@ def test_changed_options_or_environment_invalidate_the_cache(
 
 @pytest.mark.parametrize(
     "content",
-    [b"[", b"3", pickle.dumps(Record(7)), rb'{"\u0000type": "Path", "content": "a"}'],
+    [b"[", b"3", pickle.dumps(OperatorRecord(7)), rb'{"\u0000type": "Path", "content": "a"}'],
     ids=["cut", "number", "pickle", "class"],
 )
 def test_a_damaged_or_unrecognized_cache_entry_is_ignored(tmp_path: Path, content: bytes) -> None:

@@ -9,19 +9,19 @@ from kube_actors.campaign.checks import read_checks
 from kube_actors.faults import Traced
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.plan.checks import failure, unknown_name
-from kube_actors.operators.record import Change, Key, Moment, Record
+from kube_actors.operators.record import Change, Key, Moment, OperatorRecord
 
 READY, OTHER = {"type": "Ready", "status": "True"}, {"type": "Other", "status": "False"}
 
 
-def run(**pods: dict[str, Any]) -> Record:
+def run(**pods: dict[str, Any]) -> OperatorRecord:
     end = {
         Key("", "pods", "n", name): {"kind": "Pod", "metadata": {"name": name}, "status": status}
         for name, status in pods.items()
     }
     requests = [Traced(at_s=0, verb="create", resource="pods", code=201)]
     changes = [Change(1, key, None, obj) for key, obj in end.items()]
-    return Record(0, [Moment(0, 1, event) for event in (*requests, *changes)], end)
+    return OperatorRecord(0, [Moment(0, 1, event) for event in (*requests, *changes)], end)
 
 
 @pytest.mark.parametrize(
@@ -140,7 +140,7 @@ def test_check_file_may_be_utf16_and_dates_stay_strings(tmp_path: Path) -> None:
     assert failure(checks, {key: config_map | {"data": {}}}).endswith("is None, not '2026-03-04'")
 
 
-def differs(mask: Mask, one: Record, other: Record) -> str:
+def differs(mask: Mask, one: OperatorRecord, other: OperatorRecord) -> str:
     return mask.difference(one.end, other.end, {"pods"})
 
 

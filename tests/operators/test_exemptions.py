@@ -32,7 +32,7 @@ from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.permissions import lack_of_progress
 from kube_actors.operators.judge.review import exempted_against, exempted_in
 from kube_actors.operators.plan.definition import given_values
-from kube_actors.operators.plan.ordering import Plan
+from kube_actors.operators.plan.ordering import PlannedRun
 from kube_actors.operators.plan.steps import Step
 from kube_actors.operators.record import (
     VOLUME_FILES,
@@ -123,7 +123,7 @@ def probe_of(
 def confirmed(invariant: str, rerun: JudgedRecord) -> Judged:
     record = writing(data(size="1"))
     violate(record, invariant, "it is wrong")
-    plan = Plan(0, (InjectionPoint("kill:operator", 1),), "")
+    plan = PlannedRun(0, (InjectionPoint("kill:operator", 1),), "")
     with patch.object(confirmation, "run_once", lambda *_, **__: rerun):
         outcome = confirmation.Attempt(a_test(), JudgedRecord(0), Mask()).confirm(plan, record, ())
     return Judged(bool(outcome.confirmed), outcome.exempted, bool(outcome.unconfirmed))

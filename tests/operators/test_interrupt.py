@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from kube_actors.operators import Diagnosis, InjectionPoint, Mask, OperatorTest, Verdict
-from kube_actors.operators.plan import Plan
+from kube_actors.operators.plan import PlannedRun
 from kube_actors.operators.search.confirmation import Outcome
 from kube_actors.operators.search.exploration import _Runs
 from tests.operators.never_run import never_run
@@ -20,5 +20,5 @@ def test_a_failing_run_is_not_counted_if_the_user_interrupts_while_it_is_being_c
     baseline = Mock(test=test, tally=verdict, excuses=Mock(side_effect=KeyboardInterrupt))
     outcome = Outcome(record, [Diagnosis("final-state", faults, record)])
     with pytest.raises(KeyboardInterrupt):
-        _Runs(baseline, 1, Mock())._add(Plan(0, faults, ""), outcome)
+        _Runs(baseline, 1, Mock())._add(PlannedRun(0, faults, ""), outcome)
     assert (verdict.runs, verdict.covered) == (0, set())

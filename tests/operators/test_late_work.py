@@ -4,7 +4,7 @@ import pytest
 
 from kube_actors.operators import Mask, OperatorTest, search
 from kube_actors.operators.plan.timing import learn_timing
-from kube_actors.operators.record import OUTSIDE_API, Change, Key, Moment, Record, StepTaken
+from kube_actors.operators.record import OUTSIDE_API, Change, Key, Moment, OperatorRecord, StepTaken
 from tests.operators.never_run import never_run
 from tests.operators.scripts import ORDER, QUICK, script
 
@@ -46,6 +46,6 @@ def test_a_run_waits_for_a_late_config_map_even_if_the_operator_already_created_
 @pytest.mark.parametrize("resource", OUTSIDE_API)
 def test_the_learned_duration_of_a_step_includes_late_writes_outside_the_kubernetes_api(resource):
     late = Change(-1, Key("", resource, "", "a"), None, {"metadata": {}})
-    record = Record(0, [Moment(1, 1, StepTaken("apply")), Moment(21, 1, late)])
+    record = OperatorRecord(0, [Moment(1, 1, StepTaken("apply")), Moment(21, 1, late)])
     test = OperatorTest(never_run(), steps=[ORDER])
     assert learn_timing(test, record, Mask().matters).steps_s == (0, 20)

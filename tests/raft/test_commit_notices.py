@@ -37,7 +37,7 @@ def test_next_heartbeat_carries_the_commit_index() -> None:
     group.deliver()
     group.tick(1, 1)
     assert group.data(2) == group.data(3) == [b"x"]
-    leader.tell_commit()
+    leader.send_commit_index()
     group.deliver()
     assert len(group.of(Append)) == 2
 
@@ -47,11 +47,11 @@ def test_commit_notice_is_sent_once_to_the_requested_member() -> None:
     leader.propose(b"x")
     group.deliver()
     for _ in range(2):
-        leader.tell_commit(3)
+        leader.send_commit_index(3)
         group.deliver()
     assert (group.data(2), group.data(3)) == ([], [b"x"])
     assert len(group.of(Append)) == 3
-    leader.tell_commit()
+    leader.send_commit_index()
     group.deliver()
     assert group.data(2) == [b"x"]
     assert len(group.of(Append)) == 4
@@ -62,7 +62,7 @@ def test_heartbeat_replaces_a_lost_commit_notice() -> None:
     leader.propose(b"x")
     group.deliver()
     group.isolate(3)
-    leader.tell_commit()
+    leader.send_commit_index()
     group.deliver()
     assert (group.data(2), group.data(3)) == ([b"x"], [])
     group.heal()
@@ -75,7 +75,7 @@ def test_lagging_member_gets_the_commit_index_with_its_entries() -> None:
     group.isolate(3)
     leader.propose(b"x")
     group.deliver()
-    leader.tell_commit(3)
+    leader.send_commit_index(3)
     group.deliver()
     group.heal()
     group.tick(2)
@@ -86,7 +86,7 @@ def test_follower_sends_no_commit_notice() -> None:
     group, leader = quiet_group()
     leader.propose(b"x")
     group.deliver()
-    group[2].tell_commit()
+    group[2].send_commit_index()
     assert not group[2].has_ready()
 
 

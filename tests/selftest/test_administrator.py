@@ -15,7 +15,7 @@ from kube_actors.faults import (
     Schedule,
 )
 from kube_actors.selftest import ScheduleError, find_scenario
-from kube_actors.selftest.cluster import ClusterSimulation, Plan
+from kube_actors.selftest.cluster import ClusterSimulation, SimulationPlan
 from kube_actors.selftest.cluster.faults import Shape
 from kube_actors.selftest.store import StoreSimulation, SwarmConfig
 from kube_actors.store.group import Incarnation, Membership
@@ -110,7 +110,7 @@ def test_a_cluster_survives_rebuilds_of_all_members_at_once_and_a_removal() -> N
             Entry(7, Administer("store/1", "remove")),
         ]
     )
-    plan = Plan(shape=Shape(nodes=1, faults_s=8.0), users=0)
+    plan = SimulationPlan(shape=Shape(nodes=1, faults_s=8.0), users=0)
     simulation = ClusterSimulation(1, schedule=schedule, plan=plan)
     assert simulation.result("cluster").findings == ()
     assert simulation.administrator.removed == [1]
@@ -142,7 +142,7 @@ def test_an_impossible_command_is_rejected_before_the_run() -> None:
 @pytest.mark.system
 def test_a_damaged_disk_is_healed_while_the_leader_would_refuse_a_rebuild() -> None:
     schedule = Schedule([Entry(0.5, MisdirectedWrite("store/1"), 1), Entry(1, Kill("master/2"), 2)])
-    plan = Plan(shape=Shape(nodes=1, faults_s=3.0), users=0, registers=False)
+    plan = SimulationPlan(shape=Shape(nodes=1, faults_s=3.0), users=0, registers=False)
     assert ClusterSimulation(1, schedule=schedule, plan=plan).result("cluster").findings == ()
 
 

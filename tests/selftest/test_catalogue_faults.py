@@ -12,11 +12,11 @@ from kube_actors.campaign import Recording
 from kube_actors.cli.command import main
 from kube_actors.faults import Entry, Schedule
 from kube_actors.selftest import find_scenario
-from kube_actors.selftest.cluster import ClusterSimulation, Plan
+from kube_actors.selftest.cluster import ClusterSimulation, SimulationPlan
 from kube_actors.selftest.cluster.faults import PATTERNS, Shape
 from kube_actors.selftest.store import StoreSimulation, SwarmConfig
 
-IDLE = Plan(shape=Shape(nodes=1, faults_s=8.0), users=0, registers=False, settle_s=60.0)
+IDLE = SimulationPlan(shape=Shape(nodes=1, faults_s=8.0), users=0, registers=False, settle_s=60.0)
 VALUES = {"probability": 0.5, "delay_s": 0.03, "rate": 1.1, "offset_s": 5, "targets": "store/2"}
 
 

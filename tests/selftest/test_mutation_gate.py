@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors.selftest import Mutant, Scenario, find_scenario, load_mutants
-from kube_actors.selftest.cluster import ClusterScenario, Plan
+from kube_actors.selftest.cluster import ClusterScenario, SimulationPlan
 from tests.selftest.killing_seeds import CLUSTER, RAFT, RAFT_BUILT_IN, STORE
 from tests.selftest.runs import shared_run
 
@@ -153,7 +153,7 @@ def test_correct_code_passes_new_seeds_of_a_mutants_scenario(name: str, first_se
     scenario = OWN_SCENARIOS[name]
     if isinstance(scenario, ClusterScenario):
         # The mutants' plans shorten the convergence timeout; correct code gets the default.
-        scenario = evolve(scenario, plan=evolve(scenario.plan, settle_s=Plan().settle_s))
+        scenario = evolve(scenario, plan=evolve(scenario.plan, settle_s=SimulationPlan().settle_s))
     count = max(mutant.seeds_max for mutant in MUTANTS.values() if mutant.scenario.name == name)
     for seed in range(first_seed, first_seed + count):
         assert scenario.run(seed).findings == (), f"seed {seed}"

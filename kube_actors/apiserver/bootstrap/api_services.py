@@ -28,7 +28,7 @@ from kube_actors.apiserver.custom import DEFINITIONS
 from kube_actors.apiserver.objects import created, encode_value, object_key
 from kube_actors.apiserver.request import Credentials, Query, Request, User
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.transaction import Plan, Stored, absent, change, unchanged
+from kube_actors.apiserver.transaction import PlannedWrite, Stored, absent, change, unchanged
 from kube_actors.apiserver.webhooks import (
     SimulatedBackend,
     WebhookFailed,
@@ -119,7 +119,7 @@ async def run_api_services(server: Server) -> None:
                     guard = unchanged(entry.key, entry.revision)
                     await server.store.txn(Txn((guard,), (DeleteRange(entry.key),)))
                 else:
-                    await _tell(server, entry.name, await _conditions(server, remote))
+                    await _update_conditions(server, entry.name, await _conditions(server, remote))
         except (ActorError, errors.StatusError) as error:
             # No quorum, or repeated conflicts: the next round retries.
             _log.debug("APIService reconciliation will be retried: %r", error)
@@ -151,10 +151,10 @@ async def _follow_definitions(server: Server) -> None:
             await server.store.txn(Txn((), (DeleteRange(entry.key),)))
 
 
-async def _tell(server: Server, name: str, found: dict[str, Found | None]) -> None:
+async def _update_conditions(server: Server, name: str, found: dict[str, Found | None]) -> None:
     """Write the conditions, by type, if they have changed; None removes one."""
 
-    async def decide(stored: Stored) -> Plan | None:
+    async def decide(stored: Stored) -> PlannedWrite | None:
         old = stored.decode()
         conditions = (old.get("status") or {}).get("conditions") or []
         before = {each["type"]: each for each in conditions}
@@ -168,7 +168,9 @@ async def _tell(server: Server, name: str, found: dict[str, Found | None]) -> No
             after[kind] = _condition(kind, *state, since or server.clock.timestamp())
         if after == before:
             return None
-        return Plan(value=encode_value({**old, "status": {"conditions": [*after.values()]}}))
+        return PlannedWrite(
+            value=encode_value({**old, "status": {"conditions": [*after.values()]}})
+        )
 
     entry = server.cache.resource(GROUP, PLURAL).get("", name)
     if entry is not None and await decide(Stored(entry.value, entry.revision)) is not None:

@@ -31,7 +31,7 @@ from kube_actors.apiserver.objects import created, encode_value, object_key
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.transaction import (
     TOO_MANY_OPERATIONS,
-    Plan,
+    PlannedWrite,
     Stored,
     absent,
     change,
@@ -102,12 +102,12 @@ async def _point_to_here(server: Server) -> None:
         assert kind is not None
         metadata = wanted["metadata"]
 
-        async def decide(stored: Stored, wanted: Object = wanted) -> Plan | None:
+        async def decide(stored: Stored, wanted: Object = wanted) -> PlannedWrite | None:
             old = stored.decode()
             new = {**old, **{key: wanted[key] for key in _ADDRESSED if key in wanted}}
             if wanted["kind"] == "Service":
                 new = {**old, "spec": {**old["spec"], "ports": wanted["spec"]["ports"]}}
-            return None if new == old else Plan(value=encode_value(new))
+            return None if new == old else PlannedWrite(value=encode_value(new))
 
         await change(server, kind, metadata.get("namespace", ""), metadata["name"], decide)
 
@@ -193,15 +193,15 @@ async def _write_chunk(server: Server, chunk: list[tuple[bytes, bytes]]) -> tupl
     return False, (await server.store.txn(Txn((), tuple(each)))).revision
 
 
-def _completion(stored: Stored, wanted: Object) -> Plan | None:
+def _completion(stored: Stored, wanted: Object) -> PlannedWrite | None:
     """Return the write that reconciles a default role or binding, or None."""
     existing = stored.decode()
     if is_protected(existing):
         return None
     if binds_another(existing, wanted):
-        return Plan(delete=True)
+        return PlannedWrite(delete=True)
     new = reconciled(existing, wanted)
-    return None if new == existing else Plan(value=encode_value(new))
+    return None if new == existing else PlannedWrite(value=encode_value(new))
 
 
 async def _complete_policy(server: Server) -> bool:
@@ -213,7 +213,7 @@ async def _complete_policy(server: Server) -> bool:
         if entry is None or template.is_untouched(entry.value):
             continue
 
-        async def decide(stored: Stored, wanted: Object = template.object) -> Plan | None:
+        async def decide(stored: Stored, wanted: Object = template.object) -> PlannedWrite | None:
             return _completion(stored, wanted)
 
         plan = _completion(Stored(entry.value, entry.revision), template.object)

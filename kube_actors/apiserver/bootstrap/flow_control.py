@@ -17,7 +17,7 @@ from kube_actors.apiserver.bootstrap.policy import Template, template_of
 from kube_actors.apiserver.flow_control import GROUP, dangling, revised
 from kube_actors.apiserver.objects import encode_value, updated
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.transaction import Plan, Stored, absent, change
+from kube_actors.apiserver.transaction import PlannedWrite, Stored, absent, change
 from kube_actors.store.messages import Put, Txn
 
 INTERVAL_S = 60.0
@@ -55,7 +55,7 @@ async def run_flow_control(server: Server) -> None:
         news.event = anyio.Event()
         try:
             await _put_right(server)
-            await _tell(server)
+            await _update_conditions(server)
         except (ActorError, errors.StatusError) as error:
             # No quorum, or repeated conflicts: the next round retries.
             _log.debug("flow control reconciliation will be retried: %r", error)
@@ -72,28 +72,28 @@ async def _put_right(server: Server) -> None:
         if entry is None:
             continue
 
-        async def decide(stored: Stored, template: Template = template) -> Plan | None:
+        async def decide(stored: Stored, template: Template = template) -> PlannedWrite | None:
             old = stored.decode()
             new = revised(old, template.object)
             if new is old:
                 return None
-            return Plan(value=encode_value(updated(template.kind, new, old, "", [])))
+            return PlannedWrite(value=encode_value(updated(template.kind, new, old, "", [])))
 
         if await decide(Stored(entry.value, entry.revision)) is not None:
             await change(server, template.kind, "", template.name, decide)
 
 
-async def _tell(server: Server) -> None:
+async def _update_conditions(server: Server) -> None:
     """Update the ``Dangling`` condition of every FlowSchema."""
     kind = _templates()[-1].kind
     levels = {entry.name for entry in server.cache.resource(GROUP, _LEVELS).entries()}
     for entry in list(server.cache.resource(GROUP, _SCHEMAS).entries()):
 
-        async def decide(stored: Stored) -> Plan | None:
+        async def decide(stored: Stored) -> PlannedWrite | None:
             old = stored.decode()
             found = old["spec"]["priorityLevelConfiguration"]["name"] in levels
             new = dangling(old, found=found, timestamp=server.clock.timestamp())
-            return None if new is old else Plan(value=encode_value(new))
+            return None if new is old else PlannedWrite(value=encode_value(new))
 
         if await decide(Stored(entry.value, entry.revision)) is not None:
             await change(server, kind, "", entry.name, decide)

@@ -12,7 +12,7 @@ from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.apiserver.bootstrap.objects import trust_objects
 from kube_actors.apiserver.objects import encode_value
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.transaction import Plan, Stored, change, unchanged
+from kube_actors.apiserver.transaction import PlannedWrite, Stored, change, unchanged
 from kube_actors.store.messages import DeleteRange, Txn
 
 
@@ -38,10 +38,14 @@ async def publish_trust(server: Server, *, replace: bool) -> None:
         return
     config_map, bundle = objects
 
-    async def decide(stored: Stored) -> Plan | None:
+    async def decide(stored: Stored) -> PlannedWrite | None:
         old = stored.decode()
         data = merged(old.get("data") or {}, config_map["data"], replace=replace)
-        return None if data == old.get("data") else Plan(value=encode_value({**old, "data": data}))
+        return (
+            None
+            if data == old.get("data")
+            else PlannedWrite(value=encode_value({**old, "data": data}))
+        )
 
     kind, metadata = BUILTIN.find("configmaps"), config_map["metadata"]
     entry = server.cached(kind).get(metadata["namespace"], metadata["name"])

@@ -58,7 +58,7 @@ async def run_feed(
                 async for watched in stream:
                     pause_s = _BACKOFF_S[0]
                     await prepare(event.kv.key for event in watched.events)
-                    await _take_in(cache, watched)
+                    await _apply_events(cache, watched)
                     revision = max(revision, watched.revision)
         except (Compacted, FutureRevision) as error:
             _log.warning("the watch cache is relisting: %r", error)
@@ -74,7 +74,7 @@ async def run_feed(
         pause_s = min(pause_s * 2, _BACKOFF_S[1])
 
 
-async def _take_in(cache: WatchCache, watched: Watched) -> None:
+async def _apply_events(cache: WatchCache, watched: Watched) -> None:
     """Apply a batch of events.
 
     A large batch is applied in chunks at the previous revision, so a client that lists meanwhile

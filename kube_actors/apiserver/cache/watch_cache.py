@@ -15,7 +15,7 @@ from kube_actors.apiserver.objects import split_key
 from kube_actors.store.messages import EventType, KeyValue, Watched
 
 ENTRIES_PER_STEP = 1000
-_MOMENT_S, _MOMENTS = 0.1, 600
+_SAMPLE_INTERVAL_S, _REVISION_SAMPLES_MAX = 0.1, 600
 
 KindOf = Callable[[str, str], errors.Named]
 
@@ -43,7 +43,7 @@ class WatchCache:
         self._resources: dict[tuple[str, str], ResourceCache] = {}
         self._start = 0
         self._now = now
-        self._moments: deque[tuple[float, int]] = deque(maxlen=_MOMENTS)
+        self._revision_samples: deque[tuple[float, int]] = deque(maxlen=_REVISION_SAMPLES_MAX)
         self._waiting: list[tuple[int, anyio.Event]] = []
         self._refilled: anyio.Event | None = None
 
@@ -80,7 +80,7 @@ class WatchCache:
         self._start = revision
         for group, plural in dict.fromkeys((*self._resources, *listed)):
             self.resource(group, plural).reset(revision, listed[group, plural])
-        self._reached(revision)
+        self._advance_revision(revision)
         if self._refilled is None:
             self._refilled = anyio.Event()
         else:
@@ -99,8 +99,11 @@ class WatchCache:
         """Apply a batch of events from the store's watch, and wake watchers and waiting readers."""
         woken: dict[Listener, None] = {}
         now_s = self._now()
-        if not self._moments or now_s >= self._moments[-1][0] + _MOMENT_S:
-            self._moments.append((now_s, self.revision))
+        if (
+            not self._revision_samples
+            or now_s >= self._revision_samples[-1][0] + _SAMPLE_INTERVAL_S
+        ):
+            self._revision_samples.append((now_s, self.revision))
         for event in watched.events:
             kv = event.kv
             if event.type is EventType.PUT:
@@ -111,7 +114,7 @@ class WatchCache:
                 parts = split_key(kv.key)
                 if parts is not None:
                     self.resource(parts[0], parts[1]).delete(kv.key, kv.mod_revision, woken)
-        self._reached(watched.revision)
+        self._advance_revision(watched.revision)
         for watcher in woken:
             watcher.wake()
 
@@ -121,7 +124,9 @@ class WatchCache:
         The record of past revisions covers at least the last minute.
         """
         then_s = self._now() - age_s
-        return next((before for at_s, before in self._moments if at_s > then_s), self.revision)
+        return next(
+            (before for at_s, before in self._revision_samples if at_s > then_s), self.revision
+        )
 
     def _entry(self, kv: KeyValue) -> Entry | None:
         parts = split_key(kv.key)
@@ -130,7 +135,7 @@ class WatchCache:
         group, plural, namespace, name = parts
         return shared_entry(self.resource(group, plural).kind, namespace, name, kv)
 
-    def _reached(self, revision: int) -> None:
+    def _advance_revision(self, revision: int) -> None:
         self.revision = max(self.revision, revision)
         if self._waiting:
             ready = [event for wanted, event in self._waiting if wanted <= self.revision]

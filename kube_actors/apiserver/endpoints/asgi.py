@@ -85,11 +85,11 @@ def create_app(
             if actor is not None and actor.runtime.observers and request.method != "GET":
                 show_answer = show_request(actor, request)
             if rules.standing or rules.listeners:
-                injector = Injector(rules, server, tracked.bring)
-                answer = await handle(server, request, injector.bring)
+                injector = Injector(rules, server, tracked.read_body)
+                answer = await handle(server, request, injector.read_body)
                 send = injector.answered(request, answer, as_messages(scope, answer, send))
             else:
-                answer = await handle(server, request, tracked.bring)
+                answer = await handle(server, request, tracked.read_body)
                 send = as_messages(scope, answer, send)
             if show_answer is not None:
                 show_answer(answer)

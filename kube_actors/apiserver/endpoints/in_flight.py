@@ -80,7 +80,7 @@ class InFlightRequest:
         # Headers added to every response to this request.
         self.headers: tuple[tuple[bytes, bytes], ...] = ()
 
-    async def bring(self, request: Request, user: User, target: Target) -> Request:
+    async def read_body(self, request: Request, user: User, target: Target) -> Request:
         """Read the request's body, then wait until API Priority and Fairness lets it run.
 
         Raises ``StatusError`` 400, 413 or 429.

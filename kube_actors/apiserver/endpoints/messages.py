@@ -64,7 +64,7 @@ def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:
                 yield {"bytes": body[4:end]}
                 body = body[end:]
 
-    async def say(message: Message) -> None:
+    async def send_message(message: Message) -> None:
         nonlocal accepted
         if begins := message.get("status") == 200:
             accepted = True
@@ -78,4 +78,4 @@ def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:
         if not begins and not message.get("more_body"):
             await send({"type": "websocket.close"})
 
-    return say
+    return send_message

@@ -71,7 +71,7 @@ class _Way:
         except _GONE:
             self._part()
 
-    async def _tell(self, send: Send, payload: Message) -> None:
+    async def _send_to_client(self, send: Send, payload: Message) -> None:
         try:
             await send({"type": "websocket.send", **payload})
         except _GONE:
@@ -111,7 +111,7 @@ class _Way:
                     if event.message_finished:
                         self._used()
                         payload = {"text": whole.decode()} if is_text else {"bytes": bytes(whole)}
-                        await self._tell(send, payload)
+                        await self._send_to_client(send, payload)
                         whole.clear()
 
 

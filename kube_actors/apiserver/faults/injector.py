@@ -26,7 +26,7 @@ from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target, parse_target
 from kube_actors.faults import FaultRule
 
-Bring = Callable[[Request, User, Target], Awaitable[Request]]
+BodyReader = Callable[[Request, User, Target], Awaitable[Request]]
 
 INJECTED = "a fault was injected here"
 # Factories, not instances: a raised error keeps its traceback's frames, and so their clusters,
@@ -42,14 +42,14 @@ _STATUSES: Mapping[int, Callable[[str], StatusError]] = {
 class Injector:
     """Injects faults into one HTTP request and its response, and reports it to trace listeners.
 
-    Call ``bring`` to read the body and apply the faults for the request, then ``answered`` to apply
-    those for the response.
+    Call ``read_body`` to read the body and apply the faults for the request, then ``answered`` to
+    apply those for the response.
     """
 
-    def __init__(self, book: FaultRuleSet, server: Server, bring: Bring) -> None:
+    def __init__(self, book: FaultRuleSet, server: Server, read_body: BodyReader) -> None:
         self._book = book
         self._server = server
-        self._bring = bring
+        self._read_body = read_body
         self._lost = False
         self._cut: Callable[[Send, dict[str, Any]], Awaitable[None]] | None = None
         self._slow: ActiveRule | None = None
@@ -57,12 +57,12 @@ class Injector:
         self._request: Request | None = None
         self._as_of = 0
 
-    async def bring(self, request: Request, user: User, target: Target) -> Request:
+    async def read_body(self, request: Request, user: User, target: Target) -> Request:
         """Read a request's body, then inject the faults of the rules that match the request.
 
         Raises ``StatusError`` if the injected fault is an error response.
         """
-        self._request = request = await self._bring(request, user, target)
+        self._request = request = await self._read_body(request, user, target)
         if not target.is_resource:
             self._request_subject = subject_of(
                 request, user.name, target, name=target.path, labels=None
@@ -74,7 +74,9 @@ class Injector:
         if self._book.interceptor and target.kind is not None:
             intercepted = Intercepted(subject, request, user, server.cached(target.kind))
             if rule := await self._book.interceptor(intercepted):
-                await self._strike(ActiveRule(rule, 0, parse_label_selector("")), request, target)
+                await self._apply_rule(
+                    ActiveRule(rule, 0, parse_label_selector("")), request, target
+                )
         possible = partial(is_possible, target=target, query=request.query, server=server)
         for standing in self._book.triggered(subject, possible):
             if standing.rule.fault == "stale-read":
@@ -83,7 +85,7 @@ class Injector:
             elif standing.rule.fault == "skew-clock":
                 request = await skewed(server, request, target, standing.rule.skew_s)
             else:
-                await self._strike(standing, request, target)
+                await self._apply_rule(standing, request, target)
         return request
 
     async def _subject(self, request: Request, user: User, target: Target) -> Subject:
@@ -107,7 +109,7 @@ class Injector:
             return "", None
         return named(found)
 
-    async def _strike(self, standing: ActiveRule, request: Request, target: Target) -> None:
+    async def _apply_rule(self, standing: ActiveRule, request: Request, target: Target) -> None:
         rule = standing.rule
         match rule.fault:
             case "delay":

@@ -197,20 +197,20 @@ class WebSocket:
 def as_request(receive: Receive, send: Send) -> tuple[Receive, Send]:
     """Wrap a WebSocket's ``receive`` and ``send`` so that an HTTP handler can respond to it."""
 
-    async def hear() -> Message:
+    async def receive_as_http() -> Message:
         message = await receive()
         while message["type"] == "websocket.connect":
             message = await receive()
         gone = message["type"].endswith("disconnect")
         return {**message, "type": "http.disconnect"} if gone else message
 
-    async def say(message: Message) -> None:
+    async def send_as_websocket(message: Message) -> None:
         kind = message["type"]
         await send(
             {**message, "type": f"websocket.{kind}"} if kind.startswith("http.") else message
         )
 
-    return hear, say
+    return receive_as_http, send_as_websocket
 
 
 def _disconnect(code: int, reason: str = "") -> Message:

@@ -10,7 +10,7 @@ from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.objects import encode_value
 from kube_actors.apiserver.request import ApiServerResponse, success_response
-from kube_actors.apiserver.transaction import Plan, Stored, change
+from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
 from kube_actors.apiserver.verbs import check_namespace, mutate_body, validate_body
 
 _PODS = BUILTIN.find("pods")
@@ -47,11 +47,11 @@ async def bind(call: Call) -> ApiServerResponse:
     await validate_body(call, body)
     timestamp = call.server.clock.timestamp()
 
-    async def decide(stored: Stored) -> Plan:
+    async def decide(stored: Stored) -> PlannedWrite:
         pod = stored.decode()
         check_bindable(pod, metadata)
         value = partial(encode_value, bound(pod, node, metadata, timestamp))
-        return Plan(value=await call.aside(value, stored.value))
+        return PlannedWrite(value=await call.aside(value, stored.value))
 
     await change(call.server, _PODS, call.namespace, name, decide, dry_run=call.dry_run)
     return call.answer_body(success_response(code=201).body, 201)

@@ -26,7 +26,7 @@ from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.objects import encode_value
 from kube_actors.apiserver.request import ApiServerResponse, success_response
-from kube_actors.apiserver.transaction import Plan, Stored, change
+from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
 from kube_actors.apiserver.verbs import (
     DeleteOptions,
     check_namespace,
@@ -134,8 +134,8 @@ async def _disrupt(call: Call, pod: Object, options: DeleteOptions) -> None:
     assert kind is not None
     timestamp = call.server.clock.timestamp()
 
-    async def decide(stored: Stored) -> Plan:
-        return Plan(value=encode_value(spent(stored.decode(), call.name, timestamp)))
+    async def decide(stored: Stored) -> PlannedWrite:
+        return PlannedWrite(value=encode_value(spent(stored.decode(), call.name, timestamp)))
 
     name, dry_run = found[0]["metadata"]["name"], call.dry_run or options.dry_run
     await change(call.server, kind, call.namespace, name, decide, dry_run=dry_run)

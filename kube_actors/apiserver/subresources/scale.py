@@ -19,7 +19,7 @@ from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.objects import check_uid, check_version
 from kube_actors.apiserver.output import table_of_one
 from kube_actors.apiserver.request import ApiServerResponse
-from kube_actors.apiserver.transaction import Plan, Stored, change
+from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
 from kube_actors.apiserver.verbs import (
     APPLY,
     PATCH_TYPES,
@@ -132,7 +132,7 @@ async def _apply(call: Call) -> ApiServerResponse:
     wanted = configuration(call, SCALE)
     force = bool(call.request.query.flag("force"))
 
-    async def decide(stored: Stored) -> Plan | None:
+    async def decide(stored: Stored) -> PlannedWrite | None:
         await call.prepare(stored.value)
         old, path = call.served(stored), _path(call.kind)
         scale, managed = scale_of(call.kind, old), old["metadata"].get("managedFields") or []
@@ -149,7 +149,7 @@ async def _apply(call: Call) -> ApiServerResponse:
 
 
 async def _change(call: Call, edit: Callable[[Object], Any]) -> ApiServerResponse:
-    async def decide(stored: Stored) -> Plan | None:
+    async def decide(stored: Stored) -> PlannedWrite | None:
         await call.prepare(stored.value)
         old = call.served(stored)
         replicas = await _replicas(call, edit(scale_of(call.kind, old)), old)
@@ -179,7 +179,7 @@ def _shown(call: Call) -> Call:
 
 
 async def _changed(
-    call: Call, decide: Callable[[Stored], Awaitable[Plan | None]]
+    call: Call, decide: Callable[[Stored], Awaitable[PlannedWrite | None]]
 ) -> ApiServerResponse:
     stored = await change(
         call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run

@@ -76,8 +76,10 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
         obj = changeable(given)
         namespace = _namespace_guards(call)
         if not applied:
-            obj = await call.aside(partial(_tracked, call, obj, field_manager.writer(call)))
-        obj = await _prepared(call, obj)
+            obj = await call.aside(
+                partial(_with_managed_fields, call, obj, field_manager.writer(call))
+            )
+        obj = await _admit(call, obj)
         placed = await call.confirmed(partial(allocation.on_create, call, obj))
         await admitting.validate(call, "CREATE", obj)
         value = await call.value(obj)
@@ -91,7 +93,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
                 return Stored(value, 0)
             exists = True
         else:
-            _check_unstored(given)
+            _reject_resource_version(given)
             put = partial(_commit, call, key, namespace, placed)
             try:
                 done = await resource_quota.stored_within_quotas(call, obj, partial(put, value))
@@ -103,7 +105,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
             if done.succeeded:
                 return Stored(value, done.revision)
             check_pins(call.pins, done)
-            exists = _found(done)
+            exists = _key_exists(done)
         if exists and not generated:
             raise errors.already_exists(call.kind, obj["metadata"]["name"])
         if not exists:
@@ -117,7 +119,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
     raise errors.server_timeout(call.kind, "create")
 
 
-def _check_unstored(given: Object) -> None:
+def _reject_resource_version(given: Object) -> None:
     """Raise ``StatusError`` 500 if a new object has a resourceVersion, as upstream's storage does.
 
     This check runs last, is skipped in a dry run, and ignores anything but a positive number.
@@ -142,12 +144,12 @@ def check_namespace(call: Call, obj: Object) -> None:
     metadata["namespace"] = call.namespace
 
 
-def _tracked(call: Call, obj: Object, writer: Writer) -> Object:
+def _with_managed_fields(call: Call, obj: Object, writer: Writer) -> Object:
     """Return the object with defaults applied and ``writer`` recorded in ``managedFields``."""
     return created(call.kind, rules.defaulted(call.kind, obj), writer)
 
 
-async def _prepared(call: Call, obj: Object) -> Object:
+async def _admit(call: Call, obj: Object) -> Object:
     server = call.server
     if call.kind.group_resource == "pods" and lacks_default(server.cache, call.namespace):
         # The default ServiceAccount may be too new for the cache, and may disable token mounting.
@@ -198,7 +200,7 @@ async def _commit(
     )
 
 
-def _found(done: TxnDone) -> bool:
+def _key_exists(done: TxnDone) -> bool:
     ranged = done.responses[0]
     assert isinstance(ranged, Ranged)
     return bool(ranged.kvs)

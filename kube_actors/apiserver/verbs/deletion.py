@@ -16,7 +16,7 @@ from kube_actors.apiserver.admission import refuse_immortal, restrict_delete
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.custom import DEFINITIONS
 from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, success_response
-from kube_actors.apiserver.transaction import Plan, Stored, change
+from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
 from kube_actors.apiserver.verbs import admission, allocation
 from kube_actors.apiserver.verbs.admission import resource_quota
 from kube_actors.apiserver.verbs.lists import answer_stored
@@ -70,7 +70,7 @@ async def delete_object(
     gone = marks_first = False
     call = attrs.evolve(call, dry_run=call.dry_run or options.dry_run, options=options.given)
 
-    async def decide(stored: Stored) -> Plan | None:
+    async def decide(stored: Stored) -> PlannedWrite | None:
         nonlocal gone, marks_first
         await call.prepare(stored.value)
         old = call.served(stored)
@@ -85,7 +85,7 @@ async def delete_object(
         unmarked = "deletionTimestamp" not in old["metadata"]
         marks_first = gone and unmarked and _is_pod(call.kind) and not call.dry_run
         if marks_first or not gone:
-            return Plan(value=await call.value(new), pins=call.pins)
+            return PlannedWrite(value=await call.value(new), pins=call.pins)
         return delete_now(call, old, await call.value(new) if _is_pod(call.kind) else b"")
 
     stored = await change(call.server, call.storage, namespace, name, decide, dry_run=call.dry_run)
@@ -102,7 +102,7 @@ async def _remove_marked(call: Call, stored: Stored) -> Stored:
     """Remove a pod that this request just marked for deletion, unless it is already gone."""
     metadata = stored.decode()["metadata"]
 
-    async def decide(newest: Stored) -> Plan | None:
+    async def decide(newest: Stored) -> PlannedWrite | None:
         old = call.served(newest)
         return delete_now(call, old, b"") if old["metadata"]["uid"] == metadata["uid"] else None
 
@@ -116,14 +116,14 @@ async def _remove_marked(call: Call, stored: Stored) -> Stored:
     return removed if removed.value == stored.value else stored
 
 
-def delete_now(call: Call, old: Object, shown: bytes) -> Plan:
+def delete_now(call: Call, old: Object, shown: bytes) -> PlannedWrite:
     """Return the write that removes an object from the store, and releases its IPs and ports.
 
     ``shown`` is the encoded last state to return to the client, or b"" for the stored one.
     """
     terms = resource_quota.on_delete(call, old)
     held = (*allocation.on_delete(call, old), *terms.writes)
-    return Plan(value=shown, delete=True, also=held, guards=terms.guards)
+    return PlannedWrite(value=shown, delete=True, also=held, guards=terms.guards)
 
 
 def check_preconditions(kind: Kind, old: Object, options: DeleteOptions) -> None:

@@ -13,7 +13,7 @@ from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import field_validation, structured
 from kube_actors.apiserver.objects import check_versions, rules
 from kube_actors.apiserver.request import ApiServerResponse
-from kube_actors.apiserver.transaction import Plan, Stored, change
+from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
 from kube_actors.apiserver.verbs import escalation
 from kube_actors.apiserver.verbs.creation import create_instead
 from kube_actors.apiserver.verbs.field_manager import run_with_conversion, writer
@@ -31,7 +31,7 @@ async def apply(call: Call) -> ApiServerResponse:
     wanted = None if intents.knows(intent) else await read()
     await escalation.catch_up(call)
 
-    async def decide(stored: Stored) -> Plan | None:
+    async def decide(stored: Stored) -> PlannedWrite | None:
         nonlocal wanted
         known = intents.is_met(intent, stored.revision, call.pins)
         if not known and wanted is None:
@@ -42,7 +42,7 @@ async def apply(call: Call) -> ApiServerResponse:
             if known:
                 return old, old
             assert wanted is not None
-            new = _applied(call, old, wanted, by, convert)
+            new = _merge_configuration(call, old, wanted, by, convert)
             return old, old if is_same(call.kind, old, new) and not call.warnings else new
 
         await call.prepare(stored.value)
@@ -72,7 +72,9 @@ async def apply(call: Call) -> ApiServerResponse:
 
 
 async def _create(call: Call, wanted: Object) -> Stored:
-    new = await run_with_conversion(call, partial(_applied, call, None, wanted, writer(call)))
+    new = await run_with_conversion(
+        call, partial(_merge_configuration, call, None, wanted, writer(call))
+    )
     if uid := new["metadata"].get("uid"):
         detail = (
             f"uid mismatch: the provided object specified uid {uid}, and no existing object was "
@@ -107,7 +109,7 @@ def configuration(call: Call, kind: Kind) -> Object:
     return wanted
 
 
-def _applied(
+def _merge_configuration(
     call: Call, old: Object | None, wanted: Object, by: Writer, convert: Convert
 ) -> Object:
     """Merge the configuration into ``old`` and return the result, decoded and defaulted."""

@@ -24,7 +24,7 @@ from kube_actors.apiserver.objects import (
     rules,
 )
 from kube_actors.apiserver.request import ApiServerResponse
-from kube_actors.apiserver.transaction import Plan, Stored, change
+from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
 from kube_actors.apiserver.verbs import admission as admitting
 from kube_actors.apiserver.verbs import allocation, escalation, field_manager
 from kube_actors.apiserver.verbs.admission import resource_quota
@@ -39,7 +39,7 @@ async def update(call: Call) -> ApiServerResponse:
     checked_name(call, given)
     await escalation.catch_up(call)
 
-    async def decide(stored: Stored) -> Plan | None:
+    async def decide(stored: Stored) -> PlannedWrite | None:
         await call.prepare(stored.value)
         old = await call.aside(partial(call.served, stored), stored.value)
         check_versions(call.kind, given, old)
@@ -77,7 +77,7 @@ def checked_name(call: Call, obj: Object) -> None:
         )
 
 
-async def plan_update(call: Call, given: Object, old: Object, stored: bytes) -> Plan | None:
+async def plan_update(call: Call, given: Object, old: Object, stored: bytes) -> PlannedWrite | None:
     """Default, admit and validate an update; return the write to make, or None if nothing changes.
 
     ``given`` is the client's object, ``old`` the current one, and ``stored`` the current one's
@@ -95,7 +95,7 @@ def _tracked(call: Call, given: Object, old: Object, writer: Writer, convert: Co
     return updated(call.kind, old, given, writer, convert)
 
 
-async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> Plan | None:
+async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> PlannedWrite | None:
     """Admit and validate an update; return the write to make, or None if nothing changes.
 
     ``given`` is the new object, which must already have its defaults and ``managedFields``. Raises
@@ -124,7 +124,7 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
     if not placed.writes and call.is_current(stored) and is_same(call.kind, old, new):
         return None
     charge = await call.confirmed(partial(resource_quota.on_update, call, new, old))
-    return Plan(
+    return PlannedWrite(
         value=await call.value(new, stored),
         also=(*placed.writes, *charge.writes),
         guards=(*placed.guards, *charge.guards),
@@ -137,7 +137,7 @@ async def patch(call: Call) -> ApiServerResponse:
     apply = await call.aside(partial(patcher, call))
     await escalation.catch_up(call)
 
-    async def decide(stored: Stored) -> Plan | None:
+    async def decide(stored: Stored) -> PlannedWrite | None:
         def patched() -> tuple[Object, Object]:
             old = call.served(stored)
             return old, _checked(call, apply(old), old)

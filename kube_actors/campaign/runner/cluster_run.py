@@ -27,7 +27,8 @@ class ClusterRun[R](ABC):
     Attributes:
         cluster: The running cluster.
         tasks: For background tasks, which are cancelled after the last phase.
-        cluster_log: The faults and errors so far. ``go_on`` may replace it, to begin another run.
+        cluster_log: The faults and errors so far. ``has_more_faults`` may replace it, to begin
+            another run.
         input_errors: The exception types that mean invalid input. If a forked run raises one, it is
             passed on to the caller, since repeating the run without a fork would raise it too.
     """
@@ -69,7 +70,7 @@ class ClusterRun[R](ABC):
         This is called before the cluster shuts down.
         """
 
-    async def go_on(self) -> bool:
+    async def has_more_faults(self) -> bool:
         """After the recovery, return True to continue with further faults and another recovery."""
         return False
 
@@ -160,7 +161,7 @@ class ClusterRun[R](ABC):
         began_s = anyio.current_time()
         for entry in schedule.entries:
             await anyio.sleep_until(began_s + entry.at_s)
-            began_s += await self.lead_up_to(entry)
+            began_s += await self.before_fault(entry)
             try:
                 self.inject(entry)
             except (UnknownTarget, UnsupportedFault) as error:
@@ -168,7 +169,7 @@ class ClusterRun[R](ABC):
         await anyio.sleep_until(began_s + end_s)
         self.cluster.faults.heal()
 
-    async def lead_up_to(self, entry: Entry) -> float:
+    async def before_fault(self, entry: Entry) -> float:
         """A hook run before each fault; returns the seconds by which to delay later faults."""
         return 0.0
 
@@ -214,7 +215,7 @@ class ClusterRun[R](ABC):
     async def _run_phases(self) -> None:
         """Run set-up, faults and recovery, then cancel the background tasks.
 
-        ``now_s`` restarts from 0 after the set-up, and after each ``go_on``.
+        ``now_s`` restarts from 0 after the set-up, and after each ``has_more_faults``.
         """
         # The campaign itself reports the warnings of the fault handles.
         self.cluster.faults.logs_warnings = False
@@ -229,8 +230,8 @@ class ClusterRun[R](ABC):
                 with self.observing():
                     await self.disturb()
                     await self.recover()
-                check_helpers()  # ``go_on`` may hand the outcome over.
-                if not await self.go_on():
+                check_helpers()  # ``has_more_faults`` may hand the outcome over.
+                if not await self.has_more_faults():
                     break
             self.stop()
 

@@ -22,7 +22,7 @@ from kube_actors.chaos.plan import Plan, checker_class, is_class
 from kube_actors.chaos.record import Operation, OperationHistory, Record
 from kube_actors.checkers import consistency, linearizability
 from kube_actors.checkers.consistency import Anomaly, Call
-from kube_actors.checkers.linearizability import MODELS, HistoryError, Verdict
+from kube_actors.checkers.linearizability import MODELS, HistoryError, Linearizability
 from kube_actors.consensus import LabError
 from kube_actors.workloads import Mix, Undecided, run_checker
 
@@ -243,14 +243,16 @@ def judge_pods_history(plan: Plan, record: Record) -> tuple[str, Observations]:
         problem = f"the pods' history fits none of {', '.join(MODELS)}"
         raise ValueError(f"{problem}; name a model with --model to see why")
     judgement = linearizability.check_operations(operations, model)
-    is_judged = judgement.verdict is not Verdict.UNDECIDED and any(op.known for op in operations)
+    is_judged = judgement.verdict is not Linearizability.UNDECIDED and any(
+        op.known for op in operations
+    )
     reads = {event.type for event in events if model.is_read(event.function)}
-    if reads and "ok" not in reads and judgement.verdict is not Verdict.NOT:
+    if reads and "ok" not in reads and judgement.verdict is not Linearizability.NOT:
         is_judged = False  # Writes alone are linearizable in any system.
     if not is_judged:
         return "", [Untested(Lack.DECISION, model.name)]
     check = f"linearizability ({model.name})"
-    if judgement.verdict is Verdict.LINEARIZABLE:
+    if judgement.verdict is Linearizability.LINEARIZABLE:
         return check, []
     detail = WrongHistory(model, judgement)
     return check, [RunFinding("linearizability", model.name, record.end_s, detail)]

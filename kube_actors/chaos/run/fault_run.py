@@ -154,7 +154,7 @@ class FaultRun:
         for listener in self.state.on_fault:
             listener(handle)
 
-    async def lead_up_to(self, entry: Entry) -> float:
+    async def before_fault(self, entry: Entry) -> float:
         """Let the workloads prepare for a fault. Returns the seconds that this took."""
         began_s, points = self.state.now_s, self._installation.points
         if self._is_done(entry):
@@ -238,7 +238,7 @@ class FaultRun:
             installation = self._installation
             kinds = await file_kinds(installation.cluster, installation.objects())
             app = evolve(installation.record.application, file_kinds=kinds)
-            installation.learn(application=app)
+            installation.update_record(application=app)
 
     def end(self) -> None:
         """Stop this run's tasks and observers, so that the installation can serve another run."""

@@ -77,7 +77,7 @@ class Installation:
         if obj.get("kind") == "Secret":
             self._secrets.append(obj)
 
-    def learn(self, **fields: Any) -> None:
+    def update_record(self, **fields: Any) -> None:
         """Set fields of ``record``."""
         self.record = evolve(self.record, **fields)
 
@@ -110,7 +110,7 @@ class Installation:
 
         if groups() or (client and plan.real_time):
             await survey.measure(client.burst if client else None)
-        self.learn(groups=groups(), links=find_links(app, survey.ever, self.record.links))
+        self.update_record(groups=groups(), links=find_links(app, survey.ever, self.record.links))
         # The subject is final once the load counts the client's writes under that name.
         if client and plan.client and not self.targets.by_name:
             client.subject = survey.written_to(app)

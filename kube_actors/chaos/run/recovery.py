@@ -32,12 +32,15 @@ from kube_actors.chaos.run.timelines import Timelines
 from kube_actors.chaos.run.workloads import Workload
 from kube_actors.faults import Schedule
 
-_PROBATION_POLL_S: Final = 5.0
+_STABLE_POLL_S: Final = 5.0
 """The interval for polling recovered pods.
 
 It is shorter than the kubelet's back-off, so that no crash loop hides between two polls.
 """
-_ENDS: Final = ("simulate.kube-actors.dev/run-s", "simulate.kube-actors.dev/unhealthy-after-s")
+_EXIT_ANNOTATIONS: Final = (
+    "simulate.kube-actors.dev/run-s",
+    "simulate.kube-actors.dev/unhealthy-after-s",
+)
 
 
 class Recovery:
@@ -81,10 +84,10 @@ class Recovery:
             await self._await_rollouts()
         await self._await_health()
         if self._probation.has_seen_crash:
-            await self._await_probation()
+            await self._await_stable_restarts()
         for workload in self._workloads:
             await workload.finish()
-        await self._await_probation()
+        await self._await_stable_restarts()
         # Without a majority, or without a pod that nothing replaces, the tests cannot pass.
         if names and not (self._run.lacks_majority or self.lost_pods(self._objects())):
             suite = self._run.installation.suite
@@ -135,7 +138,7 @@ class Recovery:
 
         await await_health(diagnose, plan.expect, self._objects, plan.recover_s)
 
-    async def _await_probation(self) -> None:
+    async def _await_stable_restarts(self) -> None:
         """Wait until restarted containers have stayed up a while, and the application is healthy.
 
         A container that is still down or crashes again after the plan's ``recover_s`` has not
@@ -147,7 +150,7 @@ class Recovery:
             left_out = (*self.unfinished, *self._run.refused_starts)
             if not (left_s := self._probation.left_s(anyio.current_time(), deadline_s, left_out)):
                 break
-            await anyio.sleep(min(math.ceil(left_s), _PROBATION_POLL_S))
+            await anyio.sleep(min(math.ceil(left_s), _STABLE_POLL_S))
             found = self._diagnose(()) if anyio.current_time() >= deadline_s else None
             if found and isinstance(found.problem, NotReady):
                 raise RunStopped(*found, plan.recover_s)
@@ -184,4 +187,4 @@ class Recovery:
         """Check whether a container can exit by itself: it runs a program, or simulates an exit."""
         annotations = pod["metadata"].get("annotations", ())
         is_scripted = self._run.installation.dialer.is_scripted(pod, image)
-        return not is_scripted or any(name in annotations for name in _ENDS)
+        return not is_scripted or any(name in annotations for name in _EXIT_ANNOTATIONS)

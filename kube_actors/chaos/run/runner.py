@@ -120,9 +120,9 @@ class ChaosRun(ClusterRun[Record]):
             tasks.cancel_scope.cancel()
         self.cluster.faults.heal()
 
-    async def lead_up_to(self, entry: Entry) -> float:
+    async def before_fault(self, entry: Entry) -> float:
         """Let the workloads prepare for a fault. Returns the seconds that this took."""
-        return await self.run.lead_up_to(entry)
+        return await self.run.before_fault(entry)
 
     def inject(self, entry: Entry) -> FaultHandle | None:
         """Inject one fault of the schedule. Raises UnknownTarget or UnsupportedFault."""
@@ -139,7 +139,7 @@ class ChaosRun(ClusterRun[Record]):
             return evolve(self._before_rollback, rollback=record)
         return self._series.add_to(record, self.cluster_log) if self._series else record
 
-    async def go_on(self) -> bool:
+    async def has_more_faults(self) -> bool:
         """Prepare a rollback or, in a series, hand the record over and prepare the next run."""
         series, installation, finished = self._series, self.installation, self.run
         if finished.upgrader.needs_rollback:
@@ -155,7 +155,7 @@ class ChaosRun(ClusterRun[Record]):
         # Reset the restart back-off, so that earlier crashes do not lengthen the next outage.
         for machine in self.cluster.faults.machines.values():
             machine.pods.forget_restarts()
-        installation.learn(application=Application.of(installation.objects()))
+        installation.update_record(application=Application.of(installation.objects()))
         await installation.find_primaries()
         self._restart_client_clock()
         return True

@@ -82,7 +82,7 @@ async def start_application(installation: Installation, fresh: FreshInstall) -> 
         await _await_ready(installation)
     left_out, uneven = await _await_services(installation)
     app = Application.of(objects := installation.objects())
-    installation.learn(application=app, real_pod_faults=pod_faults(cluster))
+    installation.update_record(application=app, real_pod_faults=pod_faults(cluster))
     if installation.points and not (is_real and _has_fuse_volume(app)):
         raise ValueError(
             "the schedule's disk-point needs real pods with a PersistentVolumeClaim, and FUSE; "
@@ -109,7 +109,7 @@ async def start_application(installation: Installation, fresh: FreshInstall) -> 
     installation.targets.aim(
         app, plan.probes, objects, left_out=left_out, partial=uneven, visits=visits
     )
-    installation.learn(scripted=installation.scripted_images())
+    installation.update_record(scripted=installation.scripted_images())
 
 
 def _has_fuse_volume(app: Application) -> bool:
@@ -216,14 +216,14 @@ async def _await_services(installation: Installation) -> tuple[set[str], set[str
     installation.setup.notes += subjects.notes
     silent, waited_s = await await_answers(plan, subjects.services, targets, objects)
     silences = {name: silence for (name, probe), silence in silent.items() if not probe}
-    installation.learn(silences=silences, excluded=tuple(plan.excluded_services))
+    installation.update_record(silences=silences, excluded=tuple(plan.excluded_services))
     for (_, probe), silence in silent.items():
         if probe:
             raise RunStopped(RequestsFail(silence.reason), str(probe), round(waited_s))
     uneven = {name for name, silence in silences.items() if silence.answering}
     left_out = subjects.left_out | (silences.keys() - uneven)
     plain = [name for name, probe in subjects.services if not probe and name not in left_out]
-    installation.learn(visits=await explore_services(plan, plain, targets, objects()))
+    installation.update_record(visits=await explore_services(plan, plain, targets, objects()))
     return left_out, uneven
 
 
@@ -231,7 +231,7 @@ async def _begin_tests(installation: Installation) -> None:
     """Find the tests of ``--suite`` that pass. Raises ValueError if no test does."""
     left_out = await installation.suite.choose_tests()
     installation.setup.notes += left_out
-    installation.learn(has_tests=installation.suite.has_tests)
+    installation.update_record(has_tests=installation.suite.has_tests)
     if left_out and not installation.suite.has_tests:
         first = left_out[0]
         how = "fails at its second run" if first.has_passed else "fails"
@@ -254,7 +254,7 @@ async def _prepare_upgrade(installation: Installation, fresh: FreshInstall) -> s
     visits = {
         n: for_both_versions(v, new, dict(fresh.visits).get(n)) for n, v in known.visits.items()
     }
-    installation.learn(
+    installation.update_record(
         has_tests=installation.suite.has_tests,
         visits=visits,
         silences={**known.silences, **dict.fromkeys(replaced, Silence(reason, 0, 0, False))},

@@ -6,7 +6,12 @@ value. The package imports nothing of Kubernetes and can be used alone.
 """
 
 from kube_actors.checkers.linearizability.assertion import assert_linearizable
-from kube_actors.checkers.linearizability.checker import Judgement, Verdict, check, check_operations
+from kube_actors.checkers.linearizability.checker import (
+    Judgement,
+    Linearizability,
+    check,
+    check_operations,
+)
 from kube_actors.checkers.linearizability.edn import EdnError, read_value
 from kube_actors.checkers.linearizability.explanation import explain
 from kube_actors.checkers.linearizability.generated import linearizable_history, with_altered_read
@@ -39,7 +44,7 @@ __all__ = [
     "Replay",
     "RevisionRead",
     "RevisionWrite",
-    "Verdict",
+    "Linearizability",
     "assert_linearizable",
     "check",
     "check_operations",

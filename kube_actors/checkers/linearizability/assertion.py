@@ -1,6 +1,10 @@
 """The linearizability check as an assertion for tests."""
 
-from kube_actors.checkers.linearizability.checker import Judgement, Verdict, check_operations
+from kube_actors.checkers.linearizability.checker import (
+    Judgement,
+    Linearizability,
+    check_operations,
+)
 from kube_actors.checkers.linearizability.explanation import explain
 from kube_actors.checkers.linearizability.history import HistoryError, operations
 from kube_actors.checkers.linearizability.models import Model
@@ -21,6 +25,6 @@ def assert_linearizable(history: str, model: Model, *, steps_max: int = 5_000_00
     if not any(operation.known for operation in paired):
         raise HistoryError("line 1", "no operation completed with ok, so there is nothing to check")
     judgement = check_operations(paired, model, steps_max=steps_max)
-    if judgement.verdict is not Verdict.LINEARIZABLE:
+    if judgement.verdict is not Linearizability.LINEARIZABLE:
         raise AssertionError(explain(judgement, model))
     return judgement

@@ -18,7 +18,7 @@ from kube_actors.checkers.linearizability.shrink import BadPart, smallest_bad_pa
 TURN_STEPS = 2_000
 
 
-class Verdict(Enum):
+class Linearizability(Enum):
     """The result of a check; UNDECIDED if its budget ran out first."""
 
     LINEARIZABLE = "linearizable"
@@ -34,7 +34,7 @@ class Judgement:
     the keys whose search did not finish within the limits.
     """
 
-    verdict: Verdict
+    verdict: Linearizability
     operations: int
     keys: int
     steps: int
@@ -92,9 +92,9 @@ def check_operations(
             verdict = _advance(search, step_budget, expired)
             steps += search.steps - steps_before
             if verdict is False:
-                on_violation(Judgement(Verdict.NOT, len(done), key_count, steps))
+                on_violation(Judgement(Linearizability.NOT, len(done), key_count, steps))
                 bad_part = smallest_bad_part(model, search, expired) if explain else None
-                return Judgement(Verdict.NOT, len(done), key_count, steps, bad_part)
+                return Judgement(Linearizability.NOT, len(done), key_count, steps, bad_part)
             if verdict is None:
                 unfinished.append((key, search))
         searches = unfinished
@@ -103,8 +103,10 @@ def check_operations(
             break
     if searches:
         undecided = tuple(key for key, _ in searches)
-        return Judgement(Verdict.UNDECIDED, len(done), key_count, steps, undecided=undecided)
-    return Judgement(Verdict.LINEARIZABLE, len(done), key_count, steps)
+        return Judgement(
+            Linearizability.UNDECIDED, len(done), key_count, steps, undecided=undecided
+        )
+    return Judgement(Linearizability.LINEARIZABLE, len(done), key_count, steps)
 
 
 def _advance(search: Search, steps: int, expired: Callable[[], bool]) -> bool | None:

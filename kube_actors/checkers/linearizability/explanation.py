@@ -4,7 +4,7 @@ import textwrap
 
 from attrs import evolve
 
-from kube_actors.checkers.linearizability.checker import Judgement, Verdict
+from kube_actors.checkers.linearizability.checker import Judgement, Linearizability
 from kube_actors.checkers.linearizability.history import Operation
 from kube_actors.checkers.linearizability.models import Model, format_value
 from kube_actors.checkers.linearizability.shrink import BadPart
@@ -25,9 +25,9 @@ def explain(judgement: Judgement, model: Model, *, names_processes: bool = True)
     summary = f"{judgement.operations} operations"
     if judgement.keys > 1:
         summary += f" on {judgement.keys} keys"
-    if judgement.verdict is Verdict.LINEARIZABLE:
+    if judgement.verdict is Linearizability.LINEARIZABLE:
         return f"linearizable: {summary}, as {_with_article(model.name)}"
-    if judgement.verdict is Verdict.UNDECIDED:
+    if judgement.verdict is Linearizability.UNDECIDED:
         keys = ", ".join(format_value(key) for key in judgement.undecided[:5] if key is not None)
         key_note = f" (undecided: key {keys})" if keys else ""
         return printable(

@@ -39,7 +39,7 @@ class SearchOutput:
         self._announced = 0
         show_progress("running without faults", err=True)
 
-    def hear(self, verdict: "Verdict", planned: int) -> None:
+    def update_progress(self, verdict: "Verdict", planned: int) -> None:
         """Record the test's result so far, and update the progress bar.
 
         ``planned`` is the total number of runs. The time estimate ignores the fault-free runs.

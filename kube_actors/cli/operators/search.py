@@ -253,7 +253,7 @@ def test(
             save_stand_ins(test, draft)
             return
         with campaign.until_interrupt():
-            shown.verdict = search(test, progress=shown.hear)
+            shown.verdict = search(test, progress=shown.update_progress)
     except operators.StartFailure as error:
         show_progress("", err=True)
         echo(*f"error: {error}".splitlines(), err=True)

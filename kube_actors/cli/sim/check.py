@@ -207,7 +207,11 @@ class _Check(threading.Thread):
         if not any(operation.known for operation in operations):
             raise InputError(self._history, _NOTHING_COMPLETED)
         note = partial(self._note, model)
-        note(linearizability.Judgement(linearizability.Verdict.UNDECIDED, len(operations), 0, 0))
+        note(
+            linearizability.Judgement(
+                linearizability.Linearizability.UNDECIDED, len(operations), 0, 0
+            )
+        )
         note(
             linearizability.check_operations(
                 operations, model, expired=self._expired, on_violation=note
@@ -237,9 +241,13 @@ class _Check(threading.Thread):
             self.result = 0, f"valid for {self._name}: {counts}"
 
     def _note(self, model: "linearizability.Model", judgement: "linearizability.Judgement") -> None:
-        from kube_actors.checkers.linearizability import Verdict, explain
+        from kube_actors.checkers.linearizability import Linearizability, explain
 
-        codes = {Verdict.LINEARIZABLE: 0, Verdict.NOT: 1, Verdict.UNDECIDED: UNDECIDED_EXIT}
+        codes = {
+            Linearizability.LINEARIZABLE: 0,
+            Linearizability.NOT: 1,
+            Linearizability.UNDECIDED: UNDECIDED_EXIT,
+        }
         self.result = codes[judgement.verdict], explain(judgement, model)
 
 

@@ -66,16 +66,20 @@ class Top(App[None]):
     async def action_chaos(self, verb: str) -> None:
         """Kill or partition the selected master or node, or heal all faults."""
         target = self._chosen.replace("/registry/core/nodes/-", "node")
-        await self._act("chaos", verb=verb, targets=[] if verb == "heal" else [target])
+        await self._request_or_notify(
+            "chaos", verb=verb, targets=[] if verb == "heal" else [target]
+        )
 
     async def action_end(self) -> None:
         """Heal the selected fault."""
         if self._chosen.startswith("fault/"):
-            await self._act("chaos/faults", heal=[int(self._chosen.removeprefix("fault/"))])
+            await self._request_or_notify(
+                "chaos/faults", heal=[int(self._chosen.removeprefix("fault/"))]
+            )
         else:
             self.notify("Select a row of the kind Fault first.")
 
-    async def _act(self, what: str, **body: Any) -> None:
+    async def _request_or_notify(self, what: str, **body: Any) -> None:
         try:
             await self._ask(what, **body)
         except click.ClickException as error:

@@ -114,7 +114,7 @@ class LeaderElector:
         """Lead for one term; True if ``lead`` came to its own end."""
         finished = False
         self._leading = True
-        self._tell("leader-elected")
+        self._log_event("leader-elected")
         try:
             deadline_s = started_s + self._times.renew_deadline_s
             with anyio.CancelScope(deadline=deadline_s) as term:
@@ -125,12 +125,12 @@ class LeaderElector:
                     tasks.cancel_scope.cancel()
         finally:
             self._leading = False
-            self._tell("leadership-ended")
+            self._log_event("leadership-ended")
             with anyio.move_on_after(_RELEASE_MAX_S, shield=True):
                 await self._release()
         return finished
 
-    def _tell(self, event: str) -> None:
+    def _log_event(self, event: str) -> None:
         log_event(_log, logging.INFO, str(self._client.actor.address), event, lease=self._name)
 
     async def _renew(self, term: anyio.CancelScope) -> None:

@@ -4,6 +4,6 @@ For each object it stores what its owner asks for: the raw bytes, or a small imm
 """
 
 from kube_actors.client.informer.informer import Informer
-from kube_actors.client.informer.record import Record
+from kube_actors.client.informer.record import CacheEntry
 
-__all__ = ["Informer", "Record"]
+__all__ = ["Informer", "CacheEntry"]

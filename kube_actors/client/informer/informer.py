@@ -21,7 +21,7 @@ from kube_actors.actor.loop import Timers, TimeSlice
 from kube_actors.api import Kind, Object, StatusError, from_status
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.client import Client
-from kube_actors.client.informer.record import Record, record_of
+from kube_actors.client.informer.record import CacheEntry, record_of
 from kube_actors.client.informer.view import Indexer, Key
 from kube_actors.client.messages import STORED, WatchBatch, WatchEvent
 from kube_actors.client.watch import INITIAL_EVENTS_END, Watch
@@ -93,7 +93,7 @@ class Informer[T]:
     Args:
         client: The API client.
         kind: The kind to watch.
-        project: Converts a decoded object to the cached value; a ``Record`` by default.
+        project: Converts a decoded object to the cached value; a ``CacheEntry`` by default.
         namespace: None means all namespaces.
         label_selector: Restricts the objects by label.
         field_selector: Restricts the objects by field.
@@ -131,11 +131,11 @@ class Informer[T]:
         self._view: Indexer[T] = Indexer(indexes or {})
         self._keep_stored = keep_stored
         self._with_fields = with_fields
-        self._stored: dict[Key, Record] = {}
+        self._stored: dict[Key, CacheEntry] = {}
         self._handlers: list[Handler[T]] = []
         self._synced = False
         self._syncing: anyio.Event | None = None
-        self._tell_synced: Callable[[], None] | None = None
+        self._on_synced: Callable[[], None] | None = None
         self._revision = 0
         self._unseen: dict[Key, None] | None = None
         self._relists = self._watches = self._failures = 0
@@ -212,7 +212,7 @@ class Informer[T]:
                 ``actor.resting`` to let an idle actor be suspended. That is safe because no cancel
                 scope is open during the sleep.
         """
-        self._tell_synced = synced
+        self._on_synced = synced
         actor = self._client.actor
         backoff = Backoff(lambda: actor.random)
         while True:
@@ -315,7 +315,7 @@ class Informer[T]:
         if event.type == "DELETED":
             self._stored.pop(key, None)
             if self._view.drop(key) is not None or self._with_fields:
-                self._tell(self._projected(obj, event.object), None)
+                self._notify_handlers(self._projected(obj, event.object), None)
         else:
             if self._keep_stored:
                 self._stored[key] = record_of(obj, event.object)
@@ -329,7 +329,7 @@ class Informer[T]:
             self._unseen.pop(key, None)
             if old is not None and old == new:
                 return
-        self._tell(old, new)
+        self._notify_handlers(old, new)
 
     def _bookmark(self, event: WatchEvent) -> None:
         if self._unseen is not None:
@@ -340,21 +340,21 @@ class Informer[T]:
             self._unseen = None
             for key in gone:
                 self._stored.pop(key, None)
-                self._tell(self._view.drop(key), None)
+                self._notify_handlers(self._view.drop(key), None)
         self._revision = max(self._revision, event.resource_version)
         self._synced = True
         if self._syncing is not None:
             self._syncing.set()
             self._syncing = None
-        if self._tell_synced is not None:
-            tell, self._tell_synced = self._tell_synced, None
-            tell()
+        if self._on_synced is not None:
+            on_synced, self._on_synced = self._on_synced, None
+            on_synced()
 
     def _projected(self, obj: Object, blob: Blob) -> T:
         if self._project is None:
             return cast("T", record_of(obj, blob))
         return self._project(obj)
 
-    def _tell(self, old: T | None, new: T | None) -> None:
+    def _notify_handlers(self, old: T | None, new: T | None) -> None:
         for handler in self._handlers:
             handler(old, new)

@@ -12,7 +12,7 @@ from kube_actors.api import Object, shared_labels
 
 
 @frozen
-class Record:
+class CacheEntry:
     """An informer's default cache entry: an object's identity, labels and undecoded JSON.
 
     ``blob`` is the JSON. Within one process, its bytes are shared with the store.
@@ -33,13 +33,13 @@ class Record:
         return decoded
 
 
-def record_of(obj: dict[str, Any], blob: Blob) -> Record:
+def record_of(obj: dict[str, Any], blob: Blob) -> CacheEntry:
     """Build an informer's cache entry from a decoded object and its raw JSON, ``blob``.
 
     Names and labels are interned, so that caches in one process share them.
     """
     meta = obj["metadata"]
-    return Record(
+    return CacheEntry(
         sys.intern(meta.get("namespace", "")),
         sys.intern(meta["name"]),
         sys.intern(meta.get("uid", "")),

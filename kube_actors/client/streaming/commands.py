@@ -25,11 +25,11 @@ async def run_to_completion(
     """Run a command and capture its stdout and stderr."""
     output: dict[str, list[bytes]] = {"stdout": [], "stderr": []}
 
-    async def hear(source: str, data: bytes) -> None:
+    async def on_output(source: str, data: bytes) -> None:
         output[source].append(data)
 
     async with begin(command, bool(stdin)) as stream:
-        code = await _to_its_end(stream, lambda: stream.send(stdin), hear)
+        code = await _run_until_exit(stream, lambda: stream.send(stdin), on_output)
     return CompletedProcess(command, code, *map(b"".join, output.values()))
 
 
@@ -89,24 +89,26 @@ async def _tar(
 ) -> None:
     command, complaint = ["tar", *words], bytearray()
 
-    async def hear(source: str, data: bytes) -> None:
+    async def on_output(source: str, data: bytes) -> None:
         if source == "stdout" and keep is not None:
             await keep(data)
         else:
             complaint.extend(data[: _COMPLAINT_BYTES_MAX - len(complaint)])
 
     async with begin(command, feed is not None) as stream:
-        code = await _to_its_end(stream, lambda: feed(stream) if feed else stream.send(b""), hear)
+        code = await _run_until_exit(
+            stream, lambda: feed(stream) if feed else stream.send(b""), on_output
+        )
     if code:
         failure = CalledProcessError(code, command, stderr=bytes(complaint))
         failure.add_note(complaint.decode(errors="replace").strip())
         raise failure
 
 
-async def _to_its_end(
+async def _run_until_exit(
     stream: PodStream,
     feed: Callable[[], Awaitable[None]],
-    hear: Callable[[str, bytes], Awaitable[None]],
+    on_output: Callable[[str, bytes], Awaitable[None]],
 ) -> int:
     """Run until the command exits and return its exit code; it need not read all its input."""
 
@@ -121,7 +123,7 @@ async def _to_its_end(
             with suppress(anyio.EndOfStream):
                 while True:
                     data = await stream.receive(PIECE_BYTES)
-                    await hear(stream.source, data)
+                    await on_output(stream.source, data)
             tasks.cancel_scope.cancel()
     except ExceptionGroup as group:
         raise unwrap_single(group) from None

@@ -105,7 +105,7 @@ class Injector:
         self._draws: dict[int, int] = {}
         self._operations: Operations | None = None
         self._processes = Processes(system, root, self.machines)
-        self._processes.power_changed = partial(self._derive, "network")
+        self._processes.power_changed = partial(self._apply_group, "network")
         self._links = Links(network, system.timers)
         self._probes = ScriptedProbes(network, self.pod_started)
         self._pods = Pods(self.machines)
@@ -113,7 +113,7 @@ class Injector:
         self.disks = Disks(system.seed, self._processes.restart)
         self.clocks = Clocks(system.clock, self._clock_stepped)
         system.clock_at = self.clocks.at
-        api.on_change = self._follow_rules
+        api.on_change = self._sync_api_rules
         definitions = partial(cached, self.machines, "customresourcedefinitions", _EXTENSIONS)
         api.definitions = lambda: (entry.decode() for entry in definitions())
 
@@ -141,12 +141,12 @@ class Injector:
         metadata = pod["metadata"]
         name = f"pod/{metadata['namespace']}/{metadata['name']}"
         target = Target(name, metadata.get("labels") or {})
-        if sum(extend_to(handle, target) for handle in self._of_group("network")):
-            self._derive("network")
+        if sum(extend_to(handle, target) for handle in self._active_in_group("network")):
+            self._apply_group("network")
         for handle in self.active if self._pods.runs_program(pod) else ():
             if needs_program(handle.fault) and extend_to(handle, target):
                 handle.affected += handle.fault.spec.group == "clock"
-                self._derive(handle.fault.spec.group)
+                self._apply_group(handle.fault.spec.group)
 
     def stopping(self) -> None:
         """Warn of the active faults that have affected nothing. The cluster calls this."""
@@ -271,7 +271,7 @@ class Injector:
             raise UnsupportedFault(
                 f"{fault.name} replaces a member, which the quorum {self.quorum} does not allow"
             )
-        if isinstance(fault, ERASING) and not self._can_spare(names):
+        if isinstance(fault, ERASING) and not self._keeps_quorum_without(names):
             raise UnsupportedFault(
                 f"{', '.join(names)} cannot have the fault {fault.name}: a majority of the "
                 "store's members must keep an intact log to rebuild from"
@@ -283,7 +283,7 @@ class Injector:
         names: dict[str, None] = {}
         for selector in (each for text in texts for each in parse_selectors(text)):
             for name in self._matches(fault, selector):
-                if obstacle := self._obstacle(fault, name):
+                if obstacle := self._rejection_reason(fault, name):
                     raise UnsupportedFault(f"{name} cannot have the fault {fault.name}: {obstacle}")
                 names[name] = None
         return tuple(names)
@@ -305,13 +305,13 @@ class Injector:
         elif selector.is_name and self._is_supervised(selector.pattern):
             return (selector.pattern,)
         else:
-            candidates = self._parts(fault)
+            candidates = self._non_pod_targets(fault)
         if selector.role and not any(each.role for each in candidates):
             raise UnknownTarget(f"nothing here is {selector.text!r}: the store has no leader now")
         if selector.count:
             # Sample among those that can have the fault; if none can, the caller reports why.
             matched = [each for each in candidates if selector.matches(each)]
-            able = [each for each in matched if not self._obstacle(fault, each.name)]
+            able = [each for each in matched if not self._rejection_reason(fault, each.name)]
             candidates = able or candidates
         return select(selector.text, candidates, self._random, self._draws)
 
@@ -319,7 +319,7 @@ class Injector:
         entries = cached(self.machines, f"{kind}s", "apps")
         return {f"{kind}/{entry.namespace}/{entry.name}": entry for entry in entries}
 
-    def _workload_obstacle(self, fault: Fault, name: str) -> str:
+    def _workload_rejection_reason(self, fault: Fault, name: str) -> str:
         kind = name.partition("/")[0]
         spec = self._workloads(kind)[name].decode()["spec"]
         if kind not in fault.spec.targets:
@@ -332,7 +332,7 @@ class Injector:
             )
         return "it is paused; resume its rollout first" if spec.get("paused") else ""
 
-    def _parts(self, fault: Fault) -> list[Target]:
+    def _non_pod_targets(self, fault: Fault) -> list[Target]:
         """Return every target but pods. Links and disks exist while their machine is down, too."""
         names = {*self.targets(), *self._addresses()}
         if fault.spec.group != "process":
@@ -343,22 +343,22 @@ class Injector:
         labels |= {f"node/{node.name}": node.labels for node in cached(self.machines, "nodes")}
         roles: dict[str, str] = {}
         if leader := self.leader():
-            for master in self._logs():
+            for master in self._intact_logs():
                 role = "leader" if master == f"master/{leader}" else "follower"
                 roles |= {master: role, master.replace("master", "store"): role}
         return [Target(n, labels.get(machine_of(n), {}), roles.get(n, "")) for n in sorted(names)]
 
-    def _obstacle(self, fault: Fault, name: str) -> str:
+    def _rejection_reason(self, fault: Fault, name: str) -> str:
         """Return why a target cannot have a fault; empty if it can."""
         spec, head = fault.spec, name.partition("/")[0]
         if head in WORKLOAD_KINDS and not self._is_supervised(name):
-            return self._workload_obstacle(fault, name)
+            return self._workload_rejection_reason(fault, name)
         kinds = [head] if name in self.machines or head == "pod" else ["actor"]
         if not any(kind in spec.targets for kind in (*kinds, "store" if head == "store" else "")):
             return f"it applies to a {' or '.join(spec.targets)}"
         if spec.group == "pod" or name in self._pods.known:
             return self._pods.obstacle(fault, name)
-        if spec.group == "disk" and machine_of(name) not in self._logs():
+        if spec.group == "disk" and machine_of(name) not in self._intact_logs():
             return "it runs no member of the embedded store"
         disk = self.disks.state_of(name)
         if isinstance(fault, ERASING) and disk and not disk.erasable:
@@ -371,9 +371,9 @@ class Injector:
             return "it is not running"
         return ""
 
-    def _can_spare(self, names: Iterable[str]) -> bool:
+    def _keeps_quorum_without(self, names: Iterable[str]) -> bool:
         """Test whether a majority of the store's logs is intact without those of these targets."""
-        logs, spent = self._logs(), set(map(machine_of, names))
+        logs, spent = self._intact_logs(), set(map(machine_of, names))
         return 2 * sum(intact for name, intact in logs.items() if name not in spent) > len(logs)
 
     # Facts about targets. ``SharedFaults`` adds those of other processes.
@@ -390,7 +390,7 @@ class Injector:
     def _can_shut_down(self, name: str) -> bool:
         return name in self.machines and self.machines[name].shut_down is not None
 
-    def _logs(self) -> dict[str, bool]:
+    def _intact_logs(self) -> dict[str, bool]:
         """Return whether the log is intact for each master that has a store member."""
         return {f"master/{n}": state.is_intact for n, state in self.disks.states.items()}
 
@@ -415,15 +415,15 @@ class Injector:
         handle = self._new_handle(fault, groups, peers, for_s)
         handle.on_warning = self._log_warning
         self._active[handle.id] = handle
-        self._derive(fault.spec.group)
+        self._apply_group(fault.spec.group)
         self._count_targets(handle)
-        self._announce(handle, "fault-injected")
+        self._log_fault_event(handle, "fault-injected")
         if isinstance(fault, PodFailure):
             self._pods.fail(handle, self.clocks.at)
         if isinstance(fault, OPERATIONS):
-            self._operate(handle)
+            self._start_operation(handle)
         elif not fault.spec.lasting:
-            self._strike(handle)
+            self._inject_momentary(handle)
         return handle
 
     def _count_targets(self, handle: FaultHandle) -> None:
@@ -437,7 +437,7 @@ class Injector:
             unknown = self._api.unknown_resources(fault.rule) if isinstance(fault, ApiRule) else []
             handle.warn(f"it affected nothing: {unknown[0]}" if unknown else text)
 
-    def _operate(self, handle: FaultHandle) -> None:
+    def _start_operation(self, handle: FaultHandle) -> None:
         assert self._operations is not None
         self._operations.start(handle, self._pods.known)
 
@@ -450,11 +450,11 @@ class Injector:
             self._api.heal(name for name in handle.targets if name in self._api.standing)
         if not handle.fault.spec.lasting or isinstance(handle.fault, TornWrite):
             self._momentary.append((anyio.current_time(), handle))
-        self._derive(handle.fault.spec.group)
+        self._apply_group(handle.fault.spec.group)
         self._check_effect(handle)
-        self._announce(handle, "fault-healed" if handle.fault.spec.lasting else "")
+        self._log_fault_event(handle, "fault-healed" if handle.fault.spec.lasting else "")
 
-    def _strike(self, handle: FaultHandle) -> None:
+    def _inject_momentary(self, handle: FaultHandle) -> None:
         """Carry out a fault that does not last."""
         fault = handle.fault
         for name in handle.targets:
@@ -471,11 +471,11 @@ class Injector:
                 self._processes.crash(name, handle)
         handle.heal()
 
-    def _of_group(self, group: str) -> list[FaultHandle]:
+    def _active_in_group(self, group: str) -> list[FaultHandle]:
         return [each for each in self._active.values() if each.fault.spec.group == group]
 
-    def _derive(self, group: str) -> None:
-        active = self._of_group(group)
+    def _apply_group(self, group: str) -> None:
+        active = self._active_in_group(group)
         if group == "network":
             self._links.apply(active, self.powered_off)
             self.links_changed()
@@ -496,7 +496,7 @@ class Injector:
                 if machine.is_simulated:
                     machine.pods.change_probes(self._probes if self._probes.handles else None)
 
-    def _follow_rules(self) -> None:
+    def _sync_api_rules(self) -> None:
         """Keep one handle per API rule, however it was added or removed."""
         for name, handle in list(self._rules.items()):
             if name not in self._api.standing:
@@ -516,7 +516,7 @@ class Injector:
             fault = str(handle.fault)
             log_event(_log, logging.WARNING, "chaos", "fault-warning", fault=fault, why=text)
 
-    def _announce(self, handle: FaultHandle, event: str) -> None:
+    def _log_fault_event(self, handle: FaultHandle, event: str) -> None:
         if handle.error:
             log_event(_log, logging.ERROR, "chaos", "fault-failed", id=handle.id, why=handle.error)
         elif event:

@@ -98,7 +98,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
         for handle in handles:
             released = self._split_machines(handle, names) if kinds.Pause in classes else names
             handle.discard(*released)
-        self._derive("process")
+        self._apply_group("process")
 
     def _split_machines(self, pause: FaultHandle, names: list[str]) -> list[str]:
         """Turn a paused machine into its actors if one of them resumes; return all that resume."""
@@ -189,7 +189,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
 
         Both are names of machines or actors.
         """
-        cut, quality = link_state(self._of_group("network"), one, other)
+        cut, quality = link_state(self._active_in_group("network"), one, other)
         return (1.0, 0.0) if cut else (quality.loss, sum(quality.delay_s) / 2)
 
     def crash_loops(self, count: int) -> dict[str, str]:
@@ -213,5 +213,5 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
                 handle.discard(f"master/{master}", f"store/{master}")
             elif isinstance(handle.fault, kinds.Kill):
                 handle.discard(f"store/{master}")
-        self._derive("disk")
-        self._derive("process")
+        self._apply_group("disk")
+        self._apply_group("process")

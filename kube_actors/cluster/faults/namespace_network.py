@@ -38,7 +38,7 @@ class RealNetworkFaults:
         api_port: int,
         dns_address: str,
     ) -> None:
-        self._faults, self._fabric, self._nodes = faults, fabric, nodes
+        self._faults, self._cluster_network, self._nodes = faults, fabric, nodes
         self._api_port = api_port
         self._on_router = (Endpoint(dns_address, owners("dns")), Endpoint(fabric.address, CLIENT))
         self._changed, self._applied = anyio.Event(), anyio.Event()
@@ -83,11 +83,11 @@ class RealNetworkFaults:
                         await self._apply(tasks, key, rules)
                     for key in self._interceptors.keys() - self._namespaces():
                         self._interceptors.pop(key)[1].cancel()
-                await self._tell_skipped_time(holds)
+                await self._update_skipped_time(holds)
                 applied.set()
                 await self._changed.wait()
 
-    async def _tell_skipped_time(self, holds: AsyncExitStack) -> None:
+    async def _update_skipped_time(self, holds: AsyncExitStack) -> None:
         """Say what the links do now, since the kernel retransmits on the machine's clock."""
         active, off = self._active(), self._faults.powered_off
         if (state := ([handle.id for handle in active], off)) == self._applied_state:
@@ -101,7 +101,11 @@ class RealNetworkFaults:
     def _namespaces(self) -> set[_Namespace]:
         nodes = self._nodes.values()
         pods = ((pod.number, node.link + pod.link) for node in nodes for pod in node.pods)
-        return {(self._fabric.number, ""), *((node.number, node.link) for node in nodes), *pods}
+        return {
+            (self._cluster_network.number, ""),
+            *((node.number, node.link) for node in nodes),
+            *pods,
+        }
 
     async def _apply(self, tasks: TaskGroup, key: _Namespace, rules: list[PacketRule]) -> None:
         await anyio.lowlevel.checkpoint()
@@ -110,7 +114,7 @@ class RealNetworkFaults:
             return
         try:
             # The number of a dropped namespace goes to the next one, which must not get its rules.
-            async with self._fabric.keeping_namespaces:
+            async with self._cluster_network.keeping_namespaces:
                 if key not in self._namespaces():
                     return
                 if key not in self._interceptors:
@@ -126,14 +130,14 @@ class RealNetworkFaults:
         for node in self._nodes.values():
             if number == node.number:
                 return {pod.address: pod.link for pod in node.pods}
-            if number == self._fabric.number:
+            if number == self._cluster_network.number:
                 found[node.address] = node.link
                 found.update((pod.address, node.link) for pod in node.pods)
         return found
 
     async def _intercept(self, key: _Namespace, *, task_status: TaskStatus[None]) -> None:
         known = self._interceptors.get(key)
-        interceptor = known[0] if known else Interceptor(self._fabric, key[0])
+        interceptor = known[0] if known else Interceptor(self._cluster_network, key[0])
         try:
             with anyio.CancelScope() as scope:
                 self._interceptors[key] = (interceptor, scope)
@@ -174,7 +178,7 @@ class RealNetworkFaults:
                 yield (pod.number, node.link + pod.link), list(links.rules(sender, (host,)))
         for sender in self._on_router:
             responses += links.rules(sender, everyone)
-        yield (self._fabric.number, ""), responses
+        yield (self._cluster_network.number, ""), responses
 
     def _api_for(self, links: RealLinks, client: Endpoint) -> Endpoint:
         off = self._faults.powered_off
@@ -182,4 +186,4 @@ class RealNetworkFaults:
             name: name not in off for name in self._faults.machines if name.startswith("master/")
         }
         names = links.serving_master(client.names, masters)
-        return Endpoint(self._fabric.address, names, self._api_port)
+        return Endpoint(self._cluster_network.address, names, self._api_port)

@@ -203,7 +203,7 @@ class SharedFaults(Faults):
         # Each node adds the later pods that a pod fault hits by itself.
         if handle.active and handle.fault.spec.group != "pod" and remaining != handle.remaining:
             handle.remaining = remaining
-            self._derive(handle.fault.spec.group)
+            self._apply_group(handle.fault.spec.group)
 
     def _begin_copy(self, record: FaultRecord) -> FaultHandle:
         self._adopting = record
@@ -242,9 +242,9 @@ class SharedFaults(Faults):
                 }
         return handle
 
-    def _operate(self, handle: FaultHandle) -> None:
+    def _start_operation(self, handle: FaultHandle) -> None:
         if self._adopting is None:  # Only the master that was asked sends the requests.
-            super()._operate(handle)
+            super()._start_operation(handle)
 
     def targets(self) -> list[str]:
         """Return the names of the machines and supervised actors of all processes."""
@@ -268,11 +268,11 @@ class SharedFaults(Faults):
     def _can_shut_down(self, name: str) -> bool:
         return name.startswith("node/") and self._is_running(name)
 
-    def _logs(self) -> dict[str, bool]:
+    def _intact_logs(self) -> dict[str, bool]:
         # A master that does not respond still counts towards the majority.
         logs = dict.fromkeys((f"master/{number}" for number in self.masters()), False)
         logs |= {name: other.intact for name, other in self._others.items() if name in logs}
-        return logs | super()._logs()
+        return logs | super()._intact_logs()
 
 
 def _own_part(machine: str, inventory: Inventory) -> Inventory:

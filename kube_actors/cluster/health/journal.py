@@ -40,13 +40,13 @@ class HealthLogger:
             if before is not None or answers:
                 self._answers[number] = answers
         statuses = [status for status in known.values() if status is not None]
-        self._tell_quorum(statuses, len(known), now_s)
+        self._log_quorum(statuses, len(known), now_s)
         if any(not status.read_only for status in statuses):
-            self._tell_isolation(known, now_s)
+            self._log_isolation(known, now_s)
         if statuses:
-            self._tell_alarms(max(statuses, key=lambda status: status.applied_index))
+            self._log_alarms(max(statuses, key=lambda status: status.applied_index))
 
-    def _tell_isolation(self, known: Mapping[int, MemberStatus | None], now_s: float) -> None:
+    def _log_isolation(self, known: Mapping[int, MemberStatus | None], now_s: float) -> None:
         """Log the members that stay read-only for longer than an election while others write."""
         for number, status in known.items():
             if status is not None and status.read_only:
@@ -56,7 +56,7 @@ class HealthLogger:
             elif self._isolated_s.pop(number, None) == inf and status is not None:
                 log_event(_log, logging.INFO, f"store/{number}", "member-back")
 
-    def _tell_quorum(self, statuses: list[MemberStatus], members: int, now_s: float) -> None:
+    def _log_quorum(self, statuses: list[MemberStatus], members: int, now_s: float) -> None:
         most_answering = max((status.answering for status in statuses), default=0)
         counts = {"answering": min(len(statuses), most_answering), "members": members}
         if any(not status.read_only for status in statuses):
@@ -69,7 +69,7 @@ class HealthLogger:
                 self._writable = False
                 log_event(_log, logging.ERROR, "store", "read-only", **counts)
 
-    def _tell_alarms(self, status: MemberStatus) -> None:
+    def _log_alarms(self, status: MemberStatus) -> None:
         alarms = frozenset((str(alarm.kind), alarm.member) for alarm in status.alarms)
         for kind, member in sorted(alarms - self._alarms):
             log_event(_log, logging.ERROR, f"store/{member}", "alarm-raised", alarm=kind)

@@ -15,10 +15,10 @@ import orjson
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Delete,
     Effect,
-    Record,
     RequeueAfter,
     Round,
     View,
@@ -35,7 +35,7 @@ _TOKENS = "type=bootstrap.kubernetes.io/token"
 
 
 @frozen
-class BootstrapToken(Record):
+class BootstrapToken(CachedObject):
     """A bootstrap token Secret. ``ends_s`` is its expiry: None for never, 0 if unparsable."""
 
     id: str
@@ -49,7 +49,7 @@ class BootstrapToken(Record):
 
 
 @frozen
-class ClusterInfo(Record):
+class ClusterInfo(CachedObject):
     """The ``cluster-info`` ConfigMap: its kubeconfig, and its signatures by ``data`` key."""
 
     kubeconfig: str

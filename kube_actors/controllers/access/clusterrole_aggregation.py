@@ -14,10 +14,10 @@ from kube_actors.api import Object
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import aggregated_rules
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Effect,
     Key,
-    Record,
     Round,
     View,
     Watch,
@@ -27,7 +27,7 @@ from kube_actors.controllers.loop import (
 
 
 @frozen
-class RoleRecord(Record):
+class RoleRecord(CachedObject):
     """A ClusterRole's labels, rules (JSON) and aggregation selectors (empty if it has none)."""
 
     labels: Mapping[str, str]

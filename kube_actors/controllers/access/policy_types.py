@@ -8,10 +8,10 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import BUILTIN, Object
 from kube_actors.api.cel.admission import type_warnings
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Effect,
     Key,
-    Record,
     Round,
     View,
     Watch,
@@ -23,7 +23,7 @@ _PLURAL = "validatingadmissionpolicies"
 
 
 @frozen
-class PolicyRecord(Record):
+class PolicyRecord(CachedObject):
     """A policy's generation and type warnings; ``warnings`` is None if the status is current."""
 
     generation: int

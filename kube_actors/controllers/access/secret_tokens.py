@@ -12,12 +12,12 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.controllers.config import SignToken
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Delete,
     Effect,
     Look,
     Patch,
-    Record,
     Round,
     View,
     Watch,
@@ -34,7 +34,7 @@ ACCOUNT, UID = "kubernetes.io/service-account.name", "kubernetes.io/service-acco
 
 
 @frozen
-class TokenSecret(Record):
+class TokenSecret(CachedObject):
     """A token Secret: its account, its non-secret data, and whether it holds a token."""
 
     account: str
@@ -102,7 +102,7 @@ def _encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode("ascii")
 
 
-def _keys_of_account(view: View, old: Record | None, new: Record | None) -> list[str]:
+def _keys_of_account(view: View, old: CachedObject | None, new: CachedObject | None) -> list[str]:
     account = new if new is not None else old
     if account is None or old == new:
         return []

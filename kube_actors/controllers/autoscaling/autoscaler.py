@@ -111,7 +111,7 @@ class _Evaluation:
             # The last scale update failed, so remove it from the history.
             self.past = ScaleHistory(self.past.recommended, self.past.changed[:-1])
 
-    def say(self, type_: str, status: str, reason: str, message: str) -> None:
+    def set_condition(self, type_: str, status: str, reason: str, message: str) -> None:
         """Set a condition in the HPA's status."""
         condition = new_condition(type_, status, reason, message, self.round.timestamp)
         self.status["conditions"] = set_condition(self.status.get("conditions"), condition)
@@ -133,7 +133,7 @@ class _Evaluation:
         if isinstance(found, StatusError):
             raise self._no_scale(found.message)
         text = "the HPA controller was able to get the target's current scale"
-        self.say("AbleToScale", "True", "SucceededGetScale", text)
+        self.set_condition("AbleToScale", "True", "SucceededGetScale", text)
         assert isinstance(found, dict)
         return found
 
@@ -187,7 +187,7 @@ class _Evaluation:
             stopped.events.append(("FailedComputeMetricsReplicas", text))
             raise stopped
         text = f"the HPA was able to successfully calculate a replica count from {best.name}"
-        self.say("ScalingActive", "True", "ValidMetricFound", text)
+        self.set_condition("ScalingActive", "True", "ValidMetricFound", text)
         return best.replicas, best.name, events
 
     def _judged(
@@ -219,10 +219,10 @@ class _Evaluation:
         known = ScaleHistory(recommended, known.changed)
         stable = stabilize(behavior, current, wanted, known, now_s)
         self.past = ScaleHistory((*recommended, Moment(now_s, wanted)), known.changed)
-        self.say("AbleToScale", "True", stable.reason, stable.message)
+        self.set_condition("AbleToScale", "True", stable.reason, stable.message)
         found = limit(behavior, current, stable.replicas, bounds, known, now_s)
         limited = "False" if found.replicas == stable.replicas else "True"
-        self.say("ScalingLimited", limited, found.reason, found.message)
+        self.set_condition("ScalingLimited", limited, found.reason, found.message)
         return found.replicas
 
 
@@ -235,7 +235,7 @@ def reconcile(scaling: Scaling, round_: Round) -> tuple[Effect, ...]:
     try:
         effects = _judge(judged)
     except Stopped as stopped:
-        judged.say(stopped.condition, "False", stopped.reason, stopped.message)
+        judged.set_condition(stopped.condition, "False", stopped.reason, stopped.message)
         effects = [Emit(judged.owner, *event, "Warning") for event in stopped.events]
     failed = Announce(judged.owner, failed_reason="FailedUpdateStatus", failed_message="{error}")
     written = [evolve(each, announce=failed) for each in write_status(autoscaler, judged.status)]
@@ -257,7 +257,7 @@ def _judge(judged: _Evaluation) -> list[Effect]:
     events: list[Effect] = []
     if current == 0 and least:
         text = "scaling is disabled since the replica count of the target is zero"
-        judged.say("ScalingActive", "False", "ScalingDisabled", text)
+        judged.set_condition("ScalingActive", "False", "ScalingDisabled", text)
         judged.status["desiredReplicas"] = 0
         return []
     if current > most:
@@ -277,9 +277,9 @@ def _resize(judged: _Evaluation, path: str, scale: Object, wanted: int, why: str
     text = f"the HPA controller was able to update the target scale to {wanted}"
     if judged.refusal:
         text = f"the HPA controller was unable to update the target scale: {judged.refusal}"
-        judged.say("AbleToScale", "False", "FailedUpdateScale", text)
+        judged.set_condition("AbleToScale", "False", "FailedUpdateScale", text)
     else:
-        judged.say("AbleToScale", "True", "SucceededRescale", text)
+        judged.set_condition("AbleToScale", "True", "SucceededRescale", text)
         judged.status["lastScaleTime"] = judged.round.timestamp
     moment = Moment(judged.round.now_s, wanted - current)
     judged.past = ScaleHistory(judged.past.recommended, (*judged.past.changed, moment))

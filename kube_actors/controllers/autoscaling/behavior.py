@@ -48,7 +48,7 @@ class ScaleHistory:
 
 
 @frozen
-class Verdict:
+class ScaleDecision:
     """A replica count after stabilization or rate limiting, and the explanation for it.
 
     The reason and message go into a status condition of the HPA.
@@ -77,7 +77,7 @@ def longest_s(behavior: Mapping[str, Any]) -> int:
 
 def stabilize(
     behavior: Mapping[str, Any], current: int, wanted: int, past: ScaleHistory, now_s: float
-) -> Verdict:
+) -> ScaleDecision:
     """Apply an HPA's stabilization windows to the recommended replica count ``wanted``.
 
     The workload scales only as far as all recommendations within the window agree, which prevents
@@ -93,10 +93,10 @@ def stabilize(
             highest = max(highest, one.replicas)
     stable = min(max(current, lowest), highest) if behavior else highest
     if stable == wanted:
-        return Verdict(stable, "ReadyForNewScale", "recommended size matches current size")
+        return ScaleDecision(stable, "ReadyForNewScale", "recommended size matches current size")
     if behavior and wanted >= current:
-        return Verdict(stable, "ScaleUpStabilized", _STABILIZED.format("lower", "lowest"))
-    return Verdict(stable, "ScaleDownStabilized", _STABILIZED.format("higher", "highest"))
+        return ScaleDecision(stable, "ScaleUpStabilized", _STABILIZED.format("lower", "lowest"))
+    return ScaleDecision(stable, "ScaleDownStabilized", _STABILIZED.format("higher", "highest"))
 
 
 def limit(
@@ -106,7 +106,7 @@ def limit(
     bounds: tuple[int, int],
     past: ScaleHistory,
     now_s: float,
-) -> Verdict:
+) -> ScaleDecision:
     """Clamp the replica count to ``bounds`` (min, max) and to the scaling rate limits."""
     least, most = bounds
     if not behavior:
@@ -119,16 +119,16 @@ def limit(
             slowest = min(current, _reach(behavior["scaleDown"], current, past, now_s, up=False))
     if wanted > min(fastest, most):
         if fastest < most:
-            return Verdict(fastest, "ScaleUpLimit", _FASTER.format("increasing"))
+            return ScaleDecision(fastest, "ScaleUpLimit", _FASTER.format("increasing"))
         text = "the desired replica count is more than the maximum replica count"
-        return Verdict(most, "TooManyReplicas", text)
+        return ScaleDecision(most, "TooManyReplicas", text)
     if wanted < max(slowest, least):
         if slowest > least:
-            return Verdict(slowest, "ScaleDownLimit", _FASTER.format("decreasing"))
+            return ScaleDecision(slowest, "ScaleDownLimit", _FASTER.format("decreasing"))
         text = "the desired replica count is less than the minimum replica count"
-        return Verdict(least, "TooFewReplicas", text)
+        return ScaleDecision(least, "TooFewReplicas", text)
     text = "the desired count is within the acceptable range"
-    return Verdict(wanted, "DesiredWithinRange", text)
+    return ScaleDecision(wanted, "DesiredWithinRange", text)
 
 
 def _reach(

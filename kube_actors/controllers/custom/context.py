@@ -12,8 +12,8 @@ from kube_actors.api.manifest import kept_json
 from kube_actors.api.resource_classes import Model, from_invalid_object, from_object, resource_name
 from kube_actors.client import Client
 from kube_actors.controllers.loop import (
+    CachedObject,
     Emit,
-    Record,
     Round,
     View,
     identity,
@@ -58,7 +58,7 @@ class Result:
 
 
 @frozen
-class Cached(Record):
+class Cached(CachedObject):
     """An API object in a custom controller's informer cache, kept as JSON and decoded on use."""
 
     owner_uid: str

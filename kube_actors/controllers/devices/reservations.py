@@ -9,11 +9,11 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import DEVICE_FINALIZER, Object, device_claims_of
 from kube_actors.controllers.devices.templates import POD_CLAIM_NAME
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Delete,
     Effect,
     Look,
-    Record,
     RequeueAfter,
     Round,
     Update,
@@ -34,7 +34,7 @@ _UNSEEN_S = 10.0
 
 
 @frozen
-class Consumer(Record):
+class Consumer(CachedObject):
     """A cached pod with the ``namespace/name`` keys of the ResourceClaims that it uses.
 
     ``done`` is true if the pod has finished or will never run.

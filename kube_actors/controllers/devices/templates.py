@@ -10,11 +10,11 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.controllers.loop import (
     Announce,
+    CachedObject,
     Controller,
     Create,
     Effect,
     Emit,
-    Record,
     Reference,
     Round,
     View,
@@ -33,7 +33,7 @@ _TEMPLATES = "resourceclaimtemplates"
 
 
 @frozen
-class WantingPod(Record):
+class WantingPod(CachedObject):
     """A cached pod with the ResourceClaims that must still be created for it from templates.
 
     ``wanted`` holds a (claim name in the pod spec, template name) pair for each.

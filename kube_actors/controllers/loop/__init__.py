@@ -45,8 +45,8 @@ from kube_actors.controllers.loop.effects import (
 )
 from kube_actors.controllers.loop.loop import run_controller, run_loop
 from kube_actors.controllers.loop.records import (
+    CachedObject,
     OwnerReference,
-    Record,
     Whole,
     attribute_index,
     bare,
@@ -78,7 +78,7 @@ __all__ = [
     "Patch",
     "Put",
     "Question",
-    "Record",
+    "CachedObject",
     "Reference",
     "Remember",
     "RequeueAfter",

@@ -32,7 +32,7 @@ from kube_actors.controllers.loop.informer_view import InformerView
 from kube_actors.controllers.loop.rate_limiter import KeyRateLimiter
 from kube_actors.controllers.loop.records import resource_of
 
-QUESTION_ROUNDS_MAX = 8
+LIVE_READ_ROUNDS_MAX = 8
 _REQUEUE_AFTER_FAILURE_S_MIN = 1.0
 
 
@@ -56,18 +56,18 @@ class Loop:
         self._queue = queue
         self._executor = executor
         self._clock = clock
-        self._fences = Expectations(view.by_resource, patience_s)
+        self._expectations = Expectations(view.by_resource, patience_s)
         self._failures: dict[Key, Failure] = {}
-        self._pace = (
+        self._rate_limiter = (
             KeyRateLimiter(controller.interval_s, burst=1)
             if controller.interval_s
             else KeyRateLimiter()
         )
         self._deferred: dict[Key, None] = {}
-        self._gone: dict[Key, int] = {}
+        self._deletion_counts: dict[Key, int] = {}
         self._memory: dict[Key, Any] = {}
         self._unconfirmed: dict[Key, dict[str, Object]] = {}
-        self._slice = TimeSlice()
+        self._time_slice = TimeSlice()
         self.needed = anyio.Event()
 
     def on_event(self, kind: str, watch: Watch, old: Any, new: Any) -> None:
@@ -79,7 +79,7 @@ class Loop:
             self._view.note_deleted(record.uid)
         if watch.timed and (old is None or new is None or old.heartbeat != new.heartbeat):
             self._view.note_changed(watch.kind, record.namespace, record.name, now_s)
-        for key in self._fences.saw(kind, record.resource_version, now_s):
+        for key in self._expectations.saw(kind, record.resource_version, now_s):
             self.enqueue(key)
         # Count a released object as gone: its name stays taken, like a terminating object's.
         owner = getattr(old, "owner_uid", "")
@@ -88,13 +88,13 @@ class Loop:
             if key in self._unconfirmed:
                 self._unconfirmed[key].pop(record.name, None)
             if gone:
-                self._gone[key] = self._gone.get(key, 0) + 1
+                self._deletion_counts[key] = self._deletion_counts.get(key, 0) + 1
             self.enqueue(key)
 
     def enqueue(self, key: Key) -> None:
         """Queue a key now, or when its rate limit allows."""
         self.needed.set()
-        wait_s = self._pace.wait_s(key, self._clock.monotonic())
+        wait_s = self._rate_limiter.wait_s(key, self._clock.monotonic())
         if wait_s <= 0:
             self._queue.add(key)
         elif key not in self._deferred:
@@ -106,34 +106,34 @@ class Loop:
         while True:
             key = await self._queue.get()
             try:
-                await self._serve(key)
+                await self._process_key(key)
             finally:
                 self._queue.done(key)
-            await self._slice.yield_if_used()
+            await self._time_slice.yield_if_used()
 
-    async def _serve(self, key: Key) -> None:
+    async def _process_key(self, key: Key) -> None:
         self._deferred.pop(key, None)
-        held_s = self._fences.holds(key, self._clock.now())
+        held_s = self._expectations.holds(key, self._clock.now())
         if held_s > 0:
             self._queue.add_after(key, held_s)
             return
-        self._pace.spend(key, self._clock.monotonic())
-        outcome = await self._decide(key)
+        self._rate_limiter.spend(key, self._clock.monotonic())
+        outcome = await self._reconcile(key)
         if outcome is None:
             self._failures.pop(key, None)
-            self._gone.pop(key, None)
+            self._deletion_counts.pop(key, None)
             self._memory.pop(key, None)
             self._unconfirmed.pop(key, None)
-            self._fences.forget(key)
+            self._expectations.forget(key)
             self._queue.forget(key)
             return
-        self._settle(key, outcome)
+        self._requeue_or_forget(key, outcome)
 
-    async def _decide(self, key: Key) -> Outcome | None:
+    async def _reconcile(self, key: Key) -> Outcome | None:
         """Reconcile and execute until no live read is pending; None if there is nothing to do."""
         total = Outcome()
-        for _ in range(QUESTION_ROUNDS_MAX):
-            with self._slice:
+        for _ in range(LIVE_READ_ROUNDS_MAX):
+            with self._time_slice:
                 state = self._controller.gather(self._view, key)
             while (informer := self._view.incomplete()) is not None:
                 await informer.wait_synced()
@@ -145,11 +145,11 @@ class Loop:
                 self._clock.timestamp(),
                 self._failures.get(key),
                 dict(total.answers),
-                self._gone.get(key, 0),
+                self._deletion_counts.get(key, 0),
                 self._memory.get(key),
                 tuple(self._unconfirmed.get(key, {}).values()),
             )
-            with self._slice:
+            with self._time_slice:
                 effects = self._controller.decide(state, round_)
             if isinstance(effects, Awaitable):  # only a user's controller waits
                 effects = await effects
@@ -162,14 +162,14 @@ class Loop:
                 if isinstance(effect, Question) and effect not in total.answers
             ]
             outcome = await self._executor.execute(effects)
-            self._note(key, outcome, total)
+            self._record_writes(key, outcome, total)
             if not open_questions or total.failures:
                 break
         return total
 
-    def _note(self, key: Key, outcome: Outcome, total: Outcome) -> None:
+    def _record_writes(self, key: Key, outcome: Outcome, total: Outcome) -> None:
         known = [write for write in outcome.written if self._view.watches(write.kind)]
-        self._fences.lay(key, known, self._clock.now())
+        self._expectations.lay(key, known, self._clock.now())
         pods = self._unconfirmed.pop(key, {}) | outcome.unconfirmed
         if unconfirmed := {name: pod for name, pod in pods.items() if pod}:
             self._unconfirmed[key] = unconfirmed
@@ -179,7 +179,7 @@ class Loop:
         if outcome.requeue_after_s is not None:
             total.wake_after(outcome.requeue_after_s)
 
-    def _settle(self, key: Key, outcome: Outcome) -> None:
+    def _requeue_or_forget(self, key: Key, outcome: Outcome) -> None:
         before = self._failures.get(key)
         if (failure := outcome.failure) is not None:
             report = self._controller.on_failure

@@ -21,7 +21,7 @@ from kube_actors.controllers.loop.effects import Patch
 
 
 @frozen
-class Record:
+class CachedObject:
     """Base class for the compact form in which a controller caches an API object.
 
     It holds the object's identity; subclasses add the fields that their controller reads. Equality
@@ -58,7 +58,7 @@ class Record:
 
 
 @frozen
-class Whole(Record):
+class Whole(CachedObject):
     """A complete object cached as JSON bytes and decoded on demand; for kinds with few objects."""
 
     blob: bytes
@@ -95,9 +95,9 @@ def identity(obj: Object) -> tuple[str, str, str, int]:
     )
 
 
-def bare(obj: Object) -> Record:
+def bare(obj: Object) -> CachedObject:
     """Build a cache record that holds only the object's identity."""
-    return Record(*identity(obj))
+    return CachedObject(*identity(obj))
 
 
 def whole(obj: Object) -> Whole:

@@ -5,11 +5,11 @@ A terminating namespace is treated as deleted: new objects would only delay its 
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
-from kube_actors.controllers.loop import Record, View, identity
+from kube_actors.controllers.loop import CachedObject, View, identity
 
 
 @frozen
-class NamespaceRecord(Record):
+class NamespaceRecord(CachedObject):
     """A cached Namespace; ``active`` is False once it is terminating."""
 
     active: bool
@@ -29,7 +29,9 @@ def namespace_keys(
     return (new.name,) if new is not None and new.active and old != new else ()
 
 
-def namespace_of_object(_view: View, old: Record | None, new: Record | None) -> tuple[str, ...]:
+def namespace_of_object(
+    _view: View, old: CachedObject | None, new: CachedObject | None
+) -> tuple[str, ...]:
     """Enqueue the namespace of an object that was added, changed or deleted."""
     record = new if new is not None else old
     return () if old == new or record is None else (record.namespace,)

@@ -14,12 +14,12 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import BUILTIN, Kind, Object, StatusError, UnknownKind
 from kube_actors.api.quotas import counted_as, is_counted, meter, recounted, resource_limited
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Count,
     Effect,
     Key,
     Question,
-    Record,
     Remember,
     RequeueAfter,
     Round,
@@ -55,7 +55,7 @@ class QuotaRecord(Whole):
 
 
 @frozen
-class Counted(Record):
+class Counted(CachedObject):
     """A cached object that counts against quotas.
 
     ``uses`` is a string that changes whenever the object's quota usage does.
@@ -133,7 +133,7 @@ def _quota_keys(view: View, old: QuotaRecord | None, new: QuotaRecord | None) ->
     return [key_of(new.namespace, new.name)]
 
 
-def _affected(view: View, resource: str, gone: Record | None) -> list[Key]:
+def _affected(view: View, resource: str, gone: CachedObject | None) -> list[Key]:
     assert gone is not None
     quotas = view.indexed(_QUOTAS, "namespace", gone.namespace)
     return [key_of(each.namespace, each.name) for each in quotas if resource in each.limited]

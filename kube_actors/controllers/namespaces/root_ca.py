@@ -7,11 +7,11 @@ changed ones are put back.
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Create,
     Effect,
     Patch,
-    Record,
     Round,
     View,
     Watch,
@@ -34,7 +34,7 @@ DESCRIPTION_TEXT = (
 
 
 @frozen
-class BundleRecord(Record):
+class BundleRecord(CachedObject):
     """A cached root CA ConfigMap; ``certificate`` is None unless ``ca.crt`` is its only key."""
 
     certificate: str | None

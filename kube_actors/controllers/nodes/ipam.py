@@ -13,11 +13,11 @@ from zlib import crc32
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, ipv6_counterpart, stacked, untwinned
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Effect,
     Emit,
     Key,
-    Record,
     Reference,
     Remember,
     RequeueAfter,
@@ -36,7 +36,7 @@ _NONE = "none"
 
 
 @frozen
-class NodeBlocks(Record):
+class NodeBlocks(CachedObject):
     """A cached Node with the pod CIDRs that it occupies in the allocator's address range.
 
     ``held`` has the network prefix of each such CIDR as a string of bits. For a node without any

@@ -15,7 +15,7 @@ from kube_actors.controllers.config import (
     NODE_MONITOR_PERIOD_S,
     NODE_STARTUP_GRACE_S,
 )
-from kube_actors.controllers.loop import Record, identity, seconds
+from kube_actors.controllers.loop import CachedObject, identity, seconds
 
 HEARTBEAT_CONDITIONS = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 
@@ -33,7 +33,7 @@ class Grace:
 
 
 @frozen
-class NodeRecord(Record):
+class NodeRecord(CachedObject):
     """A cached Node; ``heartbeat`` changes whenever the kubelet posts its status."""
 
     conditions: tuple[Condition, ...]
@@ -58,7 +58,7 @@ class NodeRecord(Record):
 
 
 @frozen
-class NodeLeaseRecord(Record):
+class NodeLeaseRecord(CachedObject):
     """A node's Lease; ``heartbeat`` is its renew time."""
 
     heartbeat: str

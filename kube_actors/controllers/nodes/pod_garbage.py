@@ -13,11 +13,11 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import OUT_OF_SERVICE, Object, new_condition
 from kube_actors.controllers.config import NODE_QUARANTINE_S, TERMINATED_PODS_MAX
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Delete,
     Effect,
     Look,
-    Record,
     RequeueAfter,
     Round,
     Together,
@@ -35,7 +35,7 @@ UNBOUND = "unbound"
 
 
 @frozen
-class GarbagePod(Record):
+class GarbagePod(CachedObject):
     """A pod's node and whether it is finished or terminating."""
 
     node: str

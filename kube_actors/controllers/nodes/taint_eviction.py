@@ -11,11 +11,11 @@ from collections.abc import Iterable
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, Taint, Toleration, new_condition, taints_of, tolerations_of
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Delete,
     Effect,
     Emit,
-    Record,
     Reference,
     Remember,
     RequeueAfter,
@@ -40,14 +40,14 @@ class NoExecuteTaint:
 
 
 @frozen
-class TaintedNode(Record):
+class TaintedNode(CachedObject):
     """A node's NoExecute taints."""
 
     taints: tuple[NoExecuteTaint, ...]
 
 
 @frozen
-class TolerantPod(Record):
+class TolerantPod(CachedObject):
     """A pod's node ("" if unscheduled) and its tolerations."""
 
     node: str

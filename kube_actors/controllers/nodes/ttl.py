@@ -14,11 +14,11 @@ from collections.abc import Sequence
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Effect,
     Key,
     Patch,
-    Record,
     Round,
     Together,
     View,
@@ -40,7 +40,7 @@ _UNDER_WAY = 16
 
 
 @frozen
-class NodeTtl(Record):
+class NodeTtl(CachedObject):
     """A cached Node; ``ttl`` is its TTL annotation, or "" if that is missing or non-standard."""
 
     ttl: str

@@ -12,10 +12,10 @@ from typing import Any
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, find_condition
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Effect,
     Patch,
-    Record,
     Remember,
     RequeueAfter,
     Round,
@@ -40,7 +40,7 @@ _PLACE = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 
 
 @frozen
-class ZoneNode(Record):
+class ZoneNode(CachedObject):
     """A node's zone, Ready status with its transition time, and taints.
 
     An ``excluded`` node is evicted like others but does not count towards its zone's health.

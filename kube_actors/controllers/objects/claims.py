@@ -10,7 +10,15 @@ from typing import Any
 
 from kube_actors.api import Object
 from kube_actors.api.selectors import LabelSelector
-from kube_actors.controllers.loop import Effect, Look, Patch, Record, Reference, Round, Together
+from kube_actors.controllers.loop import (
+    CachedObject,
+    Effect,
+    Look,
+    Patch,
+    Reference,
+    Round,
+    Together,
+)
 
 
 def claim(
@@ -60,13 +68,13 @@ def _remembering(selector: LabelSelector) -> Callable[[Mapping[str, str]], bool]
     return matches
 
 
-def adoption(kind: str, record: Record, owner: Reference, *, finalizer: str = "") -> Patch:
+def adoption(kind: str, record: CachedObject, owner: Reference, *, finalizer: str = "") -> Patch:
     """Return a patch that makes ``owner`` an object's controller and adds ``finalizer``."""
     more = {"finalizers": [finalizer]} if finalizer else {}
     return _owners_patch(kind, record, owner.as_controller(), more)
 
 
-def release(kind: str, record: Record, owner_uid: str, *, finalizer: str = "") -> Patch:
+def release(kind: str, record: CachedObject, owner_uid: str, *, finalizer: str = "") -> Patch:
     """Return a patch that removes an object's owner reference to ``owner_uid``.
 
     The patch also removes the given finalizer, if any.
@@ -76,7 +84,7 @@ def release(kind: str, record: Record, owner_uid: str, *, finalizer: str = "") -
 
 
 def _owners_patch(
-    kind: str, record: Record, reference: dict[str, Any], more: dict[str, Any]
+    kind: str, record: CachedObject, reference: dict[str, Any], more: dict[str, Any]
 ) -> Patch:
     metadata = {"ownerReferences": [reference], **more}
     return record.patch(kind, type="strategic", any_version=True, metadata=metadata)

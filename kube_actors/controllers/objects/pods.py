@@ -11,8 +11,8 @@ from typing import Any
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, find_condition
 from kube_actors.controllers.loop import (
+    CachedObject,
     Patch,
-    Record,
     Reference,
     RequeueAfter,
     controller_uid,
@@ -26,7 +26,7 @@ FINISHED_PHASES = ("Succeeded", "Failed")
 
 
 @frozen
-class PodRecord(Record):
+class PodRecord(CachedObject):
     """A cached pod. ``ready_since_s`` is None unless ready; ``owner_uid`` is "" for an orphan."""
 
     labels: Mapping[str, str]
@@ -97,7 +97,7 @@ def availability_wait(
     return (RequeueAfter(min(waits)),) if waits and min_ready_s else ()
 
 
-def patch_pod_status(pod: Record, status: Mapping[str, Any]) -> Patch:
+def patch_pod_status(pod: CachedObject, status: Mapping[str, Any]) -> Patch:
     """Return a patch for a pod's status.
 
     Its only precondition is the UID. The resource version is left out because the kubelet writes

@@ -13,7 +13,7 @@ from typing import Any
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, running_containers
 from kube_actors.controllers.loop import (
-    Record,
+    CachedObject,
     View,
     Watch,
     identity,
@@ -38,7 +38,7 @@ ContainerPort = tuple[str, str, int]
 
 
 @frozen
-class BackendPod(Record):
+class BackendPod(CachedObject):
     """A cached pod, with the fields needed to list it as an endpoint of a Service.
 
     ``ports`` are the named ports of its containers.
@@ -56,7 +56,7 @@ class BackendPod(Record):
 
 
 @frozen
-class ServiceRecord(Record):
+class ServiceRecord(CachedObject):
     """A Service; ``selector`` is empty when someone else manages its endpoints."""
 
     labels: Mapping[str, str]

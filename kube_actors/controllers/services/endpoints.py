@@ -16,11 +16,11 @@ from kube_actors.api import Object
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
     Announce,
+    CachedObject,
     Controller,
     Create,
     Delete,
     Effect,
-    Record,
     Reference,
     Round,
     View,
@@ -39,7 +39,7 @@ MANAGER = "endpoint-controller"
 
 
 @frozen
-class EndpointsRecord(Record):
+class EndpointsRecord(CachedObject):
     """A cached Endpoints object; ``subsets`` is stored as JSON."""
 
     labels: Mapping[str, str]

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, is_true, parse_quantity
-from kube_actors.controllers.loop import Record, identity
+from kube_actors.controllers.loop import CachedObject, identity
 
 AUTO = "Auto"
 _OVERLOAD = 1.2
@@ -14,7 +14,7 @@ _OVERLOAD = 1.2
 
 
 @frozen
-class NodeZone(Record):
+class NodeZone(CachedObject):
     """A cached Node's zone and allocatable CPU, from which topology hints are computed.
 
     ``cpu`` is in millicores. It is 0 for a node that is not ready or is in the control plane.

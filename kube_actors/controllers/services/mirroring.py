@@ -13,10 +13,10 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Effect,
     Emit,
-    Record,
     Reference,
     Round,
     View,
@@ -46,7 +46,7 @@ ADDRESSES_MAX = 1000
 
 
 @frozen
-class MirroredEndpoints(Record):
+class MirroredEndpoints(CachedObject):
     """A cached Endpoints object that may be mirrored into EndpointSlices.
 
     ``subsets`` holds its subsets as JSON; the list is empty if the object must not be mirrored.
@@ -58,7 +58,7 @@ class MirroredEndpoints(Record):
 
 
 @frozen
-class MirroredService(Record):
+class MirroredService(CachedObject):
     """A Service; ``unselecting`` means it has no selector, so users write its Endpoints."""
 
     unselecting: bool

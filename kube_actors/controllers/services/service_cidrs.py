@@ -11,10 +11,10 @@ from typing import Any
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, new_condition, set_condition
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Effect,
     Patch,
-    Record,
     Reference,
     Round,
     View,
@@ -34,7 +34,7 @@ _HELD = (
 
 
 @frozen
-class Block(Record):
+class Block(CachedObject):
     """A cached ServiceCIDR with its parsed IP ranges."""
 
     networks: tuple[IPv4Network | IPv6Network, ...]
@@ -53,7 +53,7 @@ class Blocks:
 
     block: Block
     others: Sequence[Block] = ()
-    addresses: Sequence[Record] = ()
+    addresses: Sequence[CachedObject] = ()
 
 
 def block(obj: Object) -> Block:
@@ -109,7 +109,7 @@ def gather(view: View, key: str) -> Blocks | None:
     return Blocks(found, others, view.values("ipaddresses"))
 
 
-def _keys_of_address(view: View, _old: Record | None, new: Record | None) -> list[str]:
+def _keys_of_address(view: View, _old: CachedObject | None, new: CachedObject | None) -> list[str]:
     """Enqueue the terminating ServiceCIDRs when an IPAddress is deleted."""
     if new is not None:
         return []

@@ -15,10 +15,10 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
+    CachedObject,
     Create,
     Delete,
     Patch,
-    Record,
     Reference,
     View,
     Watch,
@@ -32,7 +32,7 @@ MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
 
 
 @frozen
-class SliceRecord(Record):
+class SliceRecord(CachedObject):
     """A cached EndpointSlice.
 
     ``endpoints`` holds its endpoints as JSON. ``group`` is a string key made of its IP family and

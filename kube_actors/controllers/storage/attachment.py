@@ -13,12 +13,12 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import OUT_OF_SERVICE, Object, has_condition
 from kube_actors.api.storage import NetworkDisk, Volume
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Create,
     Delete,
     Effect,
     Emit,
-    Record,
     Reference,
     Remember,
     RequeueAfter,
@@ -42,7 +42,7 @@ FORCE_DETACH_S = 360.0
 
 
 @frozen
-class Mounting(Record):
+class Mounting(CachedObject):
     """A cached pod for the attach/detach controller: its node, and the PVCs that it needs there."""
 
     node: str
@@ -50,7 +50,7 @@ class Mounting(Record):
 
 
 @frozen
-class Attachment(Record):
+class Attachment(CachedObject):
     """A VolumeAttachment."""
 
     volume: str
@@ -59,7 +59,7 @@ class Attachment(Record):
 
 
 @frozen
-class Host(Record):
+class Host(CachedObject):
     """A cached Node: its health, and the unique names of the volumes that it has mounted."""
 
     ready: bool

@@ -14,11 +14,11 @@ from kube_actors.api import Object
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
     Announce,
+    CachedObject,
     Controller,
     Create,
     Effect,
     Emit,
-    Record,
     Reference,
     Round,
     View,
@@ -32,7 +32,7 @@ from kube_actors.controllers.loop import (
 
 
 @frozen
-class EphemeralPod(Record):
+class EphemeralPod(CachedObject):
     """A cached pod; ``templates`` holds (PVC name, template as JSON) per ephemeral volume."""
 
     templates: tuple[tuple[str, bytes], ...]
@@ -40,7 +40,7 @@ class EphemeralPod(Record):
 
 
 @frozen
-class OwnedClaim(Record):
+class OwnedClaim(CachedObject):
     """A cached PVC and the UID of its controlling owner."""
 
     owner: str

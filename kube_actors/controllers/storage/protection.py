@@ -12,10 +12,10 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.storage import attributes_classes
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Effect,
     Patch,
-    Record,
     Round,
     Survey,
     View,
@@ -34,7 +34,7 @@ CLAIM_FIELDS = ("persistentVolumeClaim", "ephemeral")
 
 
 @frozen
-class Protected(Record):
+class Protected(CachedObject):
     """A cached PVC, PV or VolumeAttributesClass; ``bound`` means its phase is Bound."""
 
     deleting: bool
@@ -43,7 +43,7 @@ class Protected(Record):
 
 
 @frozen
-class ClaimingPod(Record):
+class ClaimingPod(CachedObject):
     """A cached pod and the names of the PVCs it uses."""
 
     claims: tuple[str, ...]
@@ -139,7 +139,7 @@ def _volume(view: View, key: str) -> ProtectionState | None:
 
 
 @frozen
-class Attributed(Record):
+class Attributed(CachedObject):
     """A cached PVC or PV with the names of its current and pending VolumeAttributesClasses."""
 
     classes: tuple[str, ...]

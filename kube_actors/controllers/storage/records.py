@@ -17,7 +17,7 @@ from kube_actors.api.storage import (
     project_volume,
     size_of,
 )
-from kube_actors.controllers.loop import Record, identity
+from kube_actors.controllers.loop import CachedObject, identity
 
 PROVISIONER_ANNOTATIONS = (
     "volume.kubernetes.io/storage-provisioner",
@@ -29,7 +29,7 @@ BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 
 
 @frozen
-class ClaimRecord(Record):
+class ClaimRecord(CachedObject):
     """A cached PVC, with the ``phase`` and ``capacity`` (bytes) from its status.
 
     ``provisioner`` names the external provisioner that was asked to create a volume for it.
@@ -46,7 +46,7 @@ class ClaimRecord(Record):
 
 
 @frozen
-class VolumeRecord(Record):
+class VolumeRecord(CachedObject):
     """A cached PersistentVolume; ``policy`` is its reclaim policy.
 
     ``provisioner`` names the provisioner that created the volume and is responsible for deleting
@@ -70,7 +70,7 @@ class VolumeRecord(Record):
 
 
 @frozen
-class ClassRecord(Record):
+class ClassRecord(CachedObject):
     """A cached StorageClass with its reclaim ``policy``.
 
     ``options`` means that it has parameters or mount options. ``simulated`` is the kind of volume

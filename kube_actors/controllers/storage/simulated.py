@@ -7,14 +7,14 @@ from zlib import crc32
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.storage import SIMULATED_VOLUMES, VOLUME_KINDS, Claim, StorageClass
-from kube_actors.controllers.loop import Record, identity
+from kube_actors.controllers.loop import CachedObject, identity
 
 _ZONE: Final = "topology.kubernetes.io/zone"
 HOSTNAME: Final = "kubernetes.io/hostname"
 
 
 @frozen
-class Location(Record):
+class Location(CachedObject):
     """A cached Node, with the labels that say where it is."""
 
     labels: Mapping[str, str]

@@ -13,10 +13,10 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
+    CachedObject,
     Create,
     Delete,
     Effect,
-    Record,
     controller_uid,
     identity,
     reference_to,
@@ -27,7 +27,7 @@ HASH_LABEL = "controller-revision-hash"
 
 
 @frozen
-class TemplateRevision(Record):
+class TemplateRevision(CachedObject):
     """A cached ControllerRevision: its pod ``template`` as JSON and that template's hash."""
 
     owner_uid: str

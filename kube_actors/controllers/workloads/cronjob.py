@@ -15,12 +15,12 @@ from kube_actors.api import Object, is_true
 from kube_actors.api.schedules import BadSchedule, parse_schedule, zone_of
 from kube_actors.controllers.loop import (
     Announce,
+    CachedObject,
     Controller,
     Create,
     Delete,
     Effect,
     Emit,
-    Record,
     Reference,
     RequeueAfter,
     Round,
@@ -43,7 +43,7 @@ MISSED_MAX = 100
 
 
 @frozen
-class CronChild(Record):
+class CronChild(CachedObject):
     """A cached Job of a CronJob.
 
     ``ended`` is "Complete" or "Failed", or "" while the Job runs. ``scheduled`` is false if the Job

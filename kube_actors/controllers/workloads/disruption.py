@@ -16,12 +16,12 @@ from kube_actors.api import Condition, Object, StatusError, new_condition, set_c
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import LabelSelector, from_label_selector
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Discover,
     Effect,
     Emit,
     Fetch,
-    Record,
     Reference,
     RequeueAfter,
     Round,
@@ -60,7 +60,7 @@ class Uncountable(ValueError):
 
 
 @frozen
-class ScaleRecord(Record):
+class ScaleRecord(CachedObject):
     """A workload's desired replicas and the UID of its controlling owner."""
 
     owner_uid: str

@@ -9,9 +9,9 @@ from collections.abc import Iterable, Sequence
 from kube_actors.api import Object
 from kube_actors.controllers.loop import (
     Announce,
+    CachedObject,
     Create,
     Delete,
-    Record,
     Reference,
     Round,
     Together,
@@ -19,7 +19,7 @@ from kube_actors.controllers.loop import (
 from kube_actors.controllers.objects import safe_suffix
 
 
-def name_seed(owner_uid: str, owned: Iterable[Record], round_: Round) -> str:
+def name_seed(owner_uid: str, owned: Iterable[CachedObject], round_: Round) -> str:
     """Return the seed for new pod names, which stays the same until the cache changes.
 
     A create retried after a lost response therefore finds its own pod. The seed depends on the
@@ -32,7 +32,9 @@ def name_seed(owner_uid: str, owned: Iterable[Record], round_: Round) -> str:
     return safe_suffix(f"{owner_uid}\n{attempt}\n{round_.gone}\n{seen}", 20)
 
 
-def as_retries(pods: Sequence[Object], owned: Iterable[Record], round_: Round) -> Sequence[Object]:
+def as_retries(
+    pods: Sequence[Object], owned: Iterable[CachedObject], round_: Round
+) -> Sequence[Object]:
     """Give new pods the names of equal ones whose creation has an unknown outcome.
 
     The seed alone does not do that: it changes once the cache shows another pod of the same batch.
@@ -63,7 +65,7 @@ def create_pods(owner: Reference, pods: Iterable[Object]) -> tuple[Together, ...
     return (Together(creates, slow_start=True),) if creates else ()
 
 
-def delete_pods(owner: Reference, pods: Iterable[Record]) -> tuple[Together, ...]:
+def delete_pods(owner: Reference, pods: Iterable[CachedObject]) -> tuple[Together, ...]:
     """Return an effect that deletes the pods with UID preconditions, or () if there are none."""
     announce = Announce(
         owner, "SuccessfulDelete", "Deleted pod: {name}", "FailedDelete", "Error deleting: {error}"

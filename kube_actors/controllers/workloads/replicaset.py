@@ -19,10 +19,10 @@ from kube_actors.api import Object, drop_condition, find_condition, new_conditio
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import LabelSelector
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Effect,
     Key,
-    Record,
     Reference,
     Round,
     View,
@@ -60,7 +60,7 @@ NAME_MAX = 58  # leaves room for the suffix in a 63 character label
 
 
 @frozen
-class ReplicaSetRecord(Record):
+class ReplicaSetRecord(CachedObject):
     """A cached ReplicaSet or ReplicationController, depending on ``kind``.
 
     ``template`` is the pod template as JSON; ``owner_uid`` the controlling Deployment's.

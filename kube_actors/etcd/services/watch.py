@@ -57,14 +57,14 @@ class WatchService:
             tasks.start_soon(asking, failures, tasks.cancel_scope)
             # Catch it here, or the task group would wrap it in an exception group.
             try:
-                await self._tell(session, answers)
+                await self._send_responses(session, answers)
             except (ActorError, GrpcError) as error:
                 failures.append(error)
             tasks.cancel_scope.cancel()
         if failures:
             raise failures[0]
 
-    async def _tell(self, session: WatchSessionClient, answers: ResponseWriter) -> None:
+    async def _send_responses(self, session: WatchSessionClient, answers: ResponseWriter) -> None:
         joining = Joining()
         async for item in session:
             if pieces := joining.take(item, self._answer(item)):

@@ -195,7 +195,7 @@ def skipped_time(warn: Callable[[str], object], *, relaxed: bool = False) -> Ite
                 _sessions.append(stack.enter_context(closing(Session())))
                 stack.callback(_sessions.pop)
                 if relaxed:
-                    _tell("relax")
+                    _notify_tracer("relax")
             except OSError as error:
                 obstacle = str(error)
         if not is_skipping():
@@ -213,7 +213,7 @@ def _raise_tracer_death() -> None:
         raise death from None
 
 
-def _tell(*request: object) -> None:
+def _notify_tracer(*request: object) -> None:
     if session := _current():
         session.tell(*request)
 
@@ -227,11 +227,11 @@ def skipping_status() -> Status:
 @contextmanager
 def real_time_only(reason: str = "") -> Iterator[None]:
     """Prevent clock jumps during the block. ``skipping_status`` reports any ``reason``."""
-    _tell("hold", reason, 1)
+    _notify_tracer("hold", reason, 1)
     try:
         yield
     finally:
-        _tell("hold", reason, -1)
+        _notify_tracer("hold", reason, -1)
 
 
 @contextmanager
@@ -241,11 +241,11 @@ def coarse_jumps(stride_s: float) -> Iterator[None]:
     A process's timeouts may therefore fire up to ``stride_s`` late. A jump is shorter if an alarm,
     a timerfd, a POSIX timer or a TCP timer is due earlier.
     """
-    _tell("stride", stride_s)
+    _notify_tracer("stride", stride_s)
     try:
         yield
     finally:
-        _tell("stride", 0)
+        _notify_tracer("stride", 0)
 
 
 def links_changed(*, is_cut: bool | None = None) -> None:
@@ -253,7 +253,7 @@ def links_changed(*, is_cut: bool | None = None) -> None:
 
     ``is_cut`` says whether some link now drops all packets; None means unknown.
     """
-    _tell("links", is_cut)
+    _notify_tracer("links", is_cut)
 
 
 def file_server_obstacle() -> str:
@@ -285,13 +285,13 @@ def delayed_by_fault(thread: int) -> Iterator[None]:
 
     The clock may then jump although the thread is in a file operation.
     """
-    _tell("delay", thread, True)
+    _notify_tracer("delay", thread, True)
     try:
         yield
     finally:
-        _tell("delay", thread, False)
+        _notify_tracer("delay", thread, False)
 
 
 def adjust_clock(pid: int, offset_s: float, rate: float) -> None:
     """Set a traced process's wall clock ``offset_s`` ahead, and let its clocks run at ``rate``."""
-    _tell("adjust", pid, offset_s, rate)
+    _notify_tracer("adjust", pid, offset_s, rate)

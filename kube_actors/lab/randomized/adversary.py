@@ -76,7 +76,7 @@ class Adversary:
 
     def _release_in_time(self) -> None:
         if self._postponed:
-            self._act(["release"], 0, None)
+            self._inject_actions(["release"], 0, None)
         if self._simulation.now_s < self._timeline.end_s:
             pause_s = self._random.uniform(0.2, 1) * self._unit_s / self._policy.actions["release"]
             self._simulation.after(pause_s, self._release_in_time)
@@ -94,7 +94,7 @@ class Adversary:
                 self._starve(max(random.choices(forgotten, k=3), key=lambda packet: packet.sent_s))
                 return
             releases = self._postponed and (not self._policy.density or random.random() < 0.3)
-            self._act(["release"] if releases else self._draw_actions(random), node, out)
+            self._inject_actions(["release"] if releases else self._draw_actions(random), node, out)
             return
         receivers, follow_up = self._chain
         if node in receivers:
@@ -103,7 +103,7 @@ class Adversary:
                 self._deferred[node] = follow_up
             receivers.clear()
         if step.sent and node in self._deferred:
-            self._act(self._deferred.pop(node), node, out)
+            self._inject_actions(self._deferred.pop(node), node, out)
             return
         actions = self._reactions.get(step)
         if actions is None:
@@ -115,7 +115,7 @@ class Adversary:
             if step.writes and not step.sent and "cut" not in actions and random.random() < 0.7:
                 self._deferred[node] = actions  # Its messages probably wait for the disk.
             else:
-                self._act(actions, node, out)
+                self._inject_actions(actions, node, out)
 
     def _starve(self, packet: Packet) -> None:
         """Make the receiver of a delayed message fall behind the leader, then deliver the message.
@@ -170,10 +170,10 @@ class Adversary:
             actions = self._draw_actions(self._random)
             if "restart" in actions and self._random.random() < 0.6:
                 actions.remove("restart")
-            self._act(["cut", *actions], subject, None)
+            self._inject_actions(["cut", *actions], subject, None)
             self._simulation.after(self._policy.dwell_s, self._expire, moves)
 
-    def _act(self, actions: list[str], subject: int, out: Effects | None) -> None:
+    def _inject_actions(self, actions: list[str], subject: int, out: Effects | None) -> None:
         """Inject the faults that ``actions`` name, such as "cut" or "restart", at one instant.
 
         ``subject`` is the node whose step triggered them.

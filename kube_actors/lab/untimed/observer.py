@@ -10,7 +10,7 @@ from kube_actors.checkers.linearizability import (
     CasRegister,
     Event,
     HistoryError,
-    Verdict,
+    Linearizability,
     check,
     explain,
 )
@@ -117,9 +117,9 @@ def _check_history(history: Sequence[tuple[str, Request, Any]], keys: set[int]) 
         checked = check(events, _REGISTER, steps_max=CHECK_STEPS_MAX)
     except HistoryError as error:
         return Violation("linearizability", str(error))
-    if checked.verdict is Verdict.UNDECIDED:
+    if checked.verdict is Linearizability.UNDECIDED:
         raise LabError("the history is too hard to check: use fewer requests")
-    if checked.verdict is Verdict.NOT:
+    if checked.verdict is Linearizability.NOT:
         return Violation("linearizability", explain(checked, _REGISTER))
     return None
 

@@ -9,7 +9,7 @@ from attrs import field
 
 from kube_actors._base.frozen import define, frozen
 from kube_actors.api import Object, containers_of
-from kube_actors.client import Record
+from kube_actors.client import CacheEntry
 from kube_actors.node.backoff import Backoff
 from kube_actors.node.env import Reference
 from kube_actors.node.lifecycle import Eviction, PodAllocation, Problem, Rejection, Resize
@@ -62,7 +62,7 @@ class PodEntry:
     uid: str
     namespace: str
     name: str
-    record: Record
+    record: CacheEntry
     accepted_at: float
     share: PodAllocation | None = None
     unresized: Rejection | None = None
@@ -93,7 +93,7 @@ class PodEntry:
     hooking: dict[str, str] | None = None
     resolved: dict[Reference, Object] | None = None
 
-    def seen(self, record: Record) -> bool:
+    def seen(self, record: CacheEntry) -> bool:
         """Store a pod update from the informer, and return whether the kubelet needs to act on it.
 
         It need not if it already has that version, or a later one, from an API response.

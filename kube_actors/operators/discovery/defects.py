@@ -10,7 +10,7 @@ from kube_actors.operators.discovery.inputs import Inputs
 from kube_actors.operators.discovery.observation import served_kinds
 from kube_actors.operators.discovery.repository import DOCKERFILE, Choice
 from kube_actors.operators.discovery.samples import DOCS
-from kube_actors.operators.record import Record
+from kube_actors.operators.record import OperatorRecord
 
 _OF_THIS_MACHINE = ("PYTHONPATH", "ENABLE_WEBHOOKS")
 
@@ -28,7 +28,7 @@ class Defects:
         self._container: Object = pod["spec"]["containers"][0] if pod else {}
         self._inputs = inputs
 
-    def allows_option(self, choice: Choice, record: Record) -> bool:
+    def allows_option(self, choice: Choice, record: OperatorRecord) -> bool:
         """Check that the option ``choice``, added to fix a failed run, hides no manifest error."""
         name = str(choice.value).partition("=")[0]
         if choice.option == "setup":
@@ -46,7 +46,9 @@ class Defects:
             return self._refuse("the operator rejects the arguments of its container")
         return True
 
-    def allows_object(self, obj: Object, record: Record, of_input: Collection[str] = ()) -> bool:
+    def allows_object(
+        self, obj: Object, record: OperatorRecord, of_input: Collection[str] = ()
+    ) -> bool:
         """Check that creating a missing object for the operator would hide no manifest error.
 
         ``of_input`` has the names to which the sample object under test refers.

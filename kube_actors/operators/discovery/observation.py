@@ -20,7 +20,7 @@ from kube_actors.operators.judge import (
     unmet_goals,
     without_probes,
 )
-from kube_actors.operators.record import NOISE, Record, is_write, key_of, last_error
+from kube_actors.operators.record import NOISE, OperatorRecord, is_write, key_of, last_error
 from kube_actors.operators.report import describe, describe_unmet
 
 _NOT_FOUND = re.compile(r"""(\w+)(?:\.[\w.-]+)? \\*["']([a-z\d][a-z\d.-]*)\\*["'] not found""")
@@ -134,7 +134,7 @@ class Reaction(NamedTuple):
     complaint: str = ""
 
 
-def work_in(record: Record) -> list[Work]:
+def work_in(record: OperatorRecord) -> list[Work]:
     """Return the operator's effects in a run, with status updates sorted last.
 
     Its framework's bookkeeping, and the writes by which it installs itself, are left out.
@@ -143,7 +143,7 @@ def work_in(record: Record) -> list[Work]:
     return sorted(work, key=lambda each: each.is_status)
 
 
-def denied_requests(record: Record) -> list[Traced]:
+def denied_requests(record: OperatorRecord) -> list[Traced]:
     """Return the operator's requests that got a 403, except for Events, Leases or CRD discovery."""
     denied = (line for line in record.lines if line.code == 403 and line.resource not in NOISE)
     return [line for line in denied if not _PROBE.fullmatch(line.about)]
@@ -192,7 +192,7 @@ def _is_stuck(unmet: Unmet) -> bool:
     return unmet.kind in _STUCK or is_claim or "not found" in unmet.message
 
 
-def missing_objects(record: Record, kinds: Sequence[Served]) -> Iterator[Missing]:
+def missing_objects(record: OperatorRecord, kinds: Sequence[Served]) -> Iterator[Missing]:
     """Yield the objects that the operator did not find, and did not try to create.
 
     A client with a cache sends no request for such an object, but its error is in the log or in a

@@ -28,7 +28,7 @@ from kube_actors.operators.discovery.observation import (
 from kube_actors.operators.discovery.repository import Choice, Repository
 from kube_actors.operators.discovery.samples import find_samples
 from kube_actors.operators.plan import OperatorTest, has_custom_group
-from kube_actors.operators.record import Record
+from kube_actors.operators.record import OperatorRecord
 
 _SUPPLIED_MAX = 6
 _NAME = re.compile(r"[a-z\d]([a-z\d-]*[a-z\d])?")
@@ -215,7 +215,7 @@ def _referenced(main: Object, seen: Observation, inputs: Inputs) -> Iterator[Obj
 
 
 def repair_start(
-    failure: str, record: Record, test: OperatorTest, inputs: Inputs
+    failure: str, record: OperatorRecord, test: OperatorTest, inputs: Inputs
 ) -> Iterator[Choice]:
     """Yield further test options that may help an operator that failed to start."""
     repository = inputs.repository
@@ -321,7 +321,7 @@ def missing_variables(output: str, namespace: str, repository: Repository) -> It
             )
 
 
-def missing_definitions(record: Record, repository: Repository) -> Iterator[Choice]:
+def missing_definitions(record: OperatorRecord, repository: Repository) -> Iterator[Choice]:
     """Yield the CRDs that the operator's log or its failed requests ask for."""
     served = served_kinds(list(record.end.values()))
     wanted = {(version, kind) for kind, version in _NO_KIND.findall(record.log)}

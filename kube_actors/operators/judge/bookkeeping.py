@@ -14,7 +14,7 @@ from kube_actors.operators.record import (
     CleanUpStarted,
     Difference,
     Key,
-    Record,
+    OperatorRecord,
     RestartRequested,
     Started,
     fields_of,
@@ -71,7 +71,7 @@ class _Handled:
         resumed: The fields that first appeared because a restarted operator took over an object.
     """
 
-    def __init__(self, record: Record) -> None:
+    def __init__(self, record: OperatorRecord) -> None:
         self.handlings: dict[Key, list[_Handling]] = defaultdict(list)
         self.causes: dict[_Field, list[_Handling | None]] = defaultdict(list)
         self.resumed: set[_Field] = set()
@@ -110,7 +110,7 @@ class _Handled:
 
 
 def incomparable_results(
-    record: Record, other: Record, differences: list[Difference]
+    record: OperatorRecord, other: OperatorRecord, differences: list[Difference]
 ) -> list[Difference]:
     """Return the ``differences`` that arise because two runs called kopf's handlers differently.
 
@@ -163,7 +163,7 @@ def _follows_restart(field: _Field, one: _Handled, other: _Handled) -> bool:
     return fewer.starts < more.starts and field in more.resumed and field not in fewer.causes
 
 
-def _scenario(record: Record) -> list[object]:
+def _scenario(record: OperatorRecord) -> list[object]:
     """Return a run's events before the test finally restarts the operator or starts cleaning up."""
     events = (moment.what for moment in record.moments)
     return [

@@ -19,7 +19,7 @@ from kube_actors.operators.record import (
     SAFETY,
     Difference,
     LoggedError,
-    Record,
+    OperatorRecord,
     Remark,
     is_successful_write,
     is_write,
@@ -163,7 +163,7 @@ def cause_of(
     return Cause(invariant, resource, field_signature(differences[0]), *course, abandoned=abandoned)
 
 
-def _abandoned_write(record: Record, resource: str, errors: Sequence[LoggedError]) -> str:
+def _abandoned_write(record: OperatorRecord, resource: str, errors: Sequence[LoggedError]) -> str:
     """Describe the operator's last write to ``resource``, if that write failed.
 
     The text includes the source line that logged the last error. It is "" unless klog gives that
@@ -176,7 +176,7 @@ def _abandoned_write(record: Record, resource: str, errors: Sequence[LoggedError
     return ""
 
 
-def first_fault_s(record: Record) -> float:
+def first_fault_s(record: OperatorRecord) -> float:
     """Return the time of a run's first fault, or 0 if it has none."""
     remarks = ((at_s, what) for at_s, _, what in record.moments if isinstance(what, Remark))
     return next((at_s for at_s, remark in remarks if remark.who == "fault"), 0.0)
@@ -194,7 +194,7 @@ def _final_exception(errors: Sequence[LoggedError]) -> str:
     return last.signature if is_telling else ""
 
 
-def _interrupted(record: Record, point: InjectionPoint) -> str:
+def _interrupted(record: OperatorRecord, point: InjectionPoint) -> str:
     """Describe the operator's last write that took effect before the fault at ``point``.
 
     That is the request at ``point`` itself, if the fault only lost its response. Returns "" if the

@@ -37,7 +37,7 @@ from kube_actors.operators.record import (
     Difference,
     Fields,
     Key,
-    Record,
+    OperatorRecord,
     State,
     differing,
     written,
@@ -92,13 +92,13 @@ class Mask:
     leaked: frozenset[Key] = attrs.field(default=frozenset(), kw_only=True)
     alternatives: frozenset[tuple[Key, str, str]] = attrs.field(default=frozenset(), kw_only=True)
 
-    def learn(self, one: Record, other: Record, *more: Record) -> "Mask":
+    def learn(self, one: OperatorRecord, other: OperatorRecord, *more: OperatorRecord) -> "Mask":
         """Return a mask under which these fault-free runs end in the same state."""
         records = (one, other, *more)
         mask = self.learn_volatile(records)
         return mask.hide(mask.variations(records), records)
 
-    def learn_volatile(self, records: Sequence[Record]) -> "Mask":
+    def learn_volatile(self, records: Sequence[OperatorRecord]) -> "Mask":
         """Return a mask that also hides the values which are volatile in these runs.
 
         These are generated names, generated map keys and values, and fields that a timer keeps
@@ -113,7 +113,7 @@ class Mask:
         mask = evolve(mask, copies=find_copies(records, mask.names), lists=lists)
         return mask.hide(_generated_keys(mask.variations(records)))
 
-    def learn_standing(self, record: Record) -> "Mask":
+    def learn_standing(self, record: OperatorRecord) -> "Mask":
         """Return a mask that also lists the objects created before the user's first step."""
         aliases = self.names.aliases(record.objects)
         startup_changes = (
@@ -124,7 +124,7 @@ class Mask:
         created = (aliases[change.key] for change in startup_changes if change.before is None)
         return evolve(self, standing=self.standing.union(created))
 
-    def learn_leaks(self, runs: Sequence[Record]) -> "Mask":
+    def learn_leaks(self, runs: Sequence[OperatorRecord]) -> "Mask":
         """Return a mask that lets only those objects remain that the fault-free runs have left.
 
         If the runs leave different objects of a resource, any object of the resource may remain.
@@ -141,7 +141,9 @@ class Mask:
             return True
         return self.names.aliases(state, [key])[key] in self.standing | self.leaked
 
-    def hide(self, fields: Collection[tuple[Key, str]], records: Sequence[Record] = ()) -> "Mask":
+    def hide(
+        self, fields: Collection[tuple[Key, str]], records: Sequence[OperatorRecord] = ()
+    ) -> "Mask":
         """Return a mask that also ignores ``fields``, given as (object alias, field path).
 
         The parts of a text on which all ``records`` agree are still compared.
@@ -170,7 +172,7 @@ class Mask:
         added = ((key, path, repr(value)) for key, path, value in values)
         return evolve(self, alternatives=self.alternatives.union(added))
 
-    def variations(self, records: Sequence[Record]) -> dict[tuple[Key, str], list[str]]:
+    def variations(self, records: Sequence[OperatorRecord]) -> dict[tuple[Key, str], list[str]]:
         """Return the fields whose final values differ between runs, with each run's value or ""."""
         resources = {resource for record in records for resource in written(record)}
         comparison = Comparison(self, records, resources)
@@ -202,15 +204,15 @@ class Mask:
         Spec, status and data come before metadata and annotations, and workloads before the pods
         that they create.
         """
-        return self.between(Record(0, end=state), Record(0, end=wanted), resources)
+        return self.between(OperatorRecord(0, end=state), OperatorRecord(0, end=wanted), resources)
 
     def between(
-        self, record: Record, expected: Record, resources: Collection[str]
+        self, record: OperatorRecord, expected: OperatorRecord, resources: Collection[str]
     ) -> list[Difference]:
         """List how ``resources`` differ at the end of two runs, omitting tolerated differences."""
         return Comparison(self, (record, expected), resources).differences(RULES)
 
-    def compare(self, record: Record, expected: Record) -> list[Difference]:
+    def compare(self, record: OperatorRecord, expected: OperatorRecord) -> list[Difference]:
         """List the ``differences`` between the final states of two runs of one scenario.
 
         kopf stores a handler's result in the status. If the runs did not call the same handlers,
@@ -223,7 +225,9 @@ class Mask:
         inconsistent = self.inconsistencies(record, expected)
         return differences + [each for each in inconsistent if each[:2] not in fields]
 
-    def inconsistencies(self, record: Record, expected: Record) -> Iterator[Difference]:
+    def inconsistencies(
+        self, record: OperatorRecord, expected: OperatorRecord
+    ) -> Iterator[Difference]:
         """Yield the errors in a run's masked fields, which the final-state comparison cannot see.
 
         The errors are unequal copies of a generated value, repeated list entries, emptied values
@@ -254,7 +258,10 @@ class Mask:
         return view.fields(change.key, change.before) != view.fields(change.key, change.after)
 
     def divergence(
-        self, record: Record, fault_free: Record, differences: Sequence[Difference] = ()
+        self,
+        record: OperatorRecord,
+        fault_free: OperatorRecord,
+        differences: Sequence[Difference] = (),
     ) -> Change | None:
         """Find a run's first change that the fault-free run did not make, or made less often.
 
@@ -270,7 +277,7 @@ class Mask:
             compared = paths[view.aliases[key]] if differences else fields
             return {path: value for path, value in fields.items() if path in compared}
 
-        def changes(run: Record) -> Iterator[tuple[Change, str]]:
+        def changes(run: OperatorRecord) -> Iterator[tuple[Change, str]]:
             view = View(self, run.objects)
             for change in run.changes:
                 if is_compared(change.key, resources):
@@ -285,7 +292,7 @@ class Mask:
                 return change
         return None
 
-    def _periodic_fields(self, record: Record) -> Iterator[tuple[Key, str]]:
+    def _periodic_fields(self, record: OperatorRecord) -> Iterator[tuple[Key, str]]:
         """Yield the fields that were still changing periodically when a test step ended."""
         resources = written(record)
         updates: dict[tuple[int, Key], list[tuple[float, Object, Object]]] = defaultdict(list)
@@ -325,7 +332,7 @@ def _goes_on(times_s: Sequence[float], end_s: float) -> bool:
 
 
 def exempted_differences(
-    mask: Mask, record: Record, expected: Record, resources: Collection[str]
+    mask: Mask, record: OperatorRecord, expected: OperatorRecord, resources: Collection[str]
 ) -> Iterator[Exempted]:
     """Yield each difference between two runs that the mask hides, with the reason for hiding it."""
     comparison = Comparison(mask, (record, expected), resources)

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from kube_actors.operators.record import (
     NEAR_S,
     WORD,
-    Record,
+    OperatorRecord,
     clock_of,
     digest,
     fields_of,
@@ -42,7 +42,7 @@ Lines = tuple[ConstantWords, ...]
 VaryingLines = Mapping[str, Lines]
 
 
-def constant_values(records: Sequence[Record]) -> set[str]:
+def constant_values(records: Sequence[OperatorRecord]) -> set[str]:
     """Return the times and UUIDs that the operator writes in every run, whatever the seed.
 
     Neither the clock nor chance would repeat these values, so they come from the operator's input,
@@ -54,7 +54,7 @@ def constant_values(records: Sequence[Record]) -> set[str]:
     return {form for value in common for form in given_forms(value)}
 
 
-def _unissued_values(record: Record) -> set[str]:
+def _unissued_values(record: OperatorRecord) -> set[str]:
     resources, clock_s = written(record), clock_of(record.end)
     objects = (obj for key, obj in record.end.items() if key.resource in resources)
     texts = (text for obj in objects for _, text in fields_of(obj) if isinstance(text, str))

@@ -19,7 +19,7 @@ from kube_actors.operators.record import (
     Copy,
     Difference,
     Key,
-    Record,
+    OperatorRecord,
     digest,
     fields_of,
     find_volatile,
@@ -47,7 +47,7 @@ class _Value(NamedTuple):
     text: str | None
 
 
-def find_copies(records: Sequence[Record], names: Names) -> Copies:
+def find_copies(records: Sequence[OperatorRecord], names: Names) -> Copies:
     """Find the fields of several objects that share a value within a run, but not between runs."""
     ends = [_End(record, names) for record in records]
     groups: dict[tuple[str, ...], list[Field]] = defaultdict(list)
@@ -63,7 +63,11 @@ def find_copies(records: Sequence[Record], names: Names) -> Copies:
 
 
 def diverged_copies(
-    copies: Copies, record: Record, expected: Record, names: Names, ignored: Collection[str]
+    copies: Copies,
+    record: OperatorRecord,
+    expected: OperatorRecord,
+    names: Names,
+    ignored: Collection[str],
 ) -> Iterator[Difference]:
     """Yield the copies of a generated value that end unequal in ``record``.
 
@@ -119,7 +123,7 @@ class _End:
     The fields are those of the objects ``keys``, or else of the resources that the operator wrote.
     """
 
-    def __init__(self, record: Record, names: Names, keys: Collection[Key] = ()) -> None:
+    def __init__(self, record: OperatorRecord, names: Names, keys: Collection[Key] = ()) -> None:
         self._objects = record.objects
         self._aliases = names.aliases(self._objects)
         resources = written(record)
@@ -177,7 +181,7 @@ def _read(key: Key, path: str, text: str) -> _Value:
     return _Value(digest(text.encode()), text)
 
 
-def _words(path: str, value: _Value, record: Record) -> list[_Value]:
+def _words(path: str, value: _Value, record: OperatorRecord) -> list[_Value]:
     """Split a ``data`` or ``spec`` value, such as a config file or a URL, into its words."""
     text = "\n".join(lines_of(value.text or value.hash, record.secret_lines))
     words = WORD.findall(text)

@@ -7,7 +7,7 @@ from attrs import evolve
 from kube_actors.api import Object
 from kube_actors.operators.judge.exemptions import BY_DESIGN, SLOW
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
-from kube_actors.operators.record import Change, Key, Record
+from kube_actors.operators.record import Change, Key, OperatorRecord
 
 DRIFT = "drift"
 _SERVING = ("deployments", "statefulsets", "daemonsets", "services")
@@ -32,7 +32,7 @@ class Drift(NamedTuple):
         return "deletionTimestamp" in obj["metadata"] or found == self.value
 
 
-def is_repaired(record: Record, drift: Drift, step: int, by_step: int) -> bool:
+def is_repaired(record: OperatorRecord, drift: Drift, step: int, by_step: int) -> bool:
     """Check whether an object edited or deleted in ``step`` is restored by the end of ``by_step``.
 
     Intact objects are counted, since a replacement may have another name and new generated values.
@@ -40,7 +40,7 @@ def is_repaired(record: Record, drift: Drift, step: int, by_step: int) -> bool:
     return _count_intact(record, drift, by_step) >= _count_intact(record, drift, step - 1)
 
 
-def judge_repair(record: Record, drift: Drift, step: int, waited_s: float) -> Symptom:
+def judge_repair(record: OperatorRecord, drift: Drift, step: int, waited_s: float) -> Symptom:
     """Judge whether the operator repaired drift after a long wait, only after a restart, or never.
 
     The test edited or deleted one of the operator's objects in ``step``.
@@ -58,7 +58,7 @@ def judge_repair(record: Record, drift: Drift, step: int, waited_s: float) -> Sy
     return symptom if is_kept else symptom.as_note(BY_DESIGN)
 
 
-def _count_intact(record: Record, drift: Drift, last_step: int) -> int:
+def _count_intact(record: OperatorRecord, drift: Drift, last_step: int) -> int:
     objects = {
         event.key: event.after
         for _, step, event in record.moments

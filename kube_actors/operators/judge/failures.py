@@ -18,7 +18,7 @@ from kube_actors.operators.record import (
     Change,
     Difference,
     LoggedError,
-    Record,
+    OperatorRecord,
     collapse,
     error_signatures,
     logged_errors,
@@ -73,7 +73,7 @@ class Failure:
     divergence: Change | None = field(default=None, kw_only=True)
     also: tuple[Trigger, ...] = field(default=(), kw_only=True)
     scenario: str = field(default="", kw_only=True)
-    reference: Record | None = field(default=None, kw_only=True, repr=False)
+    reference: OperatorRecord | None = field(default=None, kw_only=True, repr=False)
     revealed_by: tuple[InjectionPoint, ...] = field(default=(), kw_only=True)
     recurrence: tuple[int, int] | None = field(default=None, kw_only=True)
 

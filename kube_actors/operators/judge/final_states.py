@@ -28,7 +28,7 @@ from kube_actors.operators.record import (
     Difference,
     Fields,
     Key,
-    Record,
+    OperatorRecord,
     differing,
     field_rank,
     fields_of,
@@ -44,7 +44,7 @@ class Comparison:
     """Compares the final states of several runs, tolerating the differences that ``RULES`` list."""
 
     def __init__(
-        self, mask: Masking, records: Sequence[Record], resources: Collection[str]
+        self, mask: Masking, records: Sequence[OperatorRecord], resources: Collection[str]
     ) -> None:
         self._mask = mask
         self._records = records
@@ -140,7 +140,7 @@ def _is_cleared(difference: Difference) -> bool:
     return is_empty and is_custom(key) and path.startswith(".status.") and "[" not in path
 
 
-def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> bool:
+def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, OperatorRecord]]) -> bool:
     """Check for a field of a condition that one run has set and cleared, and the other never set.
 
     A condition such as Progressing ends as False if it was ever true. The operator's Ready and

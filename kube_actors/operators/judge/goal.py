@@ -27,7 +27,7 @@ from kube_actors.operators.record import (
     NOISE,
     Key,
     LogLine,
-    Record,
+    OperatorRecord,
     fields_of,
     is_custom,
     is_error,
@@ -52,7 +52,7 @@ _REJECTED = (*_INVALID, "403", "409")
 _WAITING = re.compile(r"(?i)wait|pending|missing|not ?(found|ready)|error|fail|invalid|cannot")
 
 
-def unmet_goals(record: Record, steps: int) -> list[Unmet]:
+def unmet_goals(record: OperatorRecord, steps: int) -> list[Unmet]:
     """List the signs of unfinished work at the end of a scenario that has ``steps`` steps."""
     changed = {change.key for change in record.changes} - _bystanders(record)
     problems = [
@@ -76,7 +76,7 @@ def unmet_goals(record: Record, steps: int) -> list[Unmet]:
     return problems
 
 
-def obstacles(record: Record, steps: int) -> list[Unmet]:
+def obstacles(record: OperatorRecord, steps: int) -> list[Unmet]:
     """List the signs of unfinished work that can explain why two runs end in different states.
 
     A log line that merely speaks of giving up does not count. A logged error counts only if there
@@ -106,7 +106,7 @@ def without_probes(lines: Sequence[LogLine]) -> list[LogLine]:
     return [line for line in lines if not is_probe(line.text)]
 
 
-def unfinished_work(record: Record, steps: int) -> list[Unmet]:
+def unfinished_work(record: OperatorRecord, steps: int) -> list[Unmet]:
     """List the signs that the operator did not finish, such as unready pods or endless retries.
 
     The list includes the result of ``unmet_goals``, and writes that were denied while the operator
@@ -128,7 +128,7 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
     return list(dict.fromkeys(problems))
 
 
-def weigh(unmet: Unmet, record: Record, *, has_checks: bool) -> Weight:
+def weigh(unmet: Unmet, record: OperatorRecord, *, has_checks: bool) -> Weight:
     """Decide whether a sign of unfinished work is the operator's fault, or may be the test's.
 
     ``has_checks`` says that the user has stated the final state, for which the operator may need
@@ -151,7 +151,7 @@ def weigh(unmet: Unmet, record: Record, *, has_checks: bool) -> Weight:
     return Weight.UNDECIDED
 
 
-def is_blocked(record: Record, steps: int) -> bool:
+def is_blocked(record: OperatorRecord, steps: int) -> bool:
     """Check whether an operator only edited the user's objects, and seems to wait for something.
 
     Without such a sign, writing a status is taken to be the operator's whole job.
@@ -163,7 +163,7 @@ def is_blocked(record: Record, steps: int) -> bool:
     return _lacks_something(record) or any(map(_WAITING.search, values))
 
 
-def _lacks_something(record: Record) -> bool:
+def _lacks_something(record: OperatorRecord) -> bool:
     """Check whether the operator failed to reach a server, or looked for an absent object."""
     present = {change.key for change in record.changes}
     absent = (line for line in record.lines if (line.verb, line.code) == ("get", 404))
@@ -172,12 +172,12 @@ def _lacks_something(record: Record) -> bool:
     )
 
 
-def _lost_race(record: Record) -> bool:
+def _lost_race(record: OperatorRecord) -> bool:
     """Check whether a write met a conflict, after which a retry may find nothing left to do."""
     return any(line.code == 409 for line in record.lines if line.resource not in NOISE)
 
 
-def _endless_rollouts(record: Record, steps: int) -> Iterator[Unmet]:
+def _endless_rollouts(record: OperatorRecord, steps: int) -> Iterator[Unmet]:
     """Yield the workloads whose pods are still replaced periodically after the last step."""
     end_s = next((moment.at_s for moment in record.moments if moment.step > steps), record.lasted_s)
     times_s = defaultdict(list)
@@ -188,7 +188,7 @@ def _endless_rollouts(record: Record, steps: int) -> Iterator[Unmet]:
             yield Unmet(UnmetType.ENDLESS_ROLLOUT, key, path)
 
 
-def _collected_children(record: Record) -> Iterator[Unmet]:
+def _collected_children(record: OperatorRecord) -> Iterator[Unmet]:
     """Yield the operator's objects that were garbage-collected for lack of a valid owner."""
     versions = [*record.end.values(), *(each.after or each.before or {} for each in record.changes)]
     owners = {
@@ -204,7 +204,7 @@ def _collected_children(record: Record) -> Iterator[Unmet]:
             yield Unmet(UnmetType.INVALID_OWNER, work.key, references[0].get("name", ""))
 
 
-def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
+def optional_failures(record: OperatorRecord, steps: int) -> Iterator[Exempted]:
     """Exempt from findings the denied or failing requests that the operator can do without.
 
     In the fault-free run ``record``, a 403 is exempt unless it blocked the operator's work. An
@@ -219,7 +219,7 @@ def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
     return (Exempted(OPTIONAL, subject) for subject in sorted(denied))
 
 
-def _unready_real_pods(record: Record, known: Collection[Key | None]) -> list[Unmet]:
+def _unready_real_pods(record: OperatorRecord, known: Collection[Key | None]) -> list[Unmet]:
     """List the pods with real containers that run but are not ready, except those in ``known``.
 
     Such pods are kept out of ``unmet_goals``, where they could make a difference between two runs
@@ -239,7 +239,7 @@ def _unready_real_pods(record: Record, known: Collection[Key | None]) -> list[Un
     ]
 
 
-def unready_pods(record: Record) -> list[Unmet]:
+def unready_pods(record: OperatorRecord) -> list[Unmet]:
     """List every pod that is not ready at the end of a run, and has not finished its work."""
     problems = []
     for key, pod in sorted(record.end.items()):
@@ -254,12 +254,12 @@ def unready_pods(record: Record) -> list[Unmet]:
     return problems
 
 
-def _all_ready(record: Record) -> bool:
+def _all_ready(record: OperatorRecord) -> bool:
     statuses = [obj.get("status") for key, obj in record.end.items() if is_custom(key)]
     return bool(statuses) and all(map(_is_ready, statuses))
 
 
-def _idleness(record: Record) -> Unmet:
+def _idleness(record: OperatorRecord) -> Unmet:
     """Report that the operator did nothing, naming the first object that it did not find."""
     reads = [
         line for line in record.lines if line.verb == "get" and line.resource not in ("", *NOISE)
@@ -277,7 +277,7 @@ def _is_ready(status: Any) -> bool:
     )
 
 
-def wrote_recently(record: Record, steps: int) -> bool:
+def wrote_recently(record: OperatorRecord, steps: int) -> bool:
     """Check whether the operator tried a write in the second half of the test's last step."""
     began_s = next((moment.at_s for moment in record.moments if moment.step == steps), 0.0)
     ended_s = next(
@@ -288,7 +288,7 @@ def wrote_recently(record: Record, steps: int) -> bool:
     return any(isinstance(event, Traced) and is_write(event) for event in late)
 
 
-def outside_calls(record: Record) -> set[str]:
+def outside_calls(record: OperatorRecord) -> set[str]:
     """Name the hosts that the operator failed to reach, and its calls into simulated pods."""
     hosts = {_PORT.sub("", target) for _, target in record.refusals}
     if record.images is not None:
@@ -296,7 +296,7 @@ def outside_calls(record: Record) -> set[str]:
     return hosts | {line.resource for line in record.lines if line.resource in _INTO_PODS}
 
 
-def _bystanders(record: Record) -> set[Key]:
+def _bystanders(record: OperatorRecord) -> set[Key]:
     """Return the objects that are unrelated to the operator, so their readiness does not matter.
 
     These are the built-in objects from the test's set-up that the operator never wrote, and their
@@ -371,7 +371,7 @@ def _readiness_problems(key: Key, obj: Object) -> Iterator[Unmet]:
         yield Unmet(UnmetType.BAD_PHASE, key, str(phase))
 
 
-def _failing_requests(record: Record, first_step: int, last_step: int) -> Iterator[Unmet]:
+def _failing_requests(record: OperatorRecord, first_step: int, last_step: int) -> Iterator[Unmet]:
     """Name the writes that were rejected in these steps, and did not succeed later.
 
     An operator may also replace an immutable object, after its update was rejected.

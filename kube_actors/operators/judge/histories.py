@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from kube_actors.operators.record import Record, fields_of, has_time, is_custom
+from kube_actors.operators.record import OperatorRecord, fields_of, has_time, is_custom
 
 _LOG_LINE = re.compile(r"\d\d:\d\d:\d\d\S* .*[a-z]{3}")
 _LEADING_TIME = re.compile(r"(\w+=)?([^a-z]|(?<=[A-Z])[a-z]{2}\b)*\d\d:\d\d:\d\d")
@@ -49,7 +49,7 @@ class _Version(NamedTuple):
 
 
 def find_histories(
-    records: Iterable[Record], resources: Collection[str], given: Collection[str]
+    records: Iterable[OperatorRecord], resources: Collection[str], given: Collection[str]
 ) -> Histories:
     """Find the list fields that are histories: they grew at one end, and no run rewrote them."""
     histories: dict[tuple[str, str], History] = {}

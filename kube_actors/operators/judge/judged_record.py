@@ -5,11 +5,11 @@ from typing import Any
 from attrs import define, field, fields
 
 from kube_actors.operators.judge.symptoms import Symptom
-from kube_actors.operators.record import NON_FATAL, Record
+from kube_actors.operators.record import NON_FATAL, OperatorRecord
 
 
 @define
-class JudgedRecord(Record):
+class JudgedRecord(OperatorRecord):
     """The record of a run, with the judge's results.
 
     Attributes:
@@ -23,9 +23,9 @@ class JudgedRecord(Record):
     hot_loop: bool = field(default=False, kw_only=True)
 
     @classmethod
-    def of(cls, record: Record, **results: Any) -> "JudgedRecord":
+    def of(cls, record: OperatorRecord, **results: Any) -> "JudgedRecord":
         """Return the observations of ``record``, with ``results`` as the further attributes."""
-        observed = {each.name: getattr(record, each.name) for each in fields(Record)}
+        observed = {each.name: getattr(record, each.name) for each in fields(OperatorRecord)}
         return cls(**observed, **results)
 
     @property

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from kube_actors.operators.record import (
     Change,
     Key,
-    Record,
+    OperatorRecord,
     is_successful_write,
     key_of,
 )
@@ -23,7 +23,9 @@ class Loss(NamedTuple):
     allowed: int
 
 
-def loss(record: Record, fault_free: Record, steps: int, *, real_time: bool = False) -> Loss | None:
+def loss(
+    record: OperatorRecord, fault_free: OperatorRecord, steps: int, *, real_time: bool = False
+) -> Loss | None:
     """Find an object that the operator deleted and recreated more often than without faults.
 
     With ``real_time``, objects with a ``generateName`` are skipped: forks of one cluster generate

@@ -1,9 +1,9 @@
 """The objects that outlive their owner. Pure."""
 
-from kube_actors.operators.record import Change, Key, Record, is_custom
+from kube_actors.operators.record import Change, Key, OperatorRecord, is_custom
 
 
-def orphans(record: Record) -> set[Key]:
+def orphans(record: OperatorRecord) -> set[Key]:
     """Return the objects at the end of a run whose owners are all gone.
 
     An object may have no owner reference, like a StatefulSet's PVC. It then counts as owned by the

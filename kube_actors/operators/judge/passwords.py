@@ -5,7 +5,15 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from kube_actors.operators.judge.names import Names
-from kube_actors.operators.record import Change, Difference, Key, Record, Started, digest, is_custom
+from kube_actors.operators.record import (
+    Change,
+    Difference,
+    Key,
+    OperatorRecord,
+    Started,
+    digest,
+    is_custom,
+)
 
 _CERTIFICATE = re.compile(r"(?i)(^|[-_.])(crt|cert|certificate|pem|p12|jks|csr)$|cert\.pem$")
 _PRIVATE_KEY = re.compile(r"(?i)[-_.]key$|^key$")
@@ -24,7 +32,7 @@ class Replacement(NamedTuple):
         return f"{self.difference.key} {self.difference.path}"
 
 
-def replaced_passwords(record: Record, names: Names) -> Iterator[Replacement]:
+def replaced_passwords(record: OperatorRecord, names: Names) -> Iterator[Replacement]:
     """Yield each password that the operator changed in a Secret of a user's custom resource."""
     aliases: dict[Key, Key] = {}
     values: dict[tuple[Key, str], tuple[str, int]] = {}
@@ -46,7 +54,9 @@ def replaced_passwords(record: Record, names: Names) -> Iterator[Replacement]:
                 yield Replacement(difference, start_step > old_step)
 
 
-def lost_values(record: Record, expected: Record, names: Names) -> Iterator[Difference]:
+def lost_values(
+    record: OperatorRecord, expected: OperatorRecord, names: Names
+) -> Iterator[Difference]:
     """Yield the Secret and ConfigMap keys that end empty or missing, but not in ``expected``."""
     actual, usual = (_data(run, names) for run in (record, expected))
     for key in sorted(actual.keys() & usual.keys()):
@@ -55,7 +65,7 @@ def lost_values(record: Record, expected: Record, names: Names) -> Iterator[Diff
                 yield Difference(key, f".data.{name}", "" if name in actual[key] else None, value)
 
 
-def _data(record: Record, names: Names) -> dict[Key, dict[str, str]]:
+def _data(record: OperatorRecord, names: Names) -> dict[Key, dict[str, str]]:
     """Return the data of the Secrets and ConfigMaps that have a fixed name."""
     keys = [key for key in record.end if key[:2] in (_SECRETS, ("", "configmaps"))]
     aliases = names.aliases(record.end, keys)

@@ -22,7 +22,7 @@ from kube_actors.operators.record import (
     Change,
     Difference,
     Key,
-    Record,
+    OperatorRecord,
     StepTaken,
     fields_of,
     is_annotation,
@@ -50,7 +50,7 @@ class Comparison(NamedTuple):
     doubtful: list[Difference]
 
 
-def compare_paths(changed: Record, direct: Record, mask: Mask) -> Comparison:
+def compare_paths(changed: OperatorRecord, direct: OperatorRecord, mask: Mask) -> Comparison:
     """Compare the final states of a run that updated to a spec and a run that created the spec."""
     comparison = Comparison([], [])
     for difference, exemption, is_doubtful in _classify(changed, direct, mask):
@@ -61,7 +61,9 @@ def compare_paths(changed: Record, direct: Record, mask: Mask) -> Comparison:
     return comparison
 
 
-def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exempted]:
+def exempted_paths(
+    changed: OperatorRecord, direct: OperatorRecord, mask: Mask
+) -> Iterator[Exempted]:
     """Yield the tolerated differences between updating to a spec and creating that spec."""
     yield from exempted_differences(mask, changed, direct, written(changed) | written(direct))
     for (key, path, *_), exemption, _ in _classify(changed, direct, mask):
@@ -70,7 +72,7 @@ def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exem
 
 
 def judge_path_dependence(
-    record: Record, fault_free: Record, direct: Record, mask: Mask
+    record: OperatorRecord, fault_free: OperatorRecord, direct: OperatorRecord, mask: Mask
 ) -> tuple[Symptom | None, list[Exempted], Mask]:
     """Judge whether the wrong final state is the fault-free run's, rather than that of ``record``.
 
@@ -95,7 +97,7 @@ def judge_path_dependence(
 
 
 def with_direct_values(
-    symptom: Symptom | None, changed: Record, direct: Record, mask: Mask
+    symptom: Symptom | None, changed: OperatorRecord, direct: OperatorRecord, mask: Mask
 ) -> Mask:
     """Return a mask that allows the values of ``direct`` in the fields that ``symptom`` shows.
 
@@ -129,7 +131,7 @@ def update_differs(errors: Sequence[Difference], doubtful: Sequence[Difference])
 
 
 def _agreed_differences(
-    record: Record, fault_free: Record, direct: Record, mask: Mask
+    record: OperatorRecord, fault_free: OperatorRecord, direct: OperatorRecord, mask: Mask
 ) -> list[Difference]:
     """Return the differences of ``record`` from ``fault_free`` in which it equals ``direct``.
 
@@ -155,7 +157,7 @@ def _agreed_differences(
 
 
 def _classify(
-    changed: Record, direct: Record, mask: Mask
+    changed: OperatorRecord, direct: OperatorRecord, mask: Mask
 ) -> Iterator[tuple[Difference, Exemption | None, bool]]:
     """Classify each difference between updating to a spec and creating that spec directly.
 
@@ -183,7 +185,9 @@ def _classify(
             yield difference, BY_DESIGN if key.resource in _LASTING else None, True
 
 
-def cannot_satisfy(record: Record, steps: int, example: Record, example_steps: int) -> bool:
+def cannot_satisfy(
+    record: OperatorRecord, steps: int, example: OperatorRecord, example_steps: int
+) -> bool:
     """Check whether a run leaves more work unfinished than the run of the user's ``example``.
 
     An error in the log counts only if the operator has also done less work.
@@ -194,19 +198,19 @@ def cannot_satisfy(record: Record, steps: int, example: Record, example_steps: i
     return len(goals) > len(usual)
 
 
-def does_less_work(record: Record, example: Record, steps: int) -> bool:
+def does_less_work(record: OperatorRecord, example: OperatorRecord, steps: int) -> bool:
     """Check whether, up to step ``steps``, a run lacks an object or status of the ``example``."""
     return bool(_work_done(example, steps) - _work_done(record, steps))
 
 
-def _work_done(record: Record, steps: int) -> Counter[tuple[str, bool]]:
+def _work_done(record: OperatorRecord, steps: int) -> Counter[tuple[str, bool]]:
     """Count, by resource, the objects and statuses that the operator wrote up to step ``steps``."""
     moments = [moment for moment in record.moments if moment.step <= steps]
     done = {(work.key, work.is_status) for work in real_work(moments)}
     return Counter((key.resource, is_status) for key, is_status in done)
 
 
-def has_other_objects(changed: Record, direct: Record) -> bool:
+def has_other_objects(changed: OperatorRecord, direct: OperatorRecord) -> bool:
     """Check whether two runs cannot be compared, because they end with other objects of the user.
 
     A deletion may be stuck, or may have removed an object that ``direct`` has: a dependent that no
@@ -226,7 +230,9 @@ def has_other_objects(changed: Record, direct: Record) -> bool:
     return bool(lost & (changed.supplied | direct.supplied))
 
 
-def _has_missed_update(difference: Difference, changed: Record, direct: Record) -> bool:
+def _has_missed_update(
+    difference: Difference, changed: OperatorRecord, direct: OperatorRecord
+) -> bool:
     """Check whether a status field ignored the last update, and never had the expected value."""
     key, path, _, expected = difference
     versions = [change.after for change in changed.changes if change.key == key and change.after]
@@ -238,7 +244,7 @@ def _has_missed_update(difference: Difference, changed: Record, direct: Record) 
     return is_kept and expected not in values and not is_result
 
 
-def _is_time_or_counter(difference: Difference, record: Record) -> bool:
+def _is_time_or_counter(difference: Difference, record: OperatorRecord) -> bool:
     """Check whether an annotation or label holds a time or a counter, such as a restart time."""
     path = difference.path
     if not is_annotation(path) and ".labels." not in path:
@@ -247,7 +253,7 @@ def _is_time_or_counter(difference: Difference, record: Record) -> bool:
     return is_masked_time or _is_advanced_counter(difference, record)
 
 
-def _is_advanced_counter(difference: Difference, record: Record) -> bool:
+def _is_advanced_counter(difference: Difference, record: OperatorRecord) -> bool:
     """Check whether a differing field is a counter that passed the expected value in steps of 1."""
     key, path, actual, expected = difference
     past = list(dict.fromkeys(value for _, value in past_values(record, key.resource, path)))

@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 from glob import escape
 
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import COUNT, VOLUME_FILES, Key, Record, fields_of
+from kube_actors.operators.record import COUNT, VOLUME_FILES, Key, OperatorRecord, fields_of
 
 _SIMILARITY_MIN = 0.85
 
@@ -28,7 +28,9 @@ def is_insisted_on(key: Key, path: str, patterns: Collection[str]) -> bool:
     return any(fnmatchcase(key.resource + path, pattern) for pattern in negated)
 
 
-def matched_patterns(test: OperatorTest, record: Record, known: Collection[str] = ()) -> set[str]:
+def matched_patterns(
+    test: OperatorTest, record: OperatorRecord, known: Collection[str] = ()
+) -> set[str]:
     """Return the ``ignore`` patterns that match a field or file in a run, except ``known`` ones."""
     return {
         pattern
@@ -39,7 +41,7 @@ def matched_patterns(test: OperatorTest, record: Record, known: Collection[str] 
 
 
 def unmatched_patterns(
-    test: OperatorTest, fault_free: Record, matched: Collection[str]
+    test: OperatorTest, fault_free: OperatorRecord, matched: Collection[str]
 ) -> dict[str, str]:
     """Map each ``ignore`` pattern that matched nothing to a similar one that would match, or ""."""
     matched = {*matched, *matched_patterns(test, fault_free, matched)}
@@ -54,7 +56,7 @@ def _patterns(test: OperatorTest) -> list[str]:
     return [*test.ignore, *(VOLUME_FILES + pattern for pattern in test.ignored_files)]
 
 
-def _subjects(record: Record, pattern: str) -> Iterator[str]:
+def _subjects(record: OperatorRecord, pattern: str) -> Iterator[str]:
     """Yield the names in a run that an ignore ``pattern`` could match.
 
     These are file paths, or all fields that the pattern's resource ever had.

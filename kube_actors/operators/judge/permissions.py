@@ -8,13 +8,13 @@ from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     Change,
-    Record,
+    OperatorRecord,
     is_successful_write,
     is_write,
 )
 
 
-def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
+def lack_of_progress(record: OperatorRecord, changed: Collection[str]) -> Unmet | None:
     """Find why the operator cannot do its work. An idle operator would survive every fault.
 
     An operator that only reads the ``changed`` resources may work outside the API, which is
@@ -30,7 +30,7 @@ def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
     return Unmet(UnmetType.NO_READ)
 
 
-def _blocking_denials(record: Record) -> set[str]:
+def _blocking_denials(record: OperatorRecord) -> set[str]:
     """Name the operator's requests whose 403 may have blocked its work.
 
     Such a request was denied only in test steps in which the operator achieved nothing.
@@ -47,7 +47,7 @@ def _blocking_denials(record: Record) -> set[str]:
     return blocking - harmless
 
 
-def forbidden_at_start(record: Record) -> list[str]:
+def forbidden_at_start(record: OperatorRecord) -> list[str]:
     """Name the writes that got a 403 while the operator started, and that it did not need later.
 
     An operator for one namespace may try to register a webhook, and continue if that is denied.

@@ -19,7 +19,7 @@ from kube_actors.operators.record import (
     TIME,
     Difference,
     Key,
-    Record,
+    OperatorRecord,
     clock_of,
     field_rank,
     fields_of,
@@ -57,7 +57,7 @@ def _is_allocated(key: Key, path: str) -> bool:
     return key.resource in _ASSIGNED and bool(re.fullmatch(_ASSIGNED[key.resource], path))
 
 
-def past_values(record: Record, resource: str, path: str) -> Iterator[tuple[int, Any]]:
+def past_values(record: OperatorRecord, resource: str, path: str) -> Iterator[tuple[int, Any]]:
     """Yield the revision of each write to ``resource``, with the value at ``path`` or None."""
 
     # The lists of a status are sorted for comparison, so their indexes mean nothing.
@@ -76,7 +76,7 @@ def past_values(record: Record, resource: str, path: str) -> Iterator[tuple[int,
 class Issued:
     """The revisions, generations, UIDs and addresses that the cluster assigned in one run."""
 
-    def __init__(self, record: Record, names: Names) -> None:
+    def __init__(self, record: OperatorRecord, names: Names) -> None:
         self._record = record
         self._names = names
 

@@ -21,7 +21,7 @@ from kube_actors.operators.record import (
     Change,
     Difference,
     Key,
-    Record,
+    OperatorRecord,
     Repeated,
     fields_of,
     mask_volatile,
@@ -45,7 +45,9 @@ class Lists:
     uneven: frozenset[Field] = frozenset()
     vocabularies: frozenset[tuple[Field, frozenset[str]]] = frozenset()
 
-    def learn(self, records: Sequence[Record], names: Names, given: Collection[str]) -> "Lists":
+    def learn(
+        self, records: Sequence[OperatorRecord], names: Names, given: Collection[str]
+    ) -> "Lists":
         """Learn how history lists vary between several fault-free runs of one scenario."""
         ends = _Ledgers(records, names, given, ()).ends
         uneven, vocabularies = set(self.uneven), dict(self.vocabularies)
@@ -61,8 +63,8 @@ class Lists:
 
     def repeats(
         self,
-        record: Record,
-        expected: Record,
+        record: OperatorRecord,
+        expected: OperatorRecord,
         names: Names,
         given: Collection[str],
         ignored: Collection[str],
@@ -122,7 +124,7 @@ class _Ledgers:
 
     def __init__(
         self,
-        records: Sequence[Record],
+        records: Sequence[OperatorRecord],
         names: Names,
         given: Collection[str],
         ignored: Collection[str],
@@ -132,7 +134,7 @@ class _Ledgers:
         self._histories: Histories = find_histories(records, self._resources, given)
         self.ends = [self._read(record, list(record.end.items())) for record in records]
 
-    def at_start(self, record: Record, field: Field) -> list[str]:
+    def at_start(self, record: OperatorRecord, field: Field) -> list[str]:
         """Return the entries that a history list had before the user's first step."""
         changes = (moment.what for moment in record.moments if moment.step == 0)
         latest = {each.key: each.after for each in changes if isinstance(each, Change)}
@@ -140,7 +142,7 @@ class _Ledgers:
         return self._read(record, objects).get(field, [])
 
     def _read(
-        self, record: Record, objects: Sequence[tuple[Key, Object]]
+        self, record: OperatorRecord, objects: Sequence[tuple[Key, Object]]
     ) -> dict[Field, list[str]]:
         found = [
             (key, path, value)

@@ -10,7 +10,7 @@ from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.record import (
     NOISE,
     CleanUpStarted,
-    Record,
+    OperatorRecord,
     fields_of,
     is_custom,
     is_error,
@@ -33,7 +33,7 @@ _BURST_S = 0.5
 """Logged failures that are less than this far apart count as one attempt of the operator."""
 
 
-def endless_retries(record: Record, steps: int) -> list[Unmet]:
+def endless_retries(record: OperatorRecord, steps: int) -> list[Unmet]:
     """List the operator's failures that still recur at the end of the test's last step.
 
     Only a long wait distinguishes an endless retry from a late success. Retries may be rarer than
@@ -78,14 +78,14 @@ def is_still_retried(times_s: list[float], end_s: float) -> bool:
     return end_s - times_s[-1] < factor * max(gaps_s)
 
 
-def _failed_connections(record: Record) -> Iterator[tuple[float, Unmet]]:
+def _failed_connections(record: OperatorRecord) -> Iterator[tuple[float, Unmet]]:
     for at_s, target in record.refusals:
         yield at_s, Unmet(UnmetType.FAILING_CONNECTION, subject=target)
     for at_s in record.pod_refusals:
         yield at_s, Unmet(UnmetType.FAILING_CONNECTION, subject="a pod or Service")
 
 
-def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, Unmet]]:
+def _failed_requests(record: OperatorRecord, steps: int) -> Iterator[tuple[float, Unmet]]:
     """Yield the operator's requests that never succeeded in the end, each with its time.
 
     A read that got a 404 counts only if a custom resource's spec names the missing object.
@@ -113,7 +113,7 @@ def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, Unmet]
             yield at_s, Unmet(UnmetType.FAILING_REQUEST, None, line.about, str(line.code))
 
 
-def _logged_errors(record: Record) -> Iterator[tuple[float, Unmet]]:
+def _logged_errors(record: OperatorRecord) -> Iterator[tuple[float, Unmet]]:
     for line in record.output:
         may_be_refused = not record.counts_refusals and _UNREACHABLE.search(line.text)
         if may_be_refused or is_error(line.text):

@@ -25,7 +25,7 @@ from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.runs import RETAINED
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import VOLUME_FILES, Exited, Key, Record, written
+from kube_actors.operators.record import VOLUME_FILES, Exited, Key, OperatorRecord, written
 
 _REASON_MAX = 60
 
@@ -44,7 +44,7 @@ def exempted_in(record: JudgedRecord, mask: Mask) -> Iterator[Exempted]:
 
 
 def exempted_against(
-    record: JudgedRecord, fault_free: Record, mask: Mask, test: OperatorTest
+    record: JudgedRecord, fault_free: OperatorRecord, mask: Mask, test: OperatorTest
 ) -> Iterator[Exempted]:
     """Yield a report entry for each tolerated difference between a run and the fault-free run."""
     yield from exempted_in(record, mask)
@@ -60,7 +60,9 @@ def exempted_against(
         yield Exempted(ISSUED, str(lost.key))
 
 
-def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> Iterator[Exempted]:
+def _exempted_files(
+    record: OperatorRecord, other: OperatorRecord, ignored: Sequence[str]
+) -> Iterator[Exempted]:
     """Yield a report entry for each volume file whose bytes differ between two runs harmlessly.
 
     Either the user ignores the file, or the summaries by which it is compared are equal.
@@ -75,7 +77,9 @@ def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> It
             yield Exempted(ISSUED if is_text else OPAQUE_FILE, str(key))
 
 
-def exempted_as_late(record: Record, fault_free: Record, mask: Mask) -> Iterator[Exempted]:
+def exempted_as_late(
+    record: OperatorRecord, fault_free: OperatorRecord, mask: Mask
+) -> Iterator[Exempted]:
     """Exempt from findings a run's differences from the fault-free run.
 
     This is for a run that ends in the same state as a fault-free run that waited longer.
@@ -83,7 +87,7 @@ def exempted_as_late(record: Record, fault_free: Record, mask: Mask) -> Iterator
     return (Exempted(VARIES, f"{key} {path}") for key, path, *_ in mask.compare(record, fault_free))
 
 
-def exempted_by_mask(mask: Mask, fault_free: Record) -> Iterator[Exempted]:
+def exempted_by_mask(mask: Mask, fault_free: OperatorRecord) -> Iterator[Exempted]:
     """Yield a report entry for each field and name that is masked for varying without faults."""
     yield from (Exempted(VARIES, field) for field in mask.learned - mask.reported)
     compared = written(fault_free)
@@ -92,7 +96,7 @@ def exempted_by_mask(mask: Mask, fault_free: Record) -> Iterator[Exempted]:
             yield Exempted(ISSUED, f"{resource} {pattern}")
 
 
-def hides_all_work(mask: Mask, fault_free: Record, steps: int) -> bool:
+def hides_all_work(mask: Mask, fault_free: OperatorRecord, steps: int) -> bool:
     """Check whether the mask hides every change that the operator made in the test's steps."""
     moments = [moment for moment in fault_free.moments if 0 < moment.step <= steps]
     changes = [work.change for work in real_work(moments)]
@@ -116,7 +120,7 @@ class Gap(Enum):
 
 def find_gap(
     test: OperatorTest,
-    fault_free: Record,
+    fault_free: OperatorRecord,
     mask: Mask,
     *,
     wanted_faults: bool,

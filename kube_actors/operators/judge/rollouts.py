@@ -14,7 +14,7 @@ from kube_actors.operators.record import (
     Fields,
     Key,
     Moment,
-    Record,
+    OperatorRecord,
     Renewed,
     differing,
     fields_of,
@@ -49,7 +49,7 @@ def _template(workload: Object | None) -> Fields:
 
 
 def missed_rollouts(
-    record: Record, expected: Record, matters: Callable[[Change], bool]
+    record: OperatorRecord, expected: OperatorRecord, matters: Callable[[Change], bool]
 ) -> Iterator[Difference]:
     """Yield the workloads that got new configuration but no rollout, although ``expected`` has one.
 
@@ -70,7 +70,7 @@ def missed_rollouts(
                 break
 
 
-def _config_updates(record: Record) -> dict[Key, int]:
+def _config_updates(record: OperatorRecord) -> dict[Key, int]:
     """Return the revision at which the data of each ConfigMap and Secret last changed."""
     return {
         change.key: change.revision

@@ -23,7 +23,7 @@ from kube_actors.operators.record import (
     Incident,
     IncidentType,
     Key,
-    Record,
+    OperatorRecord,
     RestartRequested,
 )
 
@@ -66,7 +66,7 @@ class Expectations:
     ``steps`` is the number of the test's steps. The other attributes are copied from the test.
     """
 
-    fault_free: Record | None
+    fault_free: OperatorRecord | None
     mask: Mask
     steps: int
     without: frozenset[str] = frozenset()
@@ -75,7 +75,7 @@ class Expectations:
 
     @classmethod
     def of(
-        cls, test: OperatorTest, fault_free: Record | None = None, mask: Mask | None = None
+        cls, test: OperatorTest, fault_free: OperatorRecord | None = None, mask: Mask | None = None
     ) -> "Expectations":
         """Return a test's pass criteria. Without a mask, only its ``ignore`` fields are masked."""
         mask = mask or Mask(test.uncompared, given=test.given)
@@ -86,16 +86,16 @@ class Expectations:
         """Check whether a change of an object alters any field that is compared between runs."""
         return self.mask.matters(change)
 
-    def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
+    def may_stop_waiting(self, record: OperatorRecord, wait: Incident) -> bool:
         """Check whether the run has reached the state that ``wait`` names, and so can go on."""
         return all(each.invariant in self.without for each in self._pending(record, wait))
 
-    def may_stop_run(self, record: Record) -> bool:
+    def may_stop_run(self, record: OperatorRecord) -> bool:
         """Check whether the run's latest incident is a failure, which ends the run."""
         symptom = self._symptom(record, record.incidents[-1])
         return symptom is not None and symptom.invariant not in NON_FATAL
 
-    def judge(self, record: Record) -> JudgedRecord:
+    def judge(self, record: OperatorRecord) -> JudgedRecord:
         """Return a run's record with its symptoms and leaks."""
         symptoms: dict[str, Symptom] = {}
         for symptom in self._symptoms(record):
@@ -107,7 +107,7 @@ class Expectations:
             hot_loop=any(each.kind is IncidentType.HOT_LOOP for each in symptoms.values()),
         )
 
-    def _symptoms(self, record: Record) -> Iterator[Symptom]:
+    def _symptoms(self, record: OperatorRecord) -> Iterator[Symptom]:
         """Yield the symptoms that the run's incidents show.
 
         After the first failure, only logged secrets and incidents that invalidate the run count.
@@ -121,12 +121,12 @@ class Expectations:
                 has_failed |= symptom.invariant not in NON_FATAL
                 yield symptom.at_end_of(until_then)
 
-    def _leaks(self, record: Record, remaining: tuple[Key, ...]) -> list[Key]:
+    def _leaks(self, record: OperatorRecord, remaining: tuple[Key, ...]) -> list[Key]:
         """Return the objects, of those ``remaining`` after the clean-up, that count as leaked."""
         objects = record.objects if remaining else {}
         return [key for key in remaining if not self.mask.may_remain(key, objects)]
 
-    def _symptom(self, record: Record, incident: Incident) -> Symptom | None:
+    def _symptom(self, record: OperatorRecord, incident: Incident) -> Symptom | None:
         """Return an incident's first symptom. ``record`` holds the run up to that incident."""
         for symptoms in (self._pending(record, incident), self._lasting(record, incident)):
             for symptom in symptoms:
@@ -134,7 +134,7 @@ class Expectations:
                     return symptom
         return None
 
-    def _pending(self, record: Record, wait: Incident) -> Iterator[Symptom]:
+    def _pending(self, record: OperatorRecord, wait: Incident) -> Iterator[Symptom]:
         """Yield what is still wrong at the end of a wait, though a longer wait may fix it."""
         if wait.stuck:
             yield Symptom(
@@ -152,7 +152,7 @@ class Expectations:
             symptom = Symptom("no-leak", SymptomType.LEAK, key=(wrong or leaks)[0])
             yield symptom if wrong else symptom.as_note(BY_DESIGN)
 
-    def _lasting(self, record: Record, incident: Incident) -> Iterator[Symptom]:
+    def _lasting(self, record: OperatorRecord, incident: Incident) -> Iterator[Symptom]:
         """Yield the violations that an incident shows, and that waiting longer cannot fix."""
         kind = incident.type
         if kind in _VIOLATES:
@@ -173,7 +173,7 @@ class Expectations:
                 yield Symptom("no-loss", SymptomType.LOSS, key=lost.key, loss=lost)
             yield from self._replaced_under_faults(record, self.fault_free)
 
-    def _changed_by_restart(self, record: Record) -> Iterator[Symptom]:
+    def _changed_by_restart(self, record: OperatorRecord) -> Iterator[Symptom]:
         """Yield a symptom if the test's final restart of the operator changed the final state."""
         events = [moment.what for moment in record.moments]
         position = events.index(RestartRequested())
@@ -196,7 +196,9 @@ class Expectations:
         is_renewal = not passwords and all(_is_renewal(each, record) for each in differences)
         yield symptom.as_note() if is_renewal else symptom
 
-    def _replaced_under_faults(self, record: Record, fault_free: Record) -> Iterator[Symptom]:
+    def _replaced_under_faults(
+        self, record: OperatorRecord, fault_free: OperatorRecord
+    ) -> Iterator[Symptom]:
         """Find a password that changes under a fault, and never does without faults.
 
         A password is reported if an operator restart preceded the change, or if its field is
@@ -215,7 +217,7 @@ class Expectations:
                 )
 
 
-def _is_renewal(difference: Difference, record: Record) -> bool:
+def _is_renewal(difference: Difference, record: OperatorRecord) -> bool:
     """Check for a certificate, or for a field of an object that the operator writes at each start.
 
     ``difference`` must not be a replaced password.

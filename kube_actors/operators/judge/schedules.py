@@ -23,7 +23,7 @@ from kube_actors.operators.record import (
     COUNT,
     NON_FATAL,
     Key,
-    Record,
+    OperatorRecord,
     digest,
     is_custom,
     key_of,
@@ -34,7 +34,7 @@ Variations = dict[tuple[Key, str], list[str]]
 """The value of fields in each run. The first run waits longest, and the second is the reference."""
 
 
-def learn_variations(mask: Mask, runs: Sequence[Record]) -> tuple[Mask, Variations]:
+def learn_variations(mask: Mask, runs: Sequence[OperatorRecord]) -> tuple[Mask, Variations]:
     """Split the fields that vary between passing runs into those to mask, and possible races."""
     mask = mask.learn_volatile(runs)
     varying = mask.variations(runs)
@@ -62,7 +62,7 @@ def _is_chosen(field: tuple[Key, str], values: list[str]) -> bool:
     return not (builtin_status or is_bookkeeping(path, *(value.strip("'") for value in values)))
 
 
-def paced_variations(mask: Mask, runs: Sequence[Record]) -> Variations:
+def paced_variations(mask: Mask, runs: Sequence[OperatorRecord]) -> Variations:
     """Return the fields that would be masked, but may only depend on the pace of the steps.
 
     These are the numbers of objects, and the fields in which only the slow first run differs.
@@ -76,7 +76,7 @@ def paced_variations(mask: Mask, runs: Sequence[Record]) -> Variations:
 
 
 def race_of_pace(
-    quick: Record, slow: Record, mask: Mask, paced: Collection[tuple[Key, str]]
+    quick: OperatorRecord, slow: OperatorRecord, mask: Mask, paced: Collection[tuple[Key, str]]
 ) -> Symptom | None:
     """Return a symptom if quick and slow steps end differently, even after a long wait.
 
@@ -97,7 +97,7 @@ def race_of_pace(
     return symptom if missed else symptom.as_note() if differences else None
 
 
-def varying_counts(known: Mask, mask: Mask, runs: Sequence[Record]) -> Iterator[Symptom]:
+def varying_counts(known: Mask, mask: Mask, runs: Sequence[OperatorRecord]) -> Iterator[Symptom]:
     """Yield a symptom for each number of objects that ``mask`` hides, and ``known`` does not."""
     if counts := {field for field in mask.learned - known.learned if field.endswith(COUNT)}:
         for (key, path), values in evolve(mask, learned=known.learned).variations(runs).items():
@@ -105,7 +105,9 @@ def varying_counts(known: Mask, mask: Mask, runs: Sequence[Record]) -> Iterator[
                 yield Symptom("race", SymptomType.VARYING_COUNT, key=key, names=tuple(values))
 
 
-def race_between(record: Record, expected: Record, mask: Mask, racy: Variations) -> Symptom | None:
+def race_between(
+    record: OperatorRecord, expected: OperatorRecord, mask: Mask, racy: Variations
+) -> Symptom | None:
     """Return a race symptom if two fault-free runs differ in one of the ``racy`` fields."""
     differences = tuple(each for each in mask.compare(record, expected) if each[:2] in racy)
     if not differences:
@@ -116,7 +118,7 @@ def race_between(record: Record, expected: Record, mask: Mask, racy: Variations)
 
 
 def difference_from(
-    record: Record, fault_free: Record, mask: Mask, *, has_faults: bool = True
+    record: OperatorRecord, fault_free: OperatorRecord, mask: Mask, *, has_faults: bool = True
 ) -> Symptom | None:
     """Return a symptom if a run's final state differs from that of the fault-free run.
 
@@ -138,13 +140,15 @@ def fault_free_symptoms(record: JudgedRecord, *, is_first: bool) -> Iterator[Sym
         yield evolve(symptom, is_race=not is_first and name not in NON_FATAL)
 
 
-def exempted_as_rotation(symptom: Symptom, long_run: Record, mask: Mask) -> list[Exempted]:
+def exempted_as_rotation(symptom: Symptom, long_run: OperatorRecord, mask: Mask) -> list[Exempted]:
     """Exempt a replaced password from findings, if an equally long fault-free run replaces it."""
     fields = {each.difference[:2] for each in replaced_passwords(long_run, mask.names)}
     return [symptom.exempted_as(VARIES)] if symptom.differences[0][:2] in fields else []
 
 
-def unreached_goal(first: Record, steps: int, *, has_checks: bool = False) -> Symptom | None:
+def unreached_goal(
+    first: OperatorRecord, steps: int, *, has_checks: bool = False
+) -> Symptom | None:
     """Return a symptom if the operator never finished its work in the first fault-free run.
 
     The symptom has the weight of its most serious sign.
@@ -156,7 +160,7 @@ def unreached_goal(first: Record, steps: int, *, has_checks: bool = False) -> Sy
     return Symptom("goal", SymptomType.UNMET_GOALS, goals=goals, weight=weight)
 
 
-def missed_work(record: JudgedRecord, first: Record, steps: int) -> Symptom | None:
+def missed_work(record: JudgedRecord, first: OperatorRecord, steps: int) -> Symptom | None:
     """Return a symptom if a passing run lacks resources that the operator wrote in ``first``."""
     moments = [moment for moment in first.moments if moment.step <= steps]
     missed = {work.key.resource for work in real_work(moments) if not work.is_status}
@@ -166,7 +170,7 @@ def missed_work(record: JudgedRecord, first: Record, steps: int) -> Symptom | No
     return Symptom("goal", SymptomType.UNCOMPARED_WORK, names=tuple(sorted(missed))).as_undecided()
 
 
-def has_fewer_objects(record: JudgedRecord, first: Record) -> bool:
+def has_fewer_objects(record: JudgedRecord, first: OperatorRecord) -> bool:
     """Check whether a passing run ends with fewer operator-made objects than the ``first`` run."""
     made = {work.key for work in real_work(first.moments) if not work.is_status}
     resources = {key.resource for key in made & first.end.keys()}

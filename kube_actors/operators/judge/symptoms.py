@@ -7,7 +7,7 @@ from attrs import evolve, frozen
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.operators.judge.losses import Loss
 from kube_actors.operators.judge.unmet import Unmet
-from kube_actors.operators.record import Difference, IncidentType, Key, Record, SecretValue
+from kube_actors.operators.record import Difference, IncidentType, Key, OperatorRecord, SecretValue
 
 
 class SymptomType(Enum):
@@ -110,7 +110,7 @@ class Symptom:
         """Return this symptom as something that the test could not judge."""
         return evolve(self, weight=Weight.UNDECIDED)
 
-    def at_end_of(self, record: Record) -> "Symptom":
+    def at_end_of(self, record: OperatorRecord) -> "Symptom":
         """Return this symptom with the time and the step of a record's last event."""
         at_s, step = record.moments[-1][:2] if record.moments else (0.0, 0)
         return evolve(self, at_s=at_s, step=step)

@@ -17,7 +17,7 @@ from kube_actors.operators.judge.patterns import matched_patterns, unmatched_pat
 from kube_actors.operators.judge.symptoms import SymptomType, Weight
 from kube_actors.operators.judge.work import has_done_main_job
 from kube_actors.operators.plan import InjectionPoint, OperatorTest
-from kube_actors.operators.record import INVARIANTS, Record
+from kube_actors.operators.record import INVARIANTS, OperatorRecord
 
 
 class RunResult(NamedTuple):
@@ -125,7 +125,7 @@ class Tally[F: Failure]:
         if not known or (is_count and observation.symptom.key not in known):
             self.observations.append(observation)
 
-    def match_patterns(self, record: Record) -> None:
+    def match_patterns(self, record: OperatorRecord) -> None:
         """Add the ``ignore`` patterns that match something in this run to ``matched_patterns``."""
         if self.test:
             self.matched_patterns |= matched_patterns(self.test, record, self.matched_patterns)

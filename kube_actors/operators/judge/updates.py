@@ -31,7 +31,7 @@ from kube_actors.operators.record import (
     NON_FATAL,
     Change,
     Key,
-    Record,
+    OperatorRecord,
     fields_of,
     is_custom,
     reactions,
@@ -65,7 +65,7 @@ def scenario_failures(record: JudgedRecord) -> list[str]:
     return [name for name in record.symptoms if name not in harmless]
 
 
-def judge_failure(record: JudgedRecord, example: Record, example_steps: int) -> Symptom:
+def judge_failure(record: JudgedRecord, example: OperatorRecord, example_steps: int) -> Symptom:
     """Return the most serious violation in a generated scenario."""
     symptoms = (record.symptoms[name] for name in scenario_failures(record))
     judged = (_judge_symptom(each, record, example, example_steps) for each in symptoms)
@@ -73,7 +73,7 @@ def judge_failure(record: JudgedRecord, example: Record, example_steps: int) -> 
 
 
 def _judge_symptom(
-    symptom: Symptom, record: Record, example: Record, example_steps: int
+    symptom: Symptom, record: OperatorRecord, example: OperatorRecord, example_steps: int
 ) -> Symptom:
     # Without its server the operator cannot finish even the example, so a deletion may wait too.
     lacks_server = obstacles(example, example_steps) or example.refusals
@@ -88,7 +88,7 @@ def _judge_symptom(
     return symptom
 
 
-def _is_in_use(key: Key, record: Record) -> bool:
+def _is_in_use(key: Key, record: OperatorRecord) -> bool:
     """Check whether the spec of another of the user's live custom resources names ``key``."""
     others = (
         record.end[other] for other in record.supplied & record.end.keys() if is_custom(other)
@@ -114,12 +114,14 @@ def doubted(symptom: Symptom, doubt: Doubt, servers: Iterable[str] = ()) -> Symp
     return doubtful.as_note(BOOKKEEPING) if doubt is Doubt.NOT_RETRIED else doubtful.as_undecided()
 
 
-def is_offline(example: Record, steps: int) -> bool:
+def is_offline(example: OperatorRecord, steps: int) -> bool:
     """Check whether the operator cannot finish the user's example, lacking an external server."""
     return bool(obstacles(example, steps) and outside_calls(example))
 
 
-def has_reacted(record: Record, steps: Sequence[Step], creation_step: int, mask: Mask) -> bool:
+def has_reacted(
+    record: OperatorRecord, steps: Sequence[Step], creation_step: int, mask: Mask
+) -> bool:
     """Check whether the operator reacted to the updates that follow ``creation_step``.
 
     A reaction is a change to an object other than the user's custom resources, or a request that
@@ -143,7 +145,7 @@ def ignores_updates(reacted: Iterable[bool], count: int) -> bool:
     return not any(total >= min(2, count / 2) for total in accumulate(reacted))
 
 
-def final_specs(record: Record, steps: Sequence[Step]) -> dict[Key, Object | None]:
+def final_specs(record: OperatorRecord, steps: Sequence[Step]) -> dict[Key, Object | None]:
     """Return the final spec in a run of each custom resource that the ``steps`` apply."""
     applied = (obj for step in steps for obj in step.applied)
     names = {(obj["kind"], (obj.get("metadata") or {}).get("name")) for obj in applied}

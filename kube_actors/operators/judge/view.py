@@ -24,7 +24,7 @@ from kube_actors.operators.judge.provenance import is_assigned
 from kube_actors.operators.record import (
     Fields,
     Key,
-    Record,
+    OperatorRecord,
     State,
     clock_of,
     fields_of,
@@ -96,7 +96,7 @@ class View:
         objects: State,
         histories: Histories | None = None,
         rules: Collection[Exemption] = RULES,
-        record: Record | None = None,
+        record: OperatorRecord | None = None,
     ) -> None:
         self._record = record
         self._mask = mask

@@ -16,7 +16,7 @@ from kube_actors.operators.record import (
     Change,
     Key,
     Moment,
-    Record,
+    OperatorRecord,
     is_custom,
     is_write,
     key_of,
@@ -54,7 +54,7 @@ def real_work(moments: Sequence[Moment]) -> Iterator[Work]:
                 yield from _effect(event, changes.get((key, event.version)))
 
 
-def has_done_main_job(record: Record, steps: int) -> bool:
+def has_done_main_job(record: OperatorRecord, steps: int) -> bool:
     """Check whether the operator did more than write statuses and edit the user's resources."""
     first_step = 1 if steps else 0
     for work in real_work([each for each in record.moments if first_step <= each.step <= steps]):

@@ -24,7 +24,7 @@ from kube_actors.operators.plan.injection_points import (
 )
 from kube_actors.operators.plan.ordering import (
     Faults,
-    Plan,
+    PlannedRun,
     PlanQueue,
     Site,
     Yields,
@@ -52,7 +52,7 @@ __all__ = [
     "InvalidTest",
     "NeedsProcess",
     "OperatorTest",
-    "Plan",
+    "PlannedRun",
     "PlanQueue",
     "READS",
     "SCENARIO_FORMAT",

@@ -26,7 +26,7 @@ from kube_actors.faults import (
     TimeTravel,
     Traced,
 )
-from kube_actors.operators.record import NOISE, STAND_IN, Change, Injected, Record, is_write
+from kube_actors.operators.record import NOISE, STAND_IN, Change, Injected, OperatorRecord, is_write
 
 
 class OperatorFault(NamedTuple):
@@ -161,7 +161,7 @@ def parse_point(text: str) -> InjectionPoint:
 
 
 def find_points(
-    fault_free: Record, steps: int, kinds: Collection[str]
+    fault_free: OperatorRecord, steps: int, kinds: Collection[str]
 ) -> tuple[list[InjectionPoint], int]:
     """Return the injection points worth a run, and the number of points pruned as redundant.
 
@@ -213,7 +213,9 @@ def _step_points(steps: int) -> Iterator[InjectionPoint]:
         )
 
 
-def _request_and_event_points(record: Record, steps: int) -> Iterator[tuple[InjectionPoint, bool]]:
+def _request_and_event_points(
+    record: OperatorRecord, steps: int
+) -> Iterator[tuple[InjectionPoint, bool]]:
     """Yield the points at requests and watch events, each with whether it can reach a new state.
 
     A crashed operator keeps only what is stored, so two crashes are equivalent if nothing was

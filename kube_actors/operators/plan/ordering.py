@@ -17,7 +17,7 @@ from kube_actors.operators.record import (
     NOISE,
     Change,
     Key,
-    Record,
+    OperatorRecord,
     is_successful_write,
     key_of,
     template_of,
@@ -57,7 +57,7 @@ _NOVELTY = 0.1
 Faults = tuple[InjectionPoint, ...]
 
 
-class Plan(NamedTuple):
+class PlannedRun(NamedTuple):
     """A planned run: its seed, its faults, and the command-line options that replay it.
 
     ``is_repetition`` says that such a run has failed before. ``origin`` says how the faults were
@@ -94,7 +94,7 @@ class Site(NamedTuple):
     later_updates: int = 0
 
 
-def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
+def sites_of(record: OperatorRecord, points: list[InjectionPoint]) -> list[Site]:
     """Find the object that each injection point hits in the fault-free run ``record``."""
     names = defaultdict(list)
     later_updates = _later_updates(record, max((point.step for point in points), default=0))
@@ -149,7 +149,7 @@ def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
     return list(map(site, points))
 
 
-def _later_updates(record: Record, last_step: int) -> dict[tuple[int, str, str, int], int]:
+def _later_updates(record: OperatorRecord, last_step: int) -> dict[tuple[int, str, str, int], int]:
     """Count for each update, by step, verb, resource and number, the later ones of its object."""
     numbers: Counter[tuple[int, str, str]] = Counter()
     updates = defaultdict(list)
@@ -199,7 +199,9 @@ class Yields:
         """Count an injection point as tried, whether by this search or by an earlier search."""
         self._tried.update(_groups(site))
 
-    def observe(self, record: Record, point: InjectionPoint | None = None, found: int = 0) -> None:
+    def observe(
+        self, record: OperatorRecord, point: InjectionPoint | None = None, found: int = 0
+    ) -> None:
         """Update the estimates from a run whose fault at ``point`` gave ``found`` new findings."""
         new = set(_behaviour(record)) - self._seen
         self._seen |= new
@@ -225,7 +227,7 @@ def _groups(site: Site) -> tuple[Hashable, ...]:
     return point.fault, kind, (*kind, point.resource), (*kind, point.resource, target, point.span)
 
 
-def _behaviour(record: Record) -> Iterator[Hashable]:
+def _behaviour(record: OperatorRecord) -> Iterator[Hashable]:
     for line in record.lines:
         # The higher codes are those of injected errors.
         if 0 < line.code < 429 and line.resource not in NOISE:
@@ -233,7 +235,7 @@ def _behaviour(record: Record) -> Iterator[Hashable]:
     yield from (template_of(line.text) for line in record.output)
 
 
-def name_of(plan: Plan) -> str:
+def name_of(plan: PlannedRun) -> str:
     """Name a run by its seed and faults, which are stable, unlike injection point numbers."""
     return " ".join(map(str, (plan.seed, *plan.faults)))
 
@@ -246,7 +248,7 @@ class PlanQueue:
     """
 
     def __init__(
-        self, plans: Sequence[Plan], fault_free: Record, turn: Callable[[str], int]
+        self, plans: Sequence[PlannedRun], fault_free: OperatorRecord, turn: Callable[[str], int]
     ) -> None:
         self._yields = Yields()
         self._yields.observe(fault_free)
@@ -264,7 +266,7 @@ class PlanQueue:
         """True if the results of finished runs can change the order of the pending runs."""
         return bool(self._sites)
 
-    def pop(self) -> Plan:
+    def pop(self) -> PlannedRun:
         """Remove and return the most promising run."""
         plan = self._waiting[0]
         if plan in self._sites:
@@ -274,10 +276,10 @@ class PlanQueue:
         self._waiting.remove(plan)
         return plan
 
-    def observe(self, plan: Plan, record: Record, found: int) -> None:
+    def observe(self, plan: PlannedRun, record: OperatorRecord, found: int) -> None:
         """Reprioritize the pending runs after a run that gave ``found`` new findings."""
         if plan in self._sites:
             self._yields.observe(record, plan.faults[0], found)
 
-    def _cost(self, plan: Plan) -> tuple[int, float, int]:
+    def _cost(self, plan: PlannedRun) -> tuple[int, float, int]:
         return self._turns[plan], *self._yields.cost(self._sites[plan])

@@ -13,7 +13,15 @@ from attrs import evolve
 
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.operators.plan.definition import OperatorTest
-from kube_actors.operators.record import NOISE, Change, Moment, Record, Remark, Timing, reactions
+from kube_actors.operators.record import (
+    NOISE,
+    Change,
+    Moment,
+    OperatorRecord,
+    Remark,
+    Timing,
+    reactions,
+)
 
 READS = ("get", "list")
 
@@ -28,7 +36,9 @@ def extended(test: OperatorTest, timing: Timing) -> Timing:
     return evolve(timing, settle_s=timing.settle_s * (4 if test.operator.real_time else 5))
 
 
-def learn_timing(test: OperatorTest, record: Record, matters: Callable[[Change], bool]) -> Timing:
+def learn_timing(
+    test: OperatorTest, record: OperatorRecord, matters: Callable[[Change], bool]
+) -> Timing:
     """Derive the timing of all further runs from the first fault-free run."""
     pace = test.operator.pace
     moments = [moment for moment in record.moments if 0 <= moment.step <= len(test.steps)]
@@ -55,7 +65,7 @@ def learn_timing(test: OperatorTest, record: Record, matters: Callable[[Change],
     )
 
 
-def with_recorded_steps(test: OperatorTest, timing: Timing, record: Record) -> Timing:
+def with_recorded_steps(test: OperatorTest, timing: Timing, record: OperatorRecord) -> Timing:
     """Return a timing in which each step lasts as long as it did in a recorded run.
 
     The operator may have a timer that spans two steps.
@@ -67,7 +77,7 @@ def with_recorded_steps(test: OperatorTest, timing: Timing, record: Record) -> T
     return evolve(timing, steps_s=(*(start_s or [0.0]), *steps_s))
 
 
-def late_watch_s(test: OperatorTest, record: Record) -> float:
+def late_watch_s(test: OperatorTest, record: OperatorRecord) -> float:
     """Return how long the operator took to watch all that it listed at its start.
 
     The result is 0 if it did so before the user's first step.
@@ -86,7 +96,7 @@ def late_watch_s(test: OperatorTest, record: Record) -> float:
     return late_s / test.operator.pace
 
 
-def _dialling_s(record: Record, steps: int) -> Iterator[float]:
+def _dialling_s(record: OperatorRecord, steps: int) -> Iterator[float]:
     """Yield for each test step the seconds from its start to the operator's last failed connection.
 
     An operator's worker handles no event while it is trying to connect.
@@ -99,7 +109,9 @@ def _dialling_s(record: Record, steps: int) -> Iterator[float]:
         yield max(delays, default=0.0)
 
 
-def last_change_s(test: OperatorTest, record: Record, matters: Callable[[Change], bool]) -> float:
+def last_change_s(
+    test: OperatorTest, record: OperatorRecord, matters: Callable[[Change], bool]
+) -> float:
     """Return how long after the last step the operator made its last change."""
     moments = [moment for moment in record.moments if moment.step == len(test.steps)]
     late_s = (moment.at_s - moments[0].at_s for moment in reactions(moments, matters))

@@ -197,7 +197,7 @@ class Timing:
 
 
 @define
-class Record:
+class OperatorRecord:
     """Everything that was observed in one run of an operator test.
 
     Attributes:
@@ -313,7 +313,7 @@ def reactions(moments: Sequence[Moment], matters: Callable[[Change], bool]) -> I
             yield moment
 
 
-def written(record: Record) -> set[str]:
+def written(record: OperatorRecord) -> set[str]:
     """Return the resources that the operator wrote; only these are compared between runs."""
     outside = {change.key.resource for change in record.changes}.intersection(OUTSIDE_API)
     return outside | {key_of(line).resource for line in record.lines if is_write(line)}

@@ -4,7 +4,7 @@ import re
 
 from kube_actors.operators.judge import JudgedRecord, Symptom
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import Exited, NamespacesDenied, Record, UnmatchedCall
+from kube_actors.operators.record import Exited, NamespacesDenied, OperatorRecord, UnmatchedCall
 from kube_actors.operators.report.wording import describe
 from kube_actors.operators.runners import Program, as_given
 
@@ -101,7 +101,7 @@ def _useless_options(test: OperatorTest) -> set[str]:
     return {option for option in is_useless if is_useless[option]}
 
 
-def _remedies(record: Record, cause: str, output: str) -> tuple[str, ...]:
+def _remedies(record: OperatorRecord, cause: str, output: str) -> tuple[str, ...]:
     """Suggest fixes, based on a known error message, a failed call or the last 403 or 404."""
     exits = (remark.reason for remark in record.remarks if isinstance(remark, Exited))
     for evidence in (cause, output, "\n".join(exits)):

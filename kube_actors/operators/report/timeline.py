@@ -11,7 +11,7 @@ from kube_actors.operators.record import (
     Change,
     Injected,
     LogLine,
-    Record,
+    OperatorRecord,
     Remark,
     Started,
     differing,
@@ -34,7 +34,7 @@ class Entry(NamedTuple):
     times: int = 1
 
 
-def entries_of(record: Record) -> list[Entry]:
+def entries_of(record: OperatorRecord) -> list[Entry]:
     """Merge the operator's log with the operator's recorded events, and collapse repeats."""
     resources = written(record) | {key_of(line).resource for line in record.lines}
     entries: list[Entry] = []
@@ -89,7 +89,7 @@ def recording_of(record: JudgedRecord, divergence: Change | None = None) -> Reco
     return recording
 
 
-def _merged(record: Record) -> Iterator[Entry]:
+def _merged(record: OperatorRecord) -> Iterator[Entry]:
     """Interleave the log lines with the other events, in the order in which they happened."""
     lines = record.output[::-1]
     step = 0

@@ -12,7 +12,7 @@ from kube_actors.campaign.redaction import Redactor, current_redactor
 from kube_actors.campaign.report import closing
 from kube_actors.operators.judge import Gap, Tally
 from kube_actors.operators.plan import FAULTS, OperatorTest
-from kube_actors.operators.record import MachineNote, Record, written
+from kube_actors.operators.record import MachineNote, OperatorRecord, written
 from kube_actors.operators.report import notes
 from kube_actors.operators.report.failures import Diagnosis
 from kube_actors.serialization import printable
@@ -239,14 +239,14 @@ def _failed_run(name: str, finding: Diagnosis) -> RunSummary:
     return RunSummary(name, failure=lines[0], details=lines)
 
 
-def _describe_remarks(record: Record) -> Iterator[str]:
+def _describe_remarks(record: OperatorRecord) -> Iterator[str]:
     """Yield how a run differed from a real cluster. The user can change all but the machine."""
     for remark in record.remarks:
         if remark.who == "note":
             yield remark.text if isinstance(remark, MachineNote) else notes.Advice(remark.text)
 
 
-def _describe_scratch_files(record: Record) -> str:
+def _describe_scratch_files(record: OperatorRecord) -> str:
     """Return a note listing the operator's volume files, if none of its writes count as work."""
     if record.wrote or not record.files:
         return ""

@@ -25,7 +25,7 @@ from kube_actors.operators.record import (
     IncidentType,
     Key,
     Moment,
-    Record,
+    OperatorRecord,
     Remark,
     SecretValue,
     is_write,
@@ -47,7 +47,7 @@ _LEADER: Final = "control-plane.alpha.kubernetes.io/leader"
 
 
 class Observer:
-    """Writes one run's events into its ``Record``, and tracks the cluster's current objects.
+    """Writes one run's events into its ``OperatorRecord``, and tracks the cluster's current objects.
 
     Attributes:
         state: The same as ``objects``, but with the values of Secrets hashed.
@@ -65,7 +65,7 @@ class Observer:
             repeat.
     """
 
-    def __init__(self, test: OperatorTest, record: Record) -> None:
+    def __init__(self, test: OperatorTest, record: OperatorRecord) -> None:
         self._test = test
         self._record = record
         self.objects: dict[Key, Object] = {}
@@ -293,7 +293,7 @@ def lock_duration_s(obj: Object) -> float:
         return 0.0
 
 
-def add_incident(record: Record, incident: Incident) -> None:
+def add_incident(record: OperatorRecord, incident: Incident) -> None:
     """Append an incident to a record, after the record's latest event."""
     record.incidents.append(evolve(incident, position=len(record.moments)))
 
@@ -301,7 +301,7 @@ def add_incident(record: Record, incident: Incident) -> None:
 class TimedOutput(Output):
     """Captures the operator's output, with each write's time and position in the record."""
 
-    def __init__(self, record: Record) -> None:
+    def __init__(self, record: OperatorRecord) -> None:
         super().__init__()
         self._record = record
         self.clock: Callable[[], float] = lambda: 0.0

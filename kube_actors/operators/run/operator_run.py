@@ -42,7 +42,7 @@ from kube_actors.operators.record import (
     Key,
     MachineNote,
     NamespacesDenied,
-    Record,
+    OperatorRecord,
     Remark,
     RestartRequested,
     StepTaken,
@@ -83,16 +83,16 @@ class Judge(Protocol):
     """The interface through which a run asks whether it may stop waiting for the operator."""
 
     @property
-    def fault_free(self) -> Record | None:
+    def fault_free(self) -> OperatorRecord | None:
         """The run whose final state and timing this run must match, if there is one."""
 
     def matters(self, change: Change) -> bool:
         """Check whether a change of an object alters any field that is compared between runs."""
 
-    def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
+    def may_stop_waiting(self, record: OperatorRecord, wait: Incident) -> bool:
         """Check whether the run has reached the state that ``wait`` names, and so can go on."""
 
-    def may_stop_run(self, record: Record) -> bool:
+    def may_stop_run(self, record: OperatorRecord) -> bool:
         """Check whether the run's latest incident is a failure, which ends the run early."""
 
 
@@ -151,7 +151,7 @@ def _latency_rules(schedule: int, quiet_s: float) -> list[FaultRule]:
     ]
 
 
-class OperatorRun(ClusterRun[Record]):
+class OperatorRun(ClusterRun[OperatorRecord]):
     """One run of an operator test on a fresh cluster; ``run_once`` describes most arguments.
 
     A ``workload`` replaces the test's steps and final checks. It may use the run's ``observer``,
@@ -182,7 +182,7 @@ class OperatorRun(ClusterRun[Record]):
         self._schedule = schedule
         self._workload = workload
         self._forker = forker
-        self.record = Record(seed, timing=self._timing)
+        self.record = OperatorRecord(seed, timing=self._timing)
         self.output = TimedOutput(self.record)
         self._pod: Pod | None = None
         self._real_pods: RealPods | None = None
@@ -423,7 +423,7 @@ class OperatorRun(ClusterRun[Record]):
         self.cluster.faults.heal()
         await self._clean_up(self._initial_keys)
 
-    def outcome(self) -> Record:
+    def outcome(self) -> OperatorRecord:
         """Record the secrets in the operator's output, and redact them throughout the record."""
         if self._workload:
             self._workload.finish()

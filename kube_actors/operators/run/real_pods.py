@@ -22,7 +22,7 @@ from kube_actors.host import has_other_ids, mapping_command, real_time_only
 from kube_actors.host.features import SUBORDINATE_IDS
 from kube_actors.node.runtimes import ImageSpec, ImageState, ImageStatus
 from kube_actors.operators.plan import ImageUnusable, OperatorTest
-from kube_actors.operators.record import Record, RestartRequested
+from kube_actors.operators.record import OperatorRecord, RestartRequested
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.pod_states import (
     container_statuses,
@@ -60,7 +60,12 @@ class RealPods:
     """
 
     def __init__(
-        self, cluster: Cluster, observer: Observer, record: Record, *, is_reordered: bool = False
+        self,
+        cluster: Cluster,
+        observer: Observer,
+        record: OperatorRecord,
+        *,
+        is_reordered: bool = False,
     ) -> None:
         self._cluster, self._observer, self._record = cluster, observer, record
         self._is_reordered = is_reordered

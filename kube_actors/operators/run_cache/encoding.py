@@ -1,4 +1,4 @@
-"""The JSON form of a ``Record``. Decoding creates only the classes that are listed here. Pure."""
+"""The JSON form of a ``OperatorRecord``. Decoding creates only the classes that are listed here. Pure."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -13,7 +13,7 @@ from kube_actors.operators.record import (
     Key,
     LogLine,
     Moment,
-    Record,
+    OperatorRecord,
     Remark,
     SecretValue,
     Timing,
@@ -21,7 +21,7 @@ from kube_actors.operators.record import (
 
 _TAG = "\0type"
 _TUPLES = (Key, LogLine, Moment, SecretValue)
-_CLASSES = (Change, Incident, Record, Remark, *REMARKS, Timing, Traced)
+_CLASSES = (Change, Incident, OperatorRecord, Remark, *REMARKS, Timing, Traced)
 _TYPES: Mapping[str, Callable[..., Any]] = {
     cls.__name__: cls for cls in (*_TUPLES, *_CLASSES, dict, frozenset, set, tuple)
 }
@@ -32,9 +32,11 @@ _JUDGED_FIELDS = ("violations", "leaks", "hot_loop")
 def encode(value: Any) -> Any:
     """Return JSON data in which every value that JSON lacks is tagged with its type."""
     content: Any
-    if isinstance(value, Record):  # Only observations are stored: a record is judged anew.
-        observed = {field.name: getattr(value, field.name) for field in attrs.fields(Record)}
-        return {_TAG: Record.__name__, "content": encode(observed)}
+    if isinstance(value, OperatorRecord):  # Only observations are stored: a record is judged anew.
+        observed = {
+            field.name: getattr(value, field.name) for field in attrs.fields(OperatorRecord)
+        }
+        return {_TAG: OperatorRecord.__name__, "content": encode(observed)}
     if isinstance(value, list):
         return list(map(encode, value))
     if isinstance(value, dict):
@@ -58,6 +60,6 @@ def decode(data: dict[str, Any]) -> Any:
         return data
     constructor = _TYPES[data[_TAG]]
     content = data["content"]
-    if constructor is Record:
+    if constructor is OperatorRecord:
         content = {name: item for name, item in content.items() if name not in _JUDGED_FIELDS}
     return constructor(**content) if isinstance(content, dict) else constructor(content)

@@ -14,7 +14,7 @@ from typing import Any
 
 from kube_actors.campaign.redaction import current_redactor
 from kube_actors.operators.plan import OperatorTest, current_id
-from kube_actors.operators.record import Record
+from kube_actors.operators.record import OperatorRecord
 from kube_actors.operators.run_cache.encoding import decode, encode
 from kube_actors.operators.run_cache.fingerprint import UnknownInputs, fingerprint
 from kube_actors.serialization import make_private_directory, read_bytes, remove_tree, write_private
@@ -77,10 +77,10 @@ class Cache:
         self._slot_uses[name] += 1
         return f"{name}-{self._slot_uses[name]}"
 
-    def load(self, slot: str) -> Record | None:
+    def load(self, slot: str) -> OperatorRecord | None:
         """Return the run that was saved under a cache key, if any."""
         record = self._read(slot)
-        if not isinstance(record, Record):
+        if not isinstance(record, OperatorRecord):
             return None
         # The fingerprint lacks the images that only the operator names.
         if any(self._current_id(name) != used for name, used in (record.images or {}).items()):

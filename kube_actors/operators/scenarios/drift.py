@@ -11,7 +11,7 @@ from typing import Any
 from kube_actors.api import Object
 from kube_actors.operators.judge import DRIFT, Drift, Names, real_work
 from kube_actors.operators.plan import OperatorTest, Step
-from kube_actors.operators.record import OUTSIDE_API, Key, Record
+from kube_actors.operators.record import OUTSIDE_API, Key, OperatorRecord
 from kube_actors.operators.scenarios.generation import Scenario
 
 _RESOURCES_MAX = 6
@@ -25,7 +25,7 @@ _SCALED = (("apps", "deployments"), ("apps", "statefulsets"))
 _EDITED = "edited"
 
 
-def drift_scenarios(test: OperatorTest, record: Record, names: Names) -> list[Scenario]:
+def drift_scenarios(test: OperatorTest, record: OperatorRecord, names: Names) -> list[Scenario]:
     """Return scenarios that delete or edit one object of each resource the operator creates.
 
     At most ``_RESOURCES_MAX`` resources are covered. An object with finalizers is not deleted.
@@ -48,7 +48,7 @@ def drift_scenarios(test: OperatorTest, record: Record, names: Names) -> list[Sc
     return scenarios
 
 
-def _created(record: Record, steps: int) -> Iterator[Key]:
+def _created(record: OperatorRecord, steps: int) -> Iterator[Key]:
     """Yield the objects that the operator created during the steps, and that still exist after."""
     for work in real_work([moment for moment in record.moments if 0 < moment.step <= steps]):
         is_new = work.change is not None and work.change.before is None

@@ -11,7 +11,7 @@ from kube_actors.operators.judge import (
     is_doubted,
     updates,
 )
-from kube_actors.operators.plan import OperatorTest, Plan
+from kube_actors.operators.plan import OperatorTest, PlannedRun
 from kube_actors.operators.record import NON_FATAL
 from kube_actors.operators.scenarios.generation import OWN
 from kube_actors.operators.scenarios.novelty import Injection
@@ -61,7 +61,7 @@ class Judge:
         faults = (injection.point,)
         name = injection.scenario
         replay = f"--inject {injection.point}"
-        findings = self._findings(name, Plan(SEED, faults, replay), record)
+        findings = self._findings(name, PlannedRun(SEED, faults, replay), record)
         if record.moments and not findings:
             tally.exempted.update(self.references[name].exempted(record))
         indexes = []
@@ -80,7 +80,7 @@ class Judge:
         happened = faults if record.happened else ()
         tally.results.append(RunResult(replay, faults, bool(happened), index, name, happened))
 
-    def _findings(self, name: str, plan: Plan, record: JudgedRecord) -> list[Failure]:
+    def _findings(self, name: str, plan: PlannedRun, record: JudgedRecord) -> list[Failure]:
         """Return the violations in a scenario's run that have a known cause or recur in reruns."""
         reference, known = self.references[name], self._tally.findings
         findings = list(reference.findings(record, plan.faults))

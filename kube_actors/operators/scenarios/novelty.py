@@ -9,7 +9,7 @@ from attrs import evolve
 from kube_actors.faults import Traced
 from kube_actors.operators.judge import Drift
 from kube_actors.operators.plan import InjectionPoint, Site, Yields, sites_of
-from kube_actors.operators.record import Change, Record, is_custom, is_write
+from kube_actors.operators.record import Change, OperatorRecord, is_custom, is_write
 from kube_actors.operators.report import changed_fields
 from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.scenarios.mutations import Mutation
@@ -58,7 +58,7 @@ class ScenarioQueue:
             self._run_counts[Drift] += 1
         return scenario
 
-    def observe(self, scenario: Scenario, record: Record | None) -> None:
+    def observe(self, scenario: Scenario, record: OperatorRecord | None) -> None:
         """Note whether a scenario made the operator change a field that no earlier scenario did."""
         if not scenario.mutation:
             return
@@ -158,7 +158,7 @@ class InjectionQueue:
     def add(
         self,
         scenario: Scenario,
-        record: Record,
+        record: OperatorRecord,
         points: Iterable[InjectionPoint],
         stable_names: Collection[str] = (),
     ) -> None:

@@ -21,7 +21,7 @@ from kube_actors.campaign import runner
 from kube_actors.host import is_skipping, skipped_time, tracer_process
 from kube_actors.operators.judge import Expectations, JudgedRecord, Mask
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
-from kube_actors.operators.record import NOISE, NamespacesDenied, Record, State, Timing
+from kube_actors.operators.record import NOISE, NamespacesDenied, OperatorRecord, State, Timing
 from kube_actors.operators.run import ForkRequest, Observer, OperatorRun, ServeForks, Variant
 from kube_actors.operators.runners import Command, ForkableLoop, Program
 from kube_actors.operators.search.single_run import run_once
@@ -42,7 +42,7 @@ and stop at every timer.
 """
 
 
-class Checkpoints(runner.Forks[Record]):
+class Checkpoints(runner.Forks[OperatorRecord]):
     """A context manager whose ``run`` is a faster ``run_once``. Forked workers may share it.
 
     Args:
@@ -164,7 +164,7 @@ class _CommandForker:
         return {key: state[key] for key in state if key.resource not in ("nodes", *NOISE)}
 
 
-def _lacked_namespaces(record: Record) -> bool:
+def _lacked_namespaces(record: OperatorRecord) -> bool:
     """Check whether the machine denied Linux namespaces to the operator's process in a run."""
     return any(isinstance(remark, NamespacesDenied) for remark in record.remarks)
 

@@ -18,7 +18,7 @@ from kube_actors.operators.judge import (
     review,
     schedules,
 )
-from kube_actors.operators.plan import Faults, OperatorTest, Plan, extended
+from kube_actors.operators.plan import Faults, OperatorTest, PlannedRun, extended
 from kube_actors.operators.search.single_run import run_once
 
 _REPETITIONS = 2
@@ -65,7 +65,7 @@ class Attempt:
     fault_free: JudgedRecord
     mask: Mask
 
-    def confirm(self, plan: Plan, record: JudgedRecord, known: Sequence[Cause]) -> Outcome:
+    def confirm(self, plan: PlannedRun, record: JudgedRecord, known: Sequence[Cause]) -> Outcome:
         """Confirm a failed run by rerunning it with a minimal set of faults.
 
         Nothing is rerun if the ``known`` causes explain all its violations.

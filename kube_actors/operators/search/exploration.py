@@ -26,7 +26,7 @@ from kube_actors.operators.plan import (
     InjectionPoint,
     InvalidTest,
     OperatorTest,
-    Plan,
+    PlannedRun,
     PlanQueue,
     find_points,
     name_of,
@@ -48,7 +48,7 @@ _FORKS_PER_CORE = 2
 Each leaves its core idle before a clock jump, until the tracer has checked its threads again.
 """
 _ROUND_MIN = 8
-_Task = tuple[Plan, Mask, list[Cause]]
+_Task = tuple[PlannedRun, Mask, list[Cause]]
 Progress = Callable[[Verdict, int], None]
 
 
@@ -149,7 +149,7 @@ def confirm(baseline: Baseline, point: InjectionPoint) -> Tally[Failure]:
     """Rerun and confirm a failure at one injection point, reusing the fault-free runs."""
     if baseline.usable:
         runs = _Runs(baseline, sys.maxsize, lambda verdict, planned: None)
-        runs.make([Plan(0, (point,), f"--inject {point}", is_repetition=True)])
+        runs.make([PlannedRun(0, (point,), f"--inject {point}", is_repetition=True)])
     return baseline.tally
 
 
@@ -177,12 +177,12 @@ def _parse_points(inject: Iterable[str | InjectionPoint]) -> tuple[InjectionPoin
         raise InvalidTest(f"inject: {error}") from None
 
 
-def _injection_plan(points: tuple[InjectionPoint, ...], seed: int, option: str) -> Plan:
+def _injection_plan(points: tuple[InjectionPoint, ...], seed: int, option: str) -> PlannedRun:
     replay = " ".join(f"{option}inject {point}" for point in points)
     if seed:
         replay = f"{option}seed {seed} {replay}"
     # A pytest test has the faults in its own arguments, and is simply run again.
-    return Plan(seed, points, option.rpartition(" ")[0] or replay)
+    return PlannedRun(seed, points, option.rpartition(" ")[0] or replay)
 
 
 def _plans(
@@ -191,7 +191,7 @@ def _plans(
     seeds: Sequence[int],
     explore: bool | Iterable[int],
     option: str,
-) -> list[Plan]:
+) -> list[PlannedRun]:
     """Plan a run for each injection point that ``explore`` selects, and a random run per seed.
 
     ``option`` is the prefix of the replay options. Raises InvalidTest if there is no such point.
@@ -212,12 +212,12 @@ def _plans(
         )
     numbered = enumerate(possible, 1)
     plans = [
-        Plan(0, (point,), f"{option}point {number}", origin="point")
+        PlannedRun(0, (point,), f"{option}point {number}", origin="point")
         for number, point in numbered
         if number in chosen
     ]
     plans += [
-        Plan(seed, random_points(seed, possible), f"{option}seed {seed}", origin="seed")
+        PlannedRun(seed, random_points(seed, possible), f"{option}seed {seed}", origin="seed")
         for seed in seeds
     ]
     return plans
@@ -241,7 +241,10 @@ class _Runs:
         self._accepted = accepted
 
     def make(
-        self, plans: Sequence[Plan], budget: int = 1, expired: Callable[[], bool] = lambda: False
+        self,
+        plans: Sequence[PlannedRun],
+        budget: int = 1,
+        expired: Callable[[], bool] = lambda: False,
     ) -> None:
         """Run up to ``budget`` plans, and add their outcomes to the tally and the cache.
 
@@ -306,12 +309,12 @@ class _Runs:
             yield Round(tasks, max(1, min(self._baseline.jobs, size)))
             run_count += size
 
-    def _task(self, plan: Plan) -> _Task:
+    def _task(self, plan: PlannedRun) -> _Task:
         with_faults = [finding for finding in self._tally.findings if finding.faults]
         known_causes = [cause for finding in with_faults for cause in finding.causes]
         return plan, self._tally.mask, known_causes
 
-    def _add(self, plan: Plan, outcome: Outcome) -> None:
+    def _add(self, plan: PlannedRun, outcome: Outcome) -> None:
         """Count a run in the tally, and group its violations by cause.
 
         A new cause counts only if it was confirmed, and the fault-free runs do not explain it.
@@ -345,7 +348,7 @@ class _Runs:
         result = RunResult(plan.replay, plan.faults, bool(happened), first, happened=happened)
         tally.results.append(result)
 
-    def _unexcused(self, finding: Failure, plan: Plan) -> list[Failure]:
+    def _unexcused(self, finding: Failure, plan: PlannedRun) -> list[Failure]:
         """Return a run's findings, except those that also occur in runs without faults.
 
         If the run ends like one that creates the final spec directly, the fault-free run is taken
@@ -388,7 +391,7 @@ class _Runs:
                 return index
         return None
 
-    def _add_finding(self, finding: Failure, plan: Plan) -> int:
+    def _add_finding(self, finding: Failure, plan: PlannedRun) -> int:
         """Add a failed run to the finding with its cause, or as a new finding; return the index."""
         findings = self._tally.findings
         index = self._index_of_cause(finding)
@@ -398,7 +401,7 @@ class _Runs:
         findings[index] = findings[index].including(evolve(finding, replay=plan.replay))
         return index
 
-    def _with_run_details(self, finding: Failure, plan: Plan) -> Failure:
+    def _with_run_details(self, finding: Failure, plan: PlannedRun) -> Failure:
         tally = self._tally
         reference = finding.reference or tally.fault_free
         divergence = tally.mask.divergence(finding.record, reference, finding.differences)

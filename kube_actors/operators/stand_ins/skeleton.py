@@ -3,7 +3,7 @@
 import re
 
 from kube_actors.api.manifest import dump_yaml
-from kube_actors.operators.record import Record, UnmatchedCall, mask_volatile
+from kube_actors.operators.record import OperatorRecord, UnmatchedCall, mask_volatile
 from kube_actors.operators.stand_ins.script import CONVERTER, Script
 
 EXEC = "EXEC"
@@ -12,7 +12,7 @@ _HEADING = (
 )
 
 
-def skeleton(script: Script, record: Record) -> tuple[str, int]:
+def skeleton(script: Script, record: OperatorRecord) -> tuple[str, int]:
     """Return the script as YAML, plus a draft rule for each call that no rule matched.
 
     The number of added rules is returned too.

@@ -18,13 +18,13 @@ from kube_actors.operators.suite.record import (
     PATIENCE_S,
     Call,
     Hold,
-    Plan,
     Point,
     Run,
+    SuiteRunPlan,
 )
 
 T = TypeVar("T")
-Steps = Generator[Plan, Run, T]
+Steps = Generator[SuiteRunPlan, Run, T]
 
 _RERUNS_MAX, _RERUNS_NEEDED = 3, 2
 _HOLDS_MAX: Final = 5
@@ -69,7 +69,7 @@ def is_tests_own(run: Run, call: Call) -> Steps[bool | None]:
     """Find out whether the test itself sends one of a run's calls; None if that is unknown."""
     if call.is_from_pod:
         return False
-    probe = yield Plan(hold=judge.blocking_hold(run, call))
+    probe = yield SuiteRunPlan(hold=judge.blocking_hold(run, call))
     can_hang = run.outcome.has_hung or not run.outcome.failure
     return judge.has_waited(probe, can_hang=can_hang) if probe.held else None
 
@@ -82,7 +82,7 @@ def examine(
     if is_own:
         return judge.OWN_REQUEST
     if failed.hit:
-        control = yield Plan()
+        control = yield SuiteRunPlan()
         if control.outcome.failure:
             return Varies(control)
         baselines = [*baselines, control]
@@ -136,7 +136,7 @@ def _has_hit_test(failed: Run, symptom: Symptom) -> Steps[bool | None]:
     point = failed.plan.point
     if not is_own and point and point.fault != ERROR:
         # The test's client may have timed out during the delay.
-        return judge.quotes_fault((yield Plan(point._replace(fault=ERROR)))) or is_own
+        return judge.quotes_fault((yield SuiteRunPlan(point._replace(fault=ERROR)))) or is_own
     return is_own
 
 
@@ -186,7 +186,7 @@ def _outlasts_retry(failed: Run, symptom: Symptom, holds: Sequence[Hold]) -> Ste
     given_s = patience.time_given_s(patient)
     if not (given_s and symptom in judge.symptoms_of(patient, (), ())):
         return None
-    control = yield Plan(hold=hold)
+    control = yield SuiteRunPlan(hold=hold)
     return given_s if control.held and not control.outcome.failure else None
 
 
@@ -196,5 +196,5 @@ def _fails_at_any_restart(failed: Run) -> Steps[bool]:
     if not (point and hit and point.fault in CRASHES) or hit.is_from_pod:
         return False
     first = next(call for call in failed.calls if call.client == hit.client)
-    control = yield Plan(Point("crash-before", first.kind, first.nth))
+    control = yield SuiteRunPlan(Point("crash-before", first.kind, first.nth))
     return bool(control.hit and control.outcome.failure)

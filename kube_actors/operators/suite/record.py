@@ -1,4 +1,4 @@
-"""What one run of a user's test is told to do (``Plan``), and what the run observed (``Run``)."""
+"""The faults of one run of a user's test (``SuiteRunPlan``), and what it observed (``Run``)."""
 
 from collections.abc import Iterable
 from typing import Final, NamedTuple
@@ -95,7 +95,7 @@ class Hold:
 
 
 @frozen
-class Plan:
+class SuiteRunPlan:
     """One run of a test: at most one fault, and at most one delayed request."""
 
     point: Point | None = None
@@ -171,7 +171,7 @@ class Run:
         notes: What the stand-ins and the skipped clock have remarked.
     """
 
-    plan: Plan
+    plan: SuiteRunPlan
     outcome: Outcome
     calls: tuple[Call, ...] = ()
     hit: Call | None = None

@@ -27,7 +27,7 @@ from kube_actors.cluster.kind_replacement import (
 from kube_actors.cluster.stand_ins import Envtest, Kind, Program, serving
 from kube_actors.host import skipped_time, skipping_status, tracer_process
 from kube_actors.node.images import Image
-from kube_actors.operators.suite.record import Plan, Run
+from kube_actors.operators.suite.record import Run, SuiteRunPlan
 from kube_actors.operators.suite.tap import Tap
 
 
@@ -69,7 +69,7 @@ class _StandIns:
 
 
 def run_test(
-    test: TestCase, plan: Plan, clusters: Clusters, limit_s: float, *, has_kubeconfig: bool
+    test: TestCase, plan: SuiteRunPlan, clusters: Clusters, limit_s: float, *, has_kubeconfig: bool
 ) -> Run:
     """Run a test once, and end it after ``limit_s`` on its own clock.
 
@@ -90,7 +90,7 @@ def run_test(
 
 async def _run(
     test: TestCase,
-    plan: Plan,
+    plan: SuiteRunPlan,
     clusters: Clusters,
     limit_s: float,
     has_kubeconfig: bool,

@@ -22,7 +22,7 @@ from kube_actors.operators.suite import judge
 from kube_actors.operators.suite.confirmation import Bug, Unrestartable, Varies
 from kube_actors.operators.suite.points import find_candidates
 from kube_actors.operators.suite.progress import Progress
-from kube_actors.operators.suite.record import ERROR, FAULTS, Plan, Point, Run
+from kube_actors.operators.suite.record import ERROR, FAULTS, Point, Run, SuiteRunPlan
 from kube_actors.operators.suite.run import Clusters, run_test
 from kube_actors.operators.suite.schedule import Lead, Profile, Schedule
 from kube_actors.operators.suite.tally import Found, LeftOut, Tally
@@ -71,7 +71,7 @@ def prepared(settings: Settings) -> Iterator[list[TestCase]]:
 
     def execute(program: TestCase) -> Outcome:
         has_kubeconfig = program.framework == "pytest" or not program.uses_envtest
-        run = partial(run_test, program, Plan(), settings.clusters, FIRST_LIMIT_S)
+        run = partial(run_test, program, SuiteRunPlan(), settings.clusters, FIRST_LIMIT_S)
         if (outcome := run(has_kubeconfig=False).outcome).failure and has_kubeconfig:
             return run(has_kubeconfig=True).outcome
         return outcome

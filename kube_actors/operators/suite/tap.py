@@ -37,8 +37,8 @@ from kube_actors.operators.suite.record import (
     WATCH_LAG_S,
     Call,
     Hold,
-    Plan,
     Run,
+    SuiteRunPlan,
     Terminating,
     clients_of,
 )
@@ -84,7 +84,7 @@ class _Versions:
 class Tap:
     """Stands between a test's clients and every cluster that the test uses."""
 
-    def __init__(self, plan: Plan, process: TestProcess, tasks: TaskGroup) -> None:
+    def __init__(self, plan: SuiteRunPlan, process: TestProcess, tasks: TaskGroup) -> None:
         self._plan, self._process, self._tasks = plan, process, tasks
         self._calls: list[Call] = []
         self._counts: Counter[Kind] = Counter()

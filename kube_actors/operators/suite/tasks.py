@@ -9,7 +9,7 @@ from kube_actors.campaign.suite import SKIPPED, Failure, TestCase, is_skipped
 from kube_actors.operators.suite import judge
 from kube_actors.operators.suite.confirmation import Bug, Conclusion, Varies, examine, is_tests_own
 from kube_actors.operators.suite.kinds import EVENT
-from kube_actors.operators.suite.record import Plan, Point, Run
+from kube_actors.operators.suite.record import Point, Run, SuiteRunPlan
 from kube_actors.operators.suite.run import Clusters, run_test
 
 T = TypeVar("T")
@@ -80,7 +80,7 @@ class _Worker:
         if not task.point:
             self._examine(self._baselines[0], ())
             return
-        result.faulted = run = self._run(Plan(task.point))
+        result.faulted = run = self._run(SuiteRunPlan(task.point))
         if not run.hit:
             if run.outcome.failure:
                 result.conclusion = Varies(run)
@@ -96,12 +96,12 @@ class _Worker:
 
     def _baseline(self) -> Run:
         if self._has_kubeconfig is not None:
-            return self._run(Plan())
+            return self._run(SuiteRunPlan())
         self._has_kubeconfig = not self._task.test.uses_envtest
-        run = self._run(Plan())
+        run = self._run(SuiteRunPlan())
         if not self._has_kubeconfig and run.outcome.failure and not run.calls:
             self._has_kubeconfig = True  # As with envtest's UseExistingCluster.
-            run = self._run(Plan())
+            run = self._run(SuiteRunPlan())
         return run
 
     def _examine(self, run: Run, baselines: Sequence[Run]) -> None:
@@ -114,7 +114,7 @@ class _Worker:
                 if isinstance(conclusion, Bug | Varies) or conclusion == judge.OWN_REQUEST:
                     return
 
-    def _follow(self, steps: Generator[Plan, Run, T]) -> T:
+    def _follow(self, steps: Generator[SuiteRunPlan, Run, T]) -> T:
         try:
             plan = next(steps)
             while True:
@@ -123,7 +123,7 @@ class _Worker:
             value: T = end.value
             return value
 
-    def _run(self, plan: Plan) -> Run:
+    def _run(self, plan: SuiteRunPlan) -> Run:
         usual_s = max((run.outcome.duration_s for run in self._baselines), default=FIRST_LIMIT_S)
         limit_s = min(3 * usual_s + _SLACK_S, usual_s + FIRST_LIMIT_S / 6)
         limit_s += plan.hold.seconds if plan.hold else 0

@@ -84,7 +84,7 @@ def flush(state: RaftState) -> None:
             and (
                 sent_commit >= committed
                 or sent_commit >= last_index
-                or (piggybacks_commit and not progress.tell_commit)
+                or (piggybacks_commit and not progress.send_commit_index)
             )
         ):
             continue  # ``_send_append`` would have nothing to send.
@@ -101,7 +101,7 @@ def _send_append(state: RaftState, member: int, progress: Progress, slices: Slic
     commit_is_due = (
         progress.sent_commit < committed
         and progress.sent_commit < previous_index
-        and (progress.tell_commit or state.config.broadcast_commits)
+        and (progress.send_commit_index or state.config.broadcast_commits)
     )
     if not commit_is_due and previous_index >= last_index and not progress.must_send:
         return False
@@ -131,7 +131,7 @@ def _send_append(state: RaftState, member: int, progress: Progress, slices: Slic
             committed,
         )
     )
-    progress.must_send = progress.tell_commit = False
+    progress.must_send = progress.send_commit_index = False
     progress.sent_commit = committed if committed < last_sent_index else last_sent_index
     if progress.state is PROBE:
         progress.paused = True
@@ -141,12 +141,12 @@ def _send_append(state: RaftState, member: int, progress: Progress, slices: Slic
     return last_sent_index < last_index and not paused
 
 
-def tell_commit(state: RaftState, member: int) -> None:
+def send_commit_index(state: RaftState, member: int) -> None:
     """Schedule sending the commit index to ``member`` (0: all members) if it is behind."""
     committed = state.log.committed
     for peer, progress in state.progress.items():
         if member in (0, peer) and peer != state.id and progress.sent_commit < committed:
-            progress.tell_commit = True
+            progress.send_commit_index = True
             state.dirty = True
 
 
@@ -213,7 +213,7 @@ def on_append_reply(state: RaftState, message: AppendReply) -> None:
         maybe_commit(state)
     if progress.next_index <= log.last_index or (
         progress.sent_commit < log.committed
-        and (state.config.broadcast_commits or progress.tell_commit)
+        and (state.config.broadcast_commits or progress.send_commit_index)
     ):
         state.dirty = True
     if state.transferee == message.source:

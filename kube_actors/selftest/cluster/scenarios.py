@@ -14,7 +14,7 @@ from kube_actors.cluster import ClusterConfig
 from kube_actors.cluster.custom_consensus import choose_protocol
 from kube_actors.faults import Schedule, supported_faults
 from kube_actors.selftest.cluster.faults import Shape, draw_schedule
-from kube_actors.selftest.cluster.simulator import ClusterSimulation, Plan
+from kube_actors.selftest.cluster.simulator import ClusterSimulation, SimulationPlan
 from kube_actors.selftest.cluster.workloads import (
     apply_concurrently,
     churn_nodes,
@@ -37,7 +37,7 @@ class ClusterScenario:
 
     name: str
     summary: str
-    plan: Plan
+    plan: SimulationPlan
     backend: str = "asyncio"
     until: tuple[str, ...] = ()
     catalogue_faults: ClassVar[tuple[str, ...]] = supported_faults("cluster-sim")
@@ -76,17 +76,21 @@ class ClusterScenario:
         return simulation.result(self.name)
 
 
-GENERAL = Plan(read_only_probe=True)
-CROWDED = Plan(shape=Shape(nodes=3), users=2, pods_fit=9)
-ROLLOUT = Plan(shape=Shape(faults_s=20.0), users=2, only="rollouts", registers=False)
-KINDS = Plan(shape=Shape(nodes=1, faults_s=20.0), users=3, only="kinds", registers=False)
-NETWORK = Plan(shape=Shape(verbs=tuple(NETWORK_PATTERNS)), users=1)
-APPLY = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(apply_concurrently,))
-APART = Plan(shape=Shape(nodes=3, faults_s=20.0), registers=False, parts=(run_anti_affinity_pods,))
-QUOTA = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(exhaust_resource_quota,))
-CLAIMS = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(claim_and_release,))
-NODES = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(churn_nodes,))
-DEVICES = Plan(
+GENERAL = SimulationPlan(read_only_probe=True)
+CROWDED = SimulationPlan(shape=Shape(nodes=3), users=2, pods_fit=9)
+ROLLOUT = SimulationPlan(shape=Shape(faults_s=20.0), users=2, only="rollouts", registers=False)
+KINDS = SimulationPlan(shape=Shape(nodes=1, faults_s=20.0), users=3, only="kinds", registers=False)
+NETWORK = SimulationPlan(shape=Shape(verbs=tuple(NETWORK_PATTERNS)), users=1)
+APPLY = SimulationPlan(shape=Shape(nodes=1), users=0, registers=False, parts=(apply_concurrently,))
+APART = SimulationPlan(
+    shape=Shape(nodes=3, faults_s=20.0), registers=False, parts=(run_anti_affinity_pods,)
+)
+QUOTA = SimulationPlan(
+    shape=Shape(nodes=1), users=0, registers=False, parts=(exhaust_resource_quota,)
+)
+CLAIMS = SimulationPlan(shape=Shape(nodes=1), users=0, registers=False, parts=(claim_and_release,))
+NODES = SimulationPlan(shape=Shape(nodes=1), users=0, registers=False, parts=(churn_nodes,))
+DEVICES = SimulationPlan(
     shape=Shape(nodes=2, faults_s=20.0),
     users=0,
     registers=False,
@@ -94,15 +98,19 @@ DEVICES = Plan(
     parts=(compete_for_devices,),
     expectations=(devices_are_free,),
 )
-LARGE = Plan(shape=Shape(nodes=1, faults_s=10.0), setup=(write_and_delete_range,))
-FULL = Plan(shape=Shape(nodes=2, faults_s=20.0), quota_bytes=4 << 20, parts=(exhaust_store_quota,))
-READ_ONLY = Plan(
+LARGE = SimulationPlan(shape=Shape(nodes=1, faults_s=10.0), setup=(write_and_delete_range,))
+FULL = SimulationPlan(
+    shape=Shape(nodes=2, faults_s=20.0), quota_bytes=4 << 20, parts=(exhaust_store_quota,)
+)
+READ_ONLY = SimulationPlan(
     shape=Shape(nodes=2, faults_s=30.0, majority_losses=2, verbs=("kill", "pause", "crash")),
     read_only_probe=True,
 )
 # No fault destroys data here, because the fault budget counts masters and not voters.
 _TRANSIENT = (*PROCESS_PATTERNS, *NETWORK_PATTERNS, "disk-slow", "disk-full")
-ADMINISTERED = Plan(shape=Shape(nodes=1, faults_s=12.0, verbs=_TRANSIENT, administered=True))
+ADMINISTERED = SimulationPlan(
+    shape=Shape(nodes=1, faults_s=12.0, verbs=_TRANSIENT, administered=True)
+)
 
 for _scenario in (
     ClusterScenario("cluster", "a whole cluster, every fault, users of every kind", GENERAL),

@@ -72,7 +72,7 @@ _Workload = Callable[[Client, int, Random], Awaitable[None]]
 
 
 @frozen
-class Plan:
+class SimulationPlan:
     """The configuration of a simulated cluster run: its size, workloads and expectations.
 
     ``users`` is the number of general workload clients, and ``pods_fit`` is how many of their pods
@@ -147,7 +147,7 @@ class ClusterSimulation(ActorSimulation):
         *,
         backend: str = "asyncio",
         schedule: Schedule | None = None,
-        plan: Plan | None = None,
+        plan: SimulationPlan | None = None,
         recording: Recording | None = None,
         until: tuple[str, ...] = (),
     ) -> None:
@@ -155,7 +155,7 @@ class ClusterSimulation(ActorSimulation):
 
         Raises ScheduleError if the schedule is impossible here, ValueError on the backend.
         """
-        self.plan = plan or Plan()
+        self.plan = plan or SimulationPlan()
         shape = self.plan.shape
         schedule = draw_schedule(seed, shape) if schedule is None else schedule
         names = (*shape.targets, "client")

@@ -10,7 +10,7 @@ import anyio
 
 from kube_actors._base.dependencies import DependencyError
 from kube_actors.campaign import Finding, Recording, describe_exception
-from kube_actors.checkers.linearizability import CasRegister, Verdict, check, explain
+from kube_actors.checkers.linearizability import CasRegister, Linearizability, check, explain
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.invariants import Violation, Violations
 from kube_actors.selftest.coverage import Coverage, CoveragePoints
@@ -112,9 +112,9 @@ class ActorSimulation(ABC):
     def _check_registers(self, steps_max: int) -> None:
         """Check ``registers-linearizable``. An undecided history does not count as checked."""
         result = check(self.network.operations, CasRegister(), steps_max=steps_max, explain=True)
-        if result.verdict is Verdict.NOT:
+        if result.verdict is Linearizability.NOT:
             self.violations.report("registers-linearizable", explain(result, CasRegister()))
-        elif result.verdict is Verdict.UNDECIDED:
+        elif result.verdict is Linearizability.UNDECIDED:
             self._checked.discard("registers-linearizable")
             self._is_undecided = True
 

@@ -35,7 +35,7 @@ class CommitNotices:
         """
         if waiting:
             for member_id in waiting:
-                self._raft.tell_commit(member_id)
+                self._raft.send_commit_index(member_id)
             waiting.clear()
         self._commit_count += 1
         if self._is_idle:
@@ -52,5 +52,5 @@ class CommitNotices:
             while seen_count != self._commit_count:
                 seen_count = self._commit_count
                 await anyio.sleep(self._wait_s)
-            self._raft.tell_commit()
+            self._raft.send_commit_index()
             self._pump()

@@ -14,10 +14,10 @@ from hypothesis import strategies as st
 from kube_actors.checkers.linearizability import (
     MODELS,
     HistoryError,
+    Linearizability,
     Replay,
     RevisionRead,
     RevisionWrite,
-    Verdict,
     check,
     check_operations,
     explain,
@@ -203,14 +203,14 @@ def test_a_transaction_on_one_key_is_one_operation() -> None:
     ]
     assert events[-1].key == 3
     judgement = check(events, MODELS["append"])
-    assert judgement.verdict is Verdict.LINEARIZABLE
+    assert judgement.verdict is Linearizability.LINEARIZABLE
     torn = read_history(text.replace("[[:r 3 [2]]]", "[[:r 3 []]]"))
     output = explain(check(torn, MODELS["append"]), MODELS["append"])
     assert output.startswith("NOT linearizable: 3 operations, as an append")
     assert "txn append 2, read → [2]" in output
     single = T.replace("[:append 3 2] [:r 3 nil]", "[:w 3 2]")
     written = read_history(single + single.replace("invoke", "ok"))
-    assert check(written, MODELS["register"]).verdict is Verdict.LINEARIZABLE
+    assert check(written, MODELS["register"]).verdict is Linearizability.LINEARIZABLE
 
 
 def test_serializable_read_must_match_the_state_at_its_revision() -> None:
@@ -283,7 +283,7 @@ JEPSEN = """\
     ("written", "other"), [("1/3", "0.3333333333333333"), ("##NaN", "##Inf"), (":a", ":b")]
 )
 def test_a_history_as_jepsen_prints_it_gets_the_right_verdict(written: str, other: str) -> None:
-    for read, verdict in ((written, Verdict.LINEARIZABLE), (other, Verdict.NOT)):
+    for read, verdict in ((written, Linearizability.LINEARIZABLE), (other, Linearizability.NOT)):
         events = read_history(JEPSEN.replace("VALUE", written).replace("READ", read))
         assert check(events, MODELS["cas-register"]).verdict is verdict
 

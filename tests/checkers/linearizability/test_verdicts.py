@@ -18,10 +18,10 @@ from kube_actors.checkers.linearizability import (
     CasRegister,
     Event,
     KeyValue,
+    Linearizability,
     Model,
     Operation,
     Register,
-    Verdict,
     check,
     check_operations,
     explain,
@@ -85,7 +85,7 @@ def test_linearizability_verdict_matches_brute_force(
     expected = is_linearizable_by_brute_force(history, model)
     assert expected or wrong
     judgement = check(events, model)
-    assert judgement.verdict is (Verdict.LINEARIZABLE if expected else Verdict.NOT)
+    assert judgement.verdict is (Linearizability.LINEARIZABLE if expected else Linearizability.NOT)
     if judgement.bad is not None:
         assert judgement.bad.smallest
         part = [other for other in judgement.bad.operations if not other.repeats]
@@ -106,7 +106,7 @@ def test_both_verdicts_are_common_among_falsified_histories() -> None:
         for model in MODELS.values()
         for random in map(Random, range(40))
     ]
-    wrong = sum(judgement.verdict is Verdict.NOT for judgement in verdicts)
+    wrong = sum(judgement.verdict is Linearizability.NOT for judgement in verdicts)
     assert 40 < wrong < 160
 
 
@@ -115,7 +115,7 @@ def test_generated_linearizable_histories_are_accepted(name: str) -> None:
     model = MODELS[name]
     for seed in range(20):
         events = linearizable_history(model, Random(seed), clients=5, operations=150, unknown=0.05)
-        assert check(events, model, steps_max=200_000).verdict is Verdict.LINEARIZABLE, seed
+        assert check(events, model, steps_max=200_000).verdict is Linearizability.LINEARIZABLE, seed
 
 
 @pytest.mark.parametrize("name", MODELS)
@@ -159,14 +159,14 @@ def test_shrunk_counterexample_is_minimal(name: str) -> None:
 @pytest.mark.parametrize(
     ("name", "model", "verdict"),
     [
-        ("stale-read.edn", "cas-register", Verdict.NOT),
-        ("independent-keys.edn", "cas-register", Verdict.LINEARIZABLE),
-        ("lost-append.jsonl", "key-value", Verdict.NOT),
-        ("unknown-append.jsonl", "append", Verdict.LINEARIZABLE),
+        ("stale-read.edn", "cas-register", Linearizability.NOT),
+        ("independent-keys.edn", "cas-register", Linearizability.LINEARIZABLE),
+        ("lost-append.jsonl", "key-value", Linearizability.NOT),
+        ("unknown-append.jsonl", "append", Linearizability.LINEARIZABLE),
     ],
 )
 def test_sample_history_files_get_the_expected_verdicts(
-    name: str, model: str, verdict: Verdict
+    name: str, model: str, verdict: Linearizability
 ) -> None:
     events = read_history((HISTORIES / name).read_text())
     assert check(events, MODELS[model]).verdict is verdict
@@ -206,20 +206,20 @@ def test_violation_is_found_even_if_another_key_exhausts_the_step_limit() -> Non
     for i in range(40):
         wrong += [Event(60, "invoke", "put", i, "wrong"), Event(60, "ok", "put", i, "wrong")]
     wrong += [Event(60, "invoke", "get", None, "wrong"), Event(60, "ok", "get", 38, "wrong")]
-    assert check(hard, KeyValue(), steps_max=50_000).verdict is Verdict.UNDECIDED
+    assert check(hard, KeyValue(), steps_max=50_000).verdict is Linearizability.UNDECIDED
     judgement = check([*hard, *wrong], KeyValue(), steps_max=50_000)
-    assert judgement.verdict is Verdict.NOT
+    assert judgement.verdict is Linearizability.NOT
     assert judgement.bad is not None
     assert judgement.bad.operations[0].key == "wrong"
 
 
 def test_step_limit_or_timeout_gives_an_undecided_verdict() -> None:
     by_steps = check(hard_history(), KeyValue(), steps_max=5_000)
-    assert (by_steps.verdict, by_steps.undecided) == (Verdict.UNDECIDED, (None,))
+    assert (by_steps.verdict, by_steps.undecided) == (Linearizability.UNDECIDED, (None,))
     assert by_steps.steps <= 5_000
     expiry_polls = iter([False, False, False, True, True, True, True])
     by_time = check(hard_history(), KeyValue(), expired=lambda: next(expiry_polls))
-    assert by_time.verdict is Verdict.UNDECIDED
+    assert by_time.verdict is Linearizability.UNDECIDED
     assert "unknown: 13 operations" in explain(by_time, KeyValue())
 
 
@@ -234,11 +234,11 @@ def test_equal_values_of_different_types_do_not_match() -> None:
                 Event(0, "invoke", read),
                 Event(0, "ok", read, read_value),
             ]
-            assert check(events, MODELS[name]).verdict is Verdict.NOT
+            assert check(events, MODELS[name]).verdict is Linearizability.NOT
 
 
 def test_empty_history_is_linearizable() -> None:
-    assert check_operations([], Register()).verdict is Verdict.LINEARIZABLE
+    assert check_operations([], Register()).verdict is Linearizability.LINEARIZABLE
 
 
 @pytest.mark.parametrize("part", ["checkers.linearizability", "campaign.recording"])

@@ -6,7 +6,7 @@ import pytest
 from attrs import frozen
 
 from kube_actors.api import Object, errors
-from kube_actors.client import Client, Informer, Record
+from kube_actors.client import CacheEntry, Client, Informer
 from tests.client.fake_apiserver import World, config_map, open_world, pod
 
 
@@ -60,7 +60,7 @@ async def test_the_view_has_what_is_there_and_follows_every_change() -> None:
 async def test_without_a_projection_it_keeps_bytes_and_decodes_on_demand() -> None:
     async with open_world() as world, world.system.client("client/a") as actor:
         world.add(config_map("a", x="1"))
-        informer: Informer[Record] = Informer(Client(actor, world.apiservers), "configmaps")
+        informer: Informer[CacheEntry] = Informer(Client(actor, world.apiservers), "configmaps")
         actor.spawn(informer.run)
         await informer.wait_synced()
         record = informer.get("default", "a")

@@ -7,7 +7,7 @@ import anyio
 import pytest
 
 from kube_actors import Cluster, PythonImage
-from kube_actors.checkers.linearizability import Register, Verdict, check, read_history
+from kube_actors.checkers.linearizability import Linearizability, Register, check, read_history
 from kube_actors.node.runtimes.history_files import HistoryFiles
 from tests.node.runtimes.programs.pods import pod, python, termination
 
@@ -67,12 +67,14 @@ def test_no_timing_of_reads_and_writes_invents_a_violation(folders, seed):
     for _ in range(200):
         files.read(while_clients_run())
         if seed % 3 and random.random() < 0.1 and '"invoke"' in files.merged():
-            assert verdict(files.merged()) is Verdict.LINEARIZABLE
+            assert verdict(files.merged()) is Linearizability.LINEARIZABLE
     assert files.merged().count("\n") == 120
-    assert verdict(files.merged()) is Verdict.LINEARIZABLE
+    assert verdict(files.merged()) is Linearizability.LINEARIZABLE
 
 
-@pytest.mark.parametrize(("passes", "expected"), [(2, Verdict.NOT), (0, Verdict.LINEARIZABLE)])
+@pytest.mark.parametrize(
+    ("passes", "expected"), [(2, Linearizability.NOT), (0, Linearizability.LINEARIZABLE)]
+)
 def test_a_stale_read_is_found_if_a_pass_separates_it_from_the_write(folders, passes, expected):
     files = HistoryFiles()
     for folder, function, value in ((folders[0], "write", 1), (folders[1], "read", None)):
@@ -125,4 +127,4 @@ def test_a_stale_read_by_another_real_pod_is_found(tmp_path):
                 await termination(cluster, function)
         return cluster.properties.history()
 
-    assert verdict(anyio.run(main)) is Verdict.NOT
+    assert verdict(anyio.run(main)) is Linearizability.NOT

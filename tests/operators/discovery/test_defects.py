@@ -13,7 +13,7 @@ from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.inputs import inline
 from kube_actors.operators.discovery.installation import missing_access
 from kube_actors.operators.discovery.made_up import from_schema, minimal, open_definition
-from kube_actors.operators.record import Moment, Record
+from kube_actors.operators.record import Moment, OperatorRecord
 from tests.operators.discovery.test_discovery import HANDLERS, repository, run, tried
 from tests.operators.scripts import manifests
 from tests.operators.widgets import CRD, widget
@@ -65,9 +65,9 @@ def test_discovery_generates_inputs_that_a_user_would_supply_but_not_missing_cha
     repository({"README.md": "kubectl create secret generic login\nThe settings are simple."})
     inputs, choice = Candidates({}).inputs, Choice(option, value, "")
     defects = Defects(read_deployment([*manifests(container), *render(CRD)]), inputs)
-    assert defects.allows_option(choice, Record(0)) is is_allowed
+    assert defects.allows_option(choice, OperatorRecord(0)) is is_allowed
     assert bool(defects.found) is not is_allowed
-    assert Defects(None, inputs).allows_option(choice, Record(0))
+    assert Defects(None, inputs).allows_option(choice, OperatorRecord(0))
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,9 @@ def test_discovery_generates_inputs_that_a_user_would_supply_but_not_missing_cha
 def test_discovery_does_not_generate_an_object_that_the_operator_failed_to_create(
     verb, code, is_allowed
 ):
-    record = Record(0, [Moment(0, 1, Traced(at_s=0, verb=verb, resource="secrets", code=code))])
+    record = OperatorRecord(
+        0, [Moment(0, 1, Traced(at_s=0, verb=verb, resource="secrets", code=code))]
+    )
     defects = Defects(read_deployment(manifests({})), Candidates({}).inputs)
     secret = minimal("v1", "Secret", {"name": "a"})
     assert defects.allows_object(secret, record, of_input=["a"]) is is_allowed

@@ -6,12 +6,14 @@ import pytest
 
 from kube_actors.faults import Traced
 from kube_actors.operators import Change, InjectionPoint, JudgedRecord, Key, Moment
-from kube_actors.operators.plan.ordering import Plan, PlanQueue, name_of
+from kube_actors.operators.plan.ordering import PlannedRun, PlanQueue, name_of
 from kube_actors.operators.record import LogLine
 
 
-def plan(fault: str, verb: str, nth: int = 1) -> Plan:
-    return Plan(0, (InjectionPoint(fault, 1, verb, "pods", nth),), "--point 1", origin="point")
+def plan(fault: str, verb: str, nth: int = 1) -> PlannedRun:
+    return PlannedRun(
+        0, (InjectionPoint(fault, 1, verb, "pods", nth),), "--point 1", origin="point"
+    )
 
 
 def creating(*names: str) -> JudgedRecord:
@@ -51,14 +53,18 @@ def test_a_restart_with_a_stale_cache_is_tried_first_at_the_step_that_recreates_
     key = Key("", "pods", "n", "a")
     changes = [Moment(0, 2, Change(1, key, {}, None)), Moment(0, 3, Change(2, key, None, {}))]
     plans = [
-        Plan(0, (InjectionPoint("time-travel", number, span=2),), "--point 1", origin="point")
+        PlannedRun(0, (InjectionPoint("time-travel", number, span=2),), "--point 1", origin="point")
         for number in (2, 3)
     ]
     assert PlanQueue(plans, JudgedRecord(0, changes), lambda run: 0).pop() == plans[1]
 
 
 def test_runs_that_failed_in_earlier_searches_are_tried_before_runs_that_passed() -> None:
-    plans = [plan("crash-after", "create"), plan("conflict", "patch"), Plan(3, (), "--seed 3")]
+    plans = [
+        plan("crash-after", "create"),
+        plan("conflict", "patch"),
+        PlannedRun(3, (), "--seed 3"),
+    ]
     turns = dict(zip(map(name_of, plans), (1, 0, -1), strict=True))
     queue = PlanQueue(plans, JudgedRecord(0), turns.__getitem__)
     assert [queue.pop() for _ in plans] == plans[::-1]
@@ -78,7 +84,9 @@ def test_the_last_update_of_each_object_is_failed_before_any_earlier_update(faul
         for step, verb, resource, name, _ in updates
     ]
     plans = [
-        Plan(0, (InjectionPoint(fault, step, verb, resource, nth),), "--point 1", origin="point")
+        PlannedRun(
+            0, (InjectionPoint(fault, step, verb, resource, nth),), "--point 1", origin="point"
+        )
         for step, verb, resource, _, nth in updates
     ]
     queue = PlanQueue(plans, JudgedRecord(0, moments), lambda run: 0)

@@ -6,7 +6,7 @@ from attrs import evolve
 
 from kube_actors.campaign.suite import Failure, Outcome
 from kube_actors.operators.suite.kinds import Kind
-from kube_actors.operators.suite.record import Call, Plan, Run
+from kube_actors.operators.suite.record import Call, Run, SuiteRunPlan
 
 WATCH = Kind("watch", "jobs")
 POLL = Kind("get", "jobs")
@@ -21,7 +21,7 @@ def call(at_s, kind, name="default/a", code=200, **details):
 
 def run(*calls, plan=None, fails_at=None, line=1, duration_s=10.0, **details):
     """Number the calls, and mark those that the plan's fault and delay name."""
-    plan, counts, numbered = plan or Plan(), Counter(), []
+    plan, counts, numbered = plan or SuiteRunPlan(), Counter(), []
     for each in calls:
         counts[each.kind] += 1
         numbered.append(evolve(each, nth=counts[each.kind]))

@@ -9,10 +9,10 @@ from kube_actors.campaign.suite import Failure, Line, Outcome, TestCase, is_skip
 from kube_actors.operators.suite import Found, Tally, judge, verdict_of
 from kube_actors.operators.suite.confirmation import Varies, examine, is_tests_own
 from kube_actors.operators.suite.kinds import NO_EFFECT
-from kube_actors.operators.suite.record import ERROR, PATIENCE_S, Plan, Point
+from kube_actors.operators.suite.record import ERROR, PATIENCE_S, Point, SuiteRunPlan
 from tests.operators.suite.runs import CHILD, CREATE, POLL, STATUS, call, run
 
-FAULT = Plan(Point(ERROR, STATUS, 1))
+FAULT = SuiteRunPlan(Point(ERROR, STATUS, 1))
 PASSED = run(call(1, CREATE), call(2, STATUS), call(3, POLL))
 CALLS = call(1, CREATE), call(2, STATUS, code=500), call(3, POLL)
 FAILED = run(*CALLS, plan=FAULT, fails_at=12)

@@ -9,7 +9,7 @@ from kube_actors.controllers import registry
 from kube_actors.controllers.loop import Update
 from kube_actors.controllers.namespaces import deletion as namespace
 from kube_actors.invariants import Violations
-from kube_actors.selftest.cluster import ClusterSimulation, Part, Plan
+from kube_actors.selftest.cluster import ClusterSimulation, Part, SimulationPlan
 from kube_actors.selftest.cluster.faults import Shape
 
 SHAPE = Shape(masters=1, nodes=1, faults_s=2.0, verbs=("pause",))
@@ -26,7 +26,7 @@ async def _create_and_delete_namespace(simulation: ClusterSimulation) -> None:
 
 
 def _run(part: Part) -> Violations:
-    plan = Plan(shape=SHAPE, users=0, registers=False, settle_s=10.0, setup=(part,))
+    plan = SimulationPlan(shape=SHAPE, users=0, registers=False, settle_s=10.0, setup=(part,))
     simulation = ClusterSimulation(0, plan=plan)
     simulation.run()
     return simulation.violations

@@ -8,14 +8,14 @@ import pytest
 
 from kube_actors.faults import DiskLoss, Entry, Partition, Schedule
 from kube_actors.selftest import find_mutants
-from kube_actors.selftest.cluster import ClusterSimulation, Plan
+from kube_actors.selftest.cluster import ClusterSimulation, SimulationPlan
 from kube_actors.selftest.cluster.faults import Shape
 
 # It hears no peer for longer than an election timeout.
 LOST = Schedule(
     [Entry.at(0.1, Partition("store/1"), 2.0), Entry.at(0.147, DiskLoss("store/1"), 4.0)]
 )
-IDLE = Plan(shape=Shape(nodes=1, faults_s=4.0), users=0, registers=False, settle_s=5.0)
+IDLE = SimulationPlan(shape=Shape(nodes=1, faults_s=4.0), users=0, registers=False, settle_s=5.0)
 
 
 def violations_found() -> dict[str, object]:

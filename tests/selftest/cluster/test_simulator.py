@@ -9,7 +9,7 @@ from attrs import evolve
 from kube_actors.campaign.recording import Recording
 from kube_actors.faults import Crash, Entry, Kill, Loss, Schedule, StartElection
 from kube_actors.invariants import Violations
-from kube_actors.selftest.cluster import INVARIANTS, ClusterSimulation, Plan
+from kube_actors.selftest.cluster import INVARIANTS, ClusterSimulation, SimulationPlan
 from kube_actors.selftest.cluster import read_only as cluster_read_only
 from kube_actors.selftest.cluster.coverage_points import COVERAGE_POINTS
 from kube_actors.selftest.cluster.faults import PATTERNS, Shape, draw_schedule
@@ -18,7 +18,7 @@ from kube_actors.selftest.scenario import find_scenario, load_scenarios
 from kube_actors.selftest.schedule import ScheduleError
 from tests.selftest.runs import assert_seeds_pass, shared_run
 
-SMALL = Plan(shape=Shape(nodes=3, faults_s=6.0))
+SMALL = SimulationPlan(shape=Shape(nodes=3, faults_s=6.0))
 SHORT = Schedule(
     [
         Entry.at(0.5, Kill("master/1"), 3.0),
@@ -132,7 +132,9 @@ def test_exception_in_a_workload_is_a_crash_violation() -> None:
     async def failing_part(simulation: ClusterSimulation) -> None:
         raise LookupError("a part of the test")
 
-    simulation = ClusterSimulation(1, schedule=Schedule(), plan=Plan(parts=(failing_part,)))
+    simulation = ClusterSimulation(
+        1, schedule=Schedule(), plan=SimulationPlan(parts=(failing_part,))
+    )
     simulation.run()
     assert "LookupError: a part of the test" in violations_found(simulation)["crash"]
     assert "test_simulator.py" in violations_found(simulation)["crash"]

@@ -12,7 +12,7 @@ _AT_ODDS = (
     ("SuccessCriteriaMet", "Failed"),
     ("SuccessCriteriaMet", "FailureTarget"),
 )
-_HERALDS = {"Failed": "FailureTarget", "Complete": "SuccessCriteriaMet"}
+_INTERIM_CONDITIONS = {"Failed": "FailureTarget", "Complete": "SuccessCriteriaMet"}
 
 
 def job_status(new: Tree, old: Tree) -> Causes:
@@ -73,10 +73,10 @@ def _ending(spec: Tree, status: Tree) -> Causes:
     for one, other in _AT_ODDS:
         if {one, other} <= holds:
             yield _of_conditions(f"cannot set {one}=True and {other}=true conditions")
-    for end, herald in _HERALDS.items():
-        if end in holds and herald not in holds:
+    for end, interim in _INTERIM_CONDITIONS.items():
+        if end in holds and interim not in holds:
             yield _of_conditions(
-                f"cannot set {end}=True condition without the {herald}=true condition"
+                f"cannot set {end}=True condition without the {interim}=true condition"
             )
     if ended and "Complete" not in holds:
         detail = "cannot set completionTime when there is no Complete=True condition"
@@ -87,7 +87,7 @@ def _ending(spec: Tree, status: Tree) -> Causes:
         )
     if ended and ended < status.get("startTime", ""):
         yield Cause.invalid("status.completionTime", ended, "must be equal to or after `startTime`")
-    if holds.isdisjoint(_HERALDS):
+    if holds.isdisjoint(_INTERIM_CONDITIONS):
         return
     for key in ("active", "terminating"):
         if status.get(key, 0) > 0:

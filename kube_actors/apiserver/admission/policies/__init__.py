@@ -26,8 +26,8 @@ if TYPE_CHECKING:
         mutate,
     )
     from kube_actors.apiserver.admission.policies.validating import (
+        PolicyDecision,
         ValidatingPolicy,
-        Verdict,
         evaluate_policies,
     )
 else:
@@ -43,7 +43,7 @@ else:
             ],
             "kube_actors.apiserver.admission.policies.validating": [
                 "ValidatingPolicy",
-                "Verdict",
+                "PolicyDecision",
                 "evaluate_policies",
             ],
         },
@@ -76,7 +76,7 @@ __all__ = [
     "MutatingPolicy",
     "Policies",
     "MutationDenial",
-    "Verdict",
+    "PolicyDecision",
     "check",
     "invocations",
     "evaluate_policies",

@@ -110,7 +110,7 @@ class Denial:
 
 
 @define
-class Verdict:
+class PolicyDecision:
     """The combined result of all ValidatingAdmissionPolicies for one request.
 
     Its warnings and audit annotations apply even if the request is denied.
@@ -181,13 +181,13 @@ def evaluate_policies(
     request: AdmissionRequest,
     met: Iterable[Invocation[ValidatingPolicy] | Misconfigured[ValidatingPolicy]],
     values: Values,
-) -> Verdict:
+) -> PolicyDecision:
     """Evaluate the ValidatingAdmissionPolicies that match a request, and combine their results.
 
     ``met`` holds the matching policies with their bindings and params. The function ``values``
     returns the CEL variables for each.
     """
-    verdict = Verdict(request)
+    verdict = PolicyDecision(request)
     for each in met:
         policy = each.policy
         if isinstance(each, Misconfigured):
@@ -243,7 +243,7 @@ def _message(rule: Validation, evaluation: Evaluation) -> str:
 
 
 def _annotate(
-    policy: ValidatingPolicy, binding: Binding, evaluation: Evaluation, verdict: Verdict
+    policy: ValidatingPolicy, binding: Binding, evaluation: Evaluation, verdict: PolicyDecision
 ) -> None:
     for key, expression in policy.annotations:
         try:

@@ -9,8 +9,8 @@ from kube_actors.apiserver.admission.webhooks.registered import AdmissionWebhook
 from kube_actors.apiserver.admission.webhooks.reinvocation import ReinvocationContext
 from kube_actors.apiserver.admission.webhooks.reviews import (
     JSON_PATCH,
+    AdmissionResponse,
     InvalidWebhookResponse,
-    Verdict,
     parse_review_response,
     review,
 )
@@ -20,7 +20,7 @@ __all__ = [
     "AdmissionWebhooks",
     "ReinvocationContext",
     "InvalidWebhookResponse",
-    "Verdict",
+    "AdmissionResponse",
     "Webhook",
     "parse_review_response",
     "review",

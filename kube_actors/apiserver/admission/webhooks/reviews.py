@@ -42,7 +42,7 @@ class Review:
 
 
 @frozen
-class Verdict:
+class AdmissionResponse:
     """An admission webhook's response: whether it allows the request, and any patch or warnings.
 
     ``patch`` is an encoded JSON Patch, or empty.
@@ -88,7 +88,7 @@ def review(webhook: Webhook, request: AdmissionRequest, matched: Kind, uid: str)
     return Review(version, uid, orjson.dumps(body))
 
 
-def parse_review_response(sent_review: Review, text: bytes, *, mutating: bool) -> Verdict:
+def parse_review_response(sent_review: Review, text: bytes, *, mutating: bool) -> AdmissionResponse:
     """Parse and verify the response to a review; raises ``InvalidWebhookResponse``."""
     try:
         answer = decode_json_body(text, find_duplicates=False).value
@@ -116,7 +116,7 @@ def parse_review_response(sent_review: Review, text: bytes, *, mutating: bool) -
     return verdict
 
 
-def _check_patch(verdict: Verdict, patch_type: str | None, *, mutating: bool) -> None:
+def _check_patch(verdict: AdmissionResponse, patch_type: str | None, *, mutating: bool) -> None:
     if not mutating:
         if verdict.patch:
             raise _invalid("validating webhook may not return response.patch")
@@ -130,7 +130,7 @@ def _check_patch(verdict: Verdict, patch_type: str | None, *, mutating: bool) ->
         raise _invalid('webhook returned invalid response.patchType of ""')
 
 
-def _verdict(response: Object) -> Verdict:
+def _verdict(response: Object) -> AdmissionResponse:
     status = _field(response, "response", "status", dict) or {}
     if status:
         checked = validate_definition(_STATUS, status, strict="Ignore")
@@ -150,7 +150,7 @@ def _verdict(response: Object) -> Verdict:
         patch = base64.b64decode("".join(lines), validate=True)
     except ValueError:
         raise _undecodable("illegal base64 data in response.patch") from None
-    return Verdict(
+    return AdmissionResponse(
         allowed=_field(response, "response", "allowed", bool) or False,
         status=status,
         patch=patch,

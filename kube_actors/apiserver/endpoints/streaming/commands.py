@@ -41,12 +41,12 @@ async def by_channels(
     lanes = dict(zip(_CHANNELS, channels.lanes, strict=True))
     tasks.start_soon(channels.listen)
     # Clients treat the first message, whatever it is, as the signal that the session is ready.
-    await lanes["stdout"].say(b"")
+    await lanes["stdout"].send_messages(b"")
     status = await converse(talk, lanes)
     if payload := status.get("message", "").encode() if in_words else orjson.dumps(status):
         # Send Close together with the status: some clients disconnect on the status, and a later
         # Close breaks their next connection.
-        await line.say(*lanes["error"].frames(payload), closing=True)
+        await line.send_messages(*lanes["error"].frames(payload), closing=True)
 
 
 async def by_streams(
@@ -79,9 +79,9 @@ async def converse(talk: StreamingSession, lanes: Mapping[str, Substream]) -> Ob
     Returns the session's final ``Status``.
     """
 
-    async def say(stream: str, data: bytes) -> None:
+    async def write_output(stream: str, data: bytes) -> None:
         if stream in lanes:
-            await lanes[stream].say(data)
+            await lanes[stream].send_messages(data)
 
     async with anyio.create_task_group() as tasks:
         for name, lane in lanes.items():
@@ -89,19 +89,19 @@ async def converse(talk: StreamingSession, lanes: Mapping[str, Substream]) -> Ob
                 tasks.start_soon(_type if name == "stdin" else _resize, talk, lane)
             elif lane is not lanes.get("stdin"):
                 lane.deafen()
-        status = await relay_output(talk, say)
+        status = await relay_output(talk, write_output)
         tasks.cancel_scope.cancel()
     return status
 
 
 async def relay_output(
-    talk: StreamingSession, say: Callable[[str, bytes], Awaitable[None]]
+    talk: StreamingSession, write_output: Callable[[str, bytes], Awaitable[None]]
 ) -> Object:
-    """Pass all output of an exec session to the callback ``say``; return its final ``Status``."""
+    """Pass all output of an exec session to ``write_output``; return its final ``Status``."""
     try:
         async with aclosing(talk.output()) as output:
             async for stream, data in output:
-                await say(stream, data)
+                await write_output(stream, data)
     except errors.StatusError as error:
         return error.status()
     return talk.result

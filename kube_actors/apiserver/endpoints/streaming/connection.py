@@ -44,7 +44,7 @@ class UpgradedConnection:
         if abs(deadline - self._scope.deadline) > 1:
             self._scope.deadline = deadline
 
-    async def say(self, *messages: bytes, closing: bool = False) -> None:
+    async def send_messages(self, *messages: bytes, closing: bool = False) -> None:
         """Send messages to the client in one write, waiting if the client reads slowly.
 
         If ``closing`` is true, they go out in the same write as the WebSocket's Close frame.
@@ -63,11 +63,11 @@ class UpgradedConnection:
         try:
             await self._send({"type": f"{self._kind}.send", "bytes": data, MORE: more})
         except OSError:
-            # The socket may still hold input, so ``hear`` goes on to the end of it.
+            # The socket may still hold input, so ``receive_message`` goes on to the end of it.
             self._gone = True
             self._used()
 
-    async def hear(self, nothing: bytes) -> bytes:
+    async def receive_message(self, nothing: bytes) -> bytes:
         """Return the client's next message, waiting first if too much of its input is still unread.
 
         During that wait the client's EOF is stuck behind unread data, so only a write can detect a
@@ -131,9 +131,9 @@ class Substream:
         self._ended = False
         self._in_flight = 0
 
-    async def say(self, data: bytes) -> None:
+    async def send_messages(self, data: bytes) -> None:
         """Send bytes to the client."""
-        await self._line.say(*self.frames(data))
+        await self._line.send_messages(*self.frames(data))
 
     def frames(self, data: bytes) -> list[bytes]:
         """Split bytes into messages of at most ``MESSAGE_BYTES_MAX``, framing included."""

@@ -31,7 +31,7 @@ class Channels:
     async def listen(self) -> None:
         """Route the client's messages to their channels, until cancelled."""
         while True:
-            message = await self._line.hear(self._nothing)
+            message = await self._line.receive_message(self._nothing)
             if len(message) == 2 and message[0] == _CLOSE and message[1] < len(self.lanes):
                 self.lanes[message[1]].put(b"", last=True)
             elif message and message[0] < len(self.lanes):
@@ -64,7 +64,7 @@ class Streams:
         """Accept streams and route data to them, until cancelled; a protocol error disconnects."""
         with suppress(spdy.SpdyProtocolError):
             while True:
-                for event in self._framer.feed(await self._line.hear(spdy.NO_SETTINGS)):
+                for event in self._framer.feed(await self._line.receive_message(spdy.NO_SETTINGS)):
                     await self._follow(event, accepted)
                     await self._line.took(costly=not isinstance(event, spdy.Data))
         await self._line.hang_up()
@@ -74,16 +74,16 @@ class Streams:
             case spdy.Data(number) if number in self._open:
                 self._open[number].put(event.data, last=event.last)
             case spdy.Opened(number) if number in self._open or len(self._open) >= STREAMS_MAX:
-                await self._line.say(spdy.refusal_frame(number))
+                await self._line.send_messages(spdy.refusal_frame(number))
             case spdy.Opened(number):
                 stream = self._open[number] = Stream(self._line, event)
-                await self._line.say(self._framer.reply(number))
+                await self._line.send_messages(self._framer.reply(number))
                 accepted(stream)
             case spdy.Reset(number) if number in self._open:
                 self._open[number].deafen()
                 self._open[number].kept.cancel()
             case spdy.Pinged(answer):
-                await self._line.say(answer)
+                await self._line.send_messages(answer)
 
     async def end(self, *streams: Stream, after: Sequence[bytes] = ()) -> None:
         """Close SPDY streams and stop tracking them.
@@ -93,4 +93,4 @@ class Streams:
         for stream in streams:
             self._open.pop(stream.number).deafen()
         ends = b"".join(spdy.data_frame(each.number, b"", last=True) for each in streams)
-        await self._line.say(*after, ends)
+        await self._line.send_messages(*after, ends)

@@ -29,7 +29,7 @@ async def by_channels(
     tasks.start_soon(channels.listen)
     lanes = channels.lanes
     for number, lane in enumerate(lanes):
-        await lane.say(answer.ports[number // 2].to_bytes(2, "little"))
+        await lane.send_messages(answer.ports[number // 2].to_bytes(2, "little"))
     async with anyio.create_task_group() as connections:
         for port, data, error in zip(answer.ports, lanes[::2], lanes[1::2], strict=True):
             connections.start_soon(_forward, answer, str(port), data, error)
@@ -80,4 +80,4 @@ async def _forward(answer: SessionResponse, port: str, data: Substream, error: S
         status = refusal.status()
     data.deafen()
     if status["status"] != "Success":
-        await error.say(status["message"].encode())
+        await error.send_messages(status["message"].encode())

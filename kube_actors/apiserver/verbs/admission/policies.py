@@ -31,7 +31,7 @@ from kube_actors.apiserver.request import User
 
 if TYPE_CHECKING:
     from kube_actors.api.cel import Decision, PathCheck, ResourceCheck
-    from kube_actors.apiserver.admission.policies import MutationDenial, Verdict
+    from kube_actors.apiserver.admission.policies import MutationDenial, PolicyDecision
 
 _OPTIONS = ("fieldManager", "fieldValidation")
 
@@ -141,14 +141,14 @@ async def validate(
     verdict.check()
 
 
-async def _verdict(call: Call, request: AdmissionRequest) -> "Verdict":
-    from kube_actors.apiserver.admission.policies import Verdict
+async def _verdict(call: Call, request: AdmissionRequest) -> "PolicyDecision":
+    from kube_actors.apiserver.admission.policies import PolicyDecision
 
     server = call.server
     bound = server.policies.validating.current(server.cache)
     met = list(invocations(bound, request, server.kinds, server.cache))
     if not met:
-        return Verdict(request)
+        return PolicyDecision(request)
     seen = await _Seen.at_all(call, request, met)
     return await call.aside(partial(evaluate_policies, request, met, seen.values))
 

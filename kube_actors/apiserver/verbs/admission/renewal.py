@@ -12,7 +12,7 @@ from kube_actors.api.apply import Writer, restamped
 from kube_actors.apiserver.admission import restrict_update
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.objects import encode_value
-from kube_actors.apiserver.transaction import Plan
+from kube_actors.apiserver.transaction import PlannedWrite
 from kube_actors.apiserver.verbs.admission import functions
 
 _LEASES = ("coordination.k8s.io", "leases")
@@ -22,7 +22,7 @@ _KEPT = ("uid", "creationTimestamp", "managedFields")
 
 def plan_renewal(
     call: Call, writer: Writer, given: Object, old: Object, stored: bytes
-) -> Plan | None:
+) -> PlannedWrite | None:
     """Return the write for a Lease update that changes only ``renewTime``, skipping admission.
 
     Return None if the update does not qualify and must be processed normally. ``old`` is the
@@ -38,7 +38,7 @@ def plan_renewal(
     (entry,) = new["metadata"]["managedFields"]
     new["metadata"]["managedFields"] = [restamped(entry, writer.time)]
     new["spec"] = given["spec"]
-    return Plan(value=encode_value(new))
+    return PlannedWrite(value=encode_value(new))
 
 
 def _is_extended(call: Call) -> bool:

@@ -25,9 +25,9 @@ from kube_actors.apiserver.admission import (
 )
 from kube_actors.apiserver.admission.webhooks import (
     JSON_PATCH,
+    AdmissionResponse,
     InvalidWebhookResponse,
     ReinvocationContext,
-    Verdict,
     Webhook,
     parse_review_response,
     review,
@@ -114,7 +114,7 @@ async def _change(
     return request.obj if made == seen.obj else await at_version(call, call.kind, made, kind)
 
 
-def _operations(webhook: Webhook, verdict: Verdict) -> Any:
+def _operations(webhook: Webhook, verdict: AdmissionResponse) -> Any:
     if not verdict.patch:
         return []
     try:
@@ -218,7 +218,7 @@ async def _as_seen(call: Call, request: AdmissionRequest, kind: Kind) -> Admissi
 
 async def _ask(
     call: Call, webhook: Webhook, request: AdmissionRequest, kind: Kind, *, mutating: bool
-) -> Verdict:
+) -> AdmissionResponse:
     """Call a webhook and return its verdict if it allows the request.
 
     Raises ``StatusError`` on denial, and ``_Failed`` if the call fails.
@@ -258,13 +258,17 @@ async def _ask(
     return verdict
 
 
-async def _simulate(webhook: Webhook, backend: SimulatedBackend) -> Verdict:
+async def _simulate(webhook: Webhook, backend: SimulatedBackend) -> AdmissionResponse:
     """Return the scripted verdict of a webhook with simulated pods; raises ``WebhookFailed``."""
     script = WebhookScript.of({**backend.annotations, **webhook.annotations})
     if not await script.play(webhook.timeout_s):
-        return Verdict(False, {"code": 403, "reason": "Forbidden", "message": script.message})
+        return AdmissionResponse(
+            False, {"code": 403, "reason": "Forbidden", "message": script.message}
+        )
     text = f"admission webhook {quote(webhook.name)} was not called and admits the request"
-    return Verdict(True, warnings=(f"{text}: pod {backend.pod} is simulated{script.remark}",))
+    return AdmissionResponse(
+        True, warnings=(f"{text}: pod {backend.pod} is simulated{script.remark}",)
+    )
 
 
 def _failed(webhook: Webhook, text: str) -> _Failed:

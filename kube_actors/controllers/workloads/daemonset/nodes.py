@@ -13,7 +13,7 @@ from attrs import evolve
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, Taint, repelled, taints_of, tolerations_of
 from kube_actors.api.selectors import allows, required_terms
-from kube_actors.controllers.loop import Record, identity, labels_of
+from kube_actors.controllers.loop import CachedObject, identity, labels_of
 from kube_actors.controllers.objects import PodRecord, pod_record
 
 _TOLERATED = (
@@ -28,7 +28,7 @@ _TOLERATED_BY_THE_HOST = ("node.kubernetes.io/network-unavailable", "NoSchedule"
 
 
 @frozen
-class DaemonNode(Record):
+class DaemonNode(CachedObject):
     """A cached Node's labels and taints, which decide its eligibility for a DaemonSet."""
 
     labels: Mapping[str, str]

@@ -88,9 +88,9 @@ def reconcile(state: DeploymentState, round_: Round) -> tuple[Effect, ...]:
         status["conditions"] = statuses.put_condition(status.get("conditions") or (), paused)
         return write_status(deployment, status)
     if deployment["spec"].get("paused") or scale_changed(situation):
-        return _follow_scale(situation, round_)
+        return _scale(situation, round_)
     if situation.plan.rolling:
-        return _roll(situation, round_)
+        return _rolling_update(situation, round_)
     return _recreate(situation, round_)
 
 
@@ -101,7 +101,7 @@ def _write_rollout(situation: RolloutState, round_: Round) -> tuple[Effect, ...]
     return (*write_status(situation.deployment, status), *later)
 
 
-def _follow_scale(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
+def _scale(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
     """Resize the existing ReplicaSets to a changed replica count, without rolling out."""
     effects = [
         *revision_effects(situation, round_),
@@ -113,7 +113,7 @@ def _follow_scale(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
     return independent(*_clean_up(situation), status)
 
 
-def _roll(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
+def _rolling_update(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
     new = situation.new
     if new is None:
         return make_new(situation, round_)
@@ -177,7 +177,7 @@ def _clean_up(situation: RolloutState) -> tuple[list[Effect], ...]:
     )
 
 
-def _orphan(replicaset: RevisionRecord) -> tuple[str, ...]:
+def _orphan_index_keys(replicaset: RevisionRecord) -> tuple[str, ...]:
     return () if replicaset.owner_uid or replicaset.deleting else (replicaset.namespace,)
 
 
@@ -190,7 +190,7 @@ DEPLOYMENT: Controller[DeploymentState] = Controller(
             "replicasets",
             revision_record,
             claimant_keys("deployments"),
-            {**BY_OWNER, "orphan": _orphan},
+            {**BY_OWNER, "orphan": _orphan_index_keys},
         ),
     ),
     gather=gather,

@@ -11,7 +11,7 @@ from typing import Any
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.controllers.loop import (
-    Record,
+    CachedObject,
     controller_uid,
     identity,
     labels_of,
@@ -43,7 +43,7 @@ _NOT_COPIED = frozenset(
 
 
 @frozen
-class RevisionRecord(Record):
+class RevisionRecord(CachedObject):
     """A ReplicaSet as its Deployment sees it; ``template`` is the digest of its pod template."""
 
     owner_uid: str

@@ -12,7 +12,7 @@ from kube_actors.controllers.workloads.job.records import JobPod
 
 
 @frozen
-class Verdict:
+class FailurePolicyMatch:
     """The result of matching a failed pod against a Job's ``podFailurePolicy``.
 
     ``action`` is FailJob, FailIndex, Ignore or Count, or "" if no rule matched. ``message`` says
@@ -28,7 +28,7 @@ class Verdict:
         return self.action != "Ignore"
 
 
-def match_failure_policy(spec: Mapping[str, Any], pod: JobPod) -> Verdict:
+def match_failure_policy(spec: Mapping[str, Any], pod: JobPod) -> FailurePolicyMatch:
     """Match a failed pod against the ``podFailurePolicy`` in a Job's ``spec``."""
     for place, rule in enumerate((spec.get("podFailurePolicy") or {}).get("rules") or ()):
         action = rule["action"]
@@ -38,13 +38,13 @@ def match_failure_policy(spec: Mapping[str, Any], pod: JobPod) -> Verdict:
             for name, code in pod.exits:
                 if _matches(codes, name, code):
                     who = f"Container {name} for pod {pod.namespace}/{pod.name}"
-                    return Verdict(action, f"{who} failed with exit code {code} {where}")
+                    return FailurePolicyMatch(action, f"{who} failed with exit code {code} {where}")
             continue
         for wanted in rule.get("onPodConditions") or ():
             if (wanted["type"], wanted.get("status", "True")) in pod.conditions:
                 who = f"Pod {pod.namespace}/{pod.name}"
-                return Verdict(action, f"{who} has condition {wanted['type']} {where}")
-    return Verdict()
+                return FailurePolicyMatch(action, f"{who} has condition {wanted['type']} {where}")
+    return FailurePolicyMatch()
 
 
 def _matches(codes: Mapping[str, Any], name: str, code: int) -> bool:

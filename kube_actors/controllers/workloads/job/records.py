@@ -12,7 +12,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, decimal_of, find_condition
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
-    Record,
+    CachedObject,
     Reference,
     Whole,
     controller_uid,
@@ -43,7 +43,7 @@ class JobRecord(Whole):
 
 
 @frozen
-class JobPod(Record):
+class JobPod(CachedObject):
     """A cached pod of a Job.
 
     ``ended_s`` estimates when it finished. ``since_s`` is when it became ready or, if it is not

@@ -9,11 +9,11 @@ from collections.abc import Iterable, Sequence
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.controllers.loop import (
+    CachedObject,
     Controller,
     Effect,
     Key,
     Look,
-    Record,
     Round,
     Together,
     View,
@@ -30,7 +30,7 @@ from kube_actors.controllers.workloads.job.records import CONTROLLER, OWNER_LABE
 
 
 @frozen
-class TrackedPod(Record):
+class TrackedPod(CachedObject):
     """A cached pod, for the controller that removes leftover Job tracking finalizers.
 
     ``job`` and ``job_uid`` identify its Job ("" if it has none). ``tracked`` is true if the pod has
@@ -43,13 +43,13 @@ class TrackedPod(Record):
 
 
 @frozen
-class KnownJob(Record):
+class KnownJob(CachedObject):
     """A cached Job; ``over`` is True once it has finished."""
 
     over: bool
 
 
-def untrack(pods: Iterable[Record], *, as_seen: bool = False) -> tuple[Effect, ...]:
+def untrack(pods: Iterable[CachedObject], *, as_seen: bool = False) -> tuple[Effect, ...]:
     """Return the patches that remove the Job tracking finalizer from pods.
 
     If ``as_seen`` is true, a patch applies only if its pod has not changed since it was cached.

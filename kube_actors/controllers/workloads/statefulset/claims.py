@@ -21,7 +21,7 @@ from kube_actors.controllers.loop import (
 )
 from kube_actors.controllers.objects import PodRecord
 from kube_actors.controllers.workloads.statefulset.plan import (
-    Plan,
+    DesiredState,
     StatefulState,
     VolumeClaim,
     ordinal_of,
@@ -34,7 +34,7 @@ def claim_names(spec: Mapping[str, Any], pod: str) -> dict[str, str]:
     return {one["metadata"]["name"]: f"{one['metadata']['name']}-{pod}" for one in templates}
 
 
-def must_wait(state: StatefulState, plan: Plan, name: str) -> bool:
+def must_wait(state: StatefulState, plan: DesiredState, name: str) -> bool:
     """Check whether pod ``name`` must wait for an old PVC of its own to be deleted."""
     found = (state.claims.get(claim) for claim in claim_names(plan.spec, name).values())
     return any(
@@ -43,7 +43,7 @@ def must_wait(state: StatefulState, plan: Plan, name: str) -> bool:
     )
 
 
-def missing_claims(state: StatefulState, plan: Plan, name: str) -> list[Effect]:
+def missing_claims(state: StatefulState, plan: DesiredState, name: str) -> list[Effect]:
     """Return effects that create the missing PVCs of pod ``name``."""
     names = claim_names(plan.spec, name)
     labels = (plan.spec.get("selector") or {}).get("matchLabels") or {}
@@ -60,7 +60,7 @@ def missing_claims(state: StatefulState, plan: Plan, name: str) -> list[Effect]:
     return [*independent(*([each] for each in made))]
 
 
-def claim_failures(plan: Plan, round_: Round) -> Iterator[Emit]:
+def claim_failures(plan: DesiredState, round_: Round) -> Iterator[Emit]:
     """Yield a FailedCreate event for each pod whose PVCs the last reconcile failed to create."""
     errors: dict[str, list[str]] = {}
     for each in round_.failures("create", kind="PersistentVolumeClaim"):
@@ -71,7 +71,9 @@ def claim_failures(plan: Plan, round_: Round) -> Iterator[Emit]:
         yield Emit(plan.owner, "FailedCreate", text + aggregate(messages), "Warning")
 
 
-def _claim(template: Mapping[str, Any], name: str, plan: Plan, labels: Mapping[str, str]) -> Object:
+def _claim(
+    template: Mapping[str, Any], name: str, plan: DesiredState, labels: Mapping[str, str]
+) -> Object:
     theirs = template.get("metadata") or {}
     meta = {**theirs, "name": name, "namespace": plan.owner.namespace}
     meta["labels"] = {**(theirs.get("labels") or {}), **labels}
@@ -81,15 +83,15 @@ def _claim(template: Mapping[str, Any], name: str, plan: Plan, labels: Mapping[s
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": meta, "spec": spec}
 
 
-def _policy(plan: Plan) -> Mapping[str, str]:
+def _policy(plan: DesiredState) -> Mapping[str, str]:
     return plan.spec.get("persistentVolumeClaimRetentionPolicy") or {}
 
 
-def _goes_with_the_set(plan: Plan) -> bool:
+def _goes_with_the_set(plan: DesiredState) -> bool:
     return _policy(plan).get("whenDeleted") == "Delete"
 
 
-def hand_over(state: StatefulState, plan: Plan) -> Iterator[Effect]:
+def hand_over(state: StatefulState, plan: DesiredState) -> Iterator[Effect]:
     """Update the claims' owner references to match the retention policy."""
     for pod in state.pods:
         inside = plan.first <= ordinal_of(pod.name) < plan.end
@@ -103,7 +105,7 @@ def hand_over(state: StatefulState, plan: Plan) -> Iterator[Effect]:
 
 
 def _given(
-    claim: VolumeClaim, owner: Reference | None, plan: Plan, pod: PodRecord
+    claim: VolumeClaim, owner: Reference | None, plan: DesiredState, pod: PodRecord
 ) -> Iterator[Patch]:
     ours = [one for one in claim.owners if one.uid in (plan.owner.uid, pod.uid)]
     if [one.uid for one in ours] == ([] if owner is None else [owner.uid]):

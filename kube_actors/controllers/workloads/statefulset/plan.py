@@ -7,7 +7,13 @@ from attrs import field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
-from kube_actors.controllers.loop import OwnerReference, Record, Reference, identity, owners_of
+from kube_actors.controllers.loop import (
+    CachedObject,
+    OwnerReference,
+    Reference,
+    identity,
+    owners_of,
+)
 from kube_actors.controllers.objects import PodRecord, scaled_value
 from kube_actors.controllers.workloads.controller_revisions import (
     HASH_LABEL,
@@ -17,7 +23,7 @@ from kube_actors.controllers.workloads.controller_revisions import (
 
 
 @frozen
-class VolumeClaim(Record):
+class VolumeClaim(CachedObject):
     """A cached PersistentVolumeClaim with its owner references."""
 
     owners: tuple[OwnerReference, ...]
@@ -39,7 +45,7 @@ class StatefulState:
 
 
 @frozen
-class Plan:
+class DesiredState:
     """The desired state of a StatefulSet: which ordinals should exist, and at which revision.
 
     The ordinals are ``range(first, end)``. ``current`` and ``update`` are the names of its current
@@ -95,13 +101,13 @@ class Plan:
         return pod is not None and pod.active and pod.available(self.min_ready_s, self.now_s)
 
 
-def make_plan(state: StatefulState, owner: Reference, now_s: float) -> Plan:
+def make_plan(state: StatefulState, owner: Reference, now_s: float) -> DesiredState:
     """Compute a StatefulSet's ordinal range and its current and update revisions."""
     spec = state.statefulset["spec"]
     update = revision_name(state.statefulset, state.revisions)
     current = (state.statefulset.get("status") or {}).get("currentRevision") or update
     first = (spec.get("ordinals") or {}).get("start", 0)
-    return Plan(owner, spec, first, first + spec.get("replicas", 1), current, update, now_s)
+    return DesiredState(owner, spec, first, first + spec.get("replicas", 1), current, update, now_s)
 
 
 def revision_of(pod: PodRecord) -> str:

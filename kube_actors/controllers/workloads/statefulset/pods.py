@@ -7,13 +7,17 @@ from kube_actors.controllers.loop import Announce, Create, Delete, Effect
 from kube_actors.controllers.objects import PodRecord, pod_from
 from kube_actors.controllers.workloads.controller_revisions import HASH_LABEL
 from kube_actors.controllers.workloads.statefulset.claims import claim_names, missing_claims
-from kube_actors.controllers.workloads.statefulset.plan import Plan, StatefulState, ordinal_of
+from kube_actors.controllers.workloads.statefulset.plan import (
+    DesiredState,
+    StatefulState,
+    ordinal_of,
+)
 
 POD_NAME = "statefulset.kubernetes.io/pod-name"
 POD_INDEX = "apps.kubernetes.io/pod-index"
 
 
-def deletion(plan: Plan, pod: PodRecord) -> Delete:
+def deletion(plan: DesiredState, pod: PodRecord) -> Delete:
     """Return the effect that deletes a pod and emits an event."""
     text = f"delete Pod {pod.name} in StatefulSet {plan.owner.name}"
     failed = f"{text} failed error: {{error}}"
@@ -34,7 +38,7 @@ def named(pod: PodRecord) -> list[Effect]:
     return [pod.patch("Pod", any_version=True, metadata={"labels": labels})]
 
 
-def creation(state: StatefulState, plan: Plan, ordinal: int) -> list[Effect]:
+def creation(state: StatefulState, plan: DesiredState, ordinal: int) -> list[Effect]:
     """Return effects that create an ordinal's missing PVCs and then its pod."""
     wanted = plan.revision_of(ordinal)
     older = next((one for one in state.revisions if one.name == wanted), None)
@@ -51,7 +55,7 @@ def creation(state: StatefulState, plan: Plan, ordinal: int) -> list[Effect]:
     return [*missing_claims(state, plan, name), Create(pod, announce)]
 
 
-def _spec(plan: Plan, template: Mapping[str, Any], name: str) -> dict[str, Any]:
+def _spec(plan: DesiredState, template: Mapping[str, Any], name: str) -> dict[str, Any]:
     """Return a pod's stable hostname and volumes; its PVCs replace volumes of the same name."""
     claims = claim_names(plan.spec, name)
     theirs = (template.get("spec") or {}).get("volumes") or ()

@@ -43,7 +43,7 @@ from kube_actors.controllers.workloads.statefulset.claims import (
     hand_over,
 )
 from kube_actors.controllers.workloads.statefulset.plan import (
-    Plan,
+    DesiredState,
     StatefulState,
     VolumeClaim,
     make_plan,
@@ -81,7 +81,7 @@ def reconcile(state: StatefulState, round_: Round) -> tuple[Effect, ...]:
     )
 
 
-def _status(state: StatefulState, plan: Plan) -> dict[str, Any]:
+def _status(state: StatefulState, plan: DesiredState) -> dict[str, Any]:
     staying = [pod for pod in state.pods if not pod.deleting]
     ready = [pod for pod in state.pods if pod.phase == "Running" and pod.ready]
     updated = sum(1 for pod in staying if revision_of(pod) == plan.update)

@@ -12,7 +12,7 @@ from kube_actors.controllers.loop import Effect, independent
 from kube_actors.controllers.objects import PodRecord
 from kube_actors.controllers.workloads.statefulset.claims import missing_claims, must_wait
 from kube_actors.controllers.workloads.statefulset.plan import (
-    Plan,
+    DesiredState,
     StatefulState,
     ordinal_of,
     revision_of,
@@ -20,7 +20,7 @@ from kube_actors.controllers.workloads.statefulset.plan import (
 from kube_actors.controllers.workloads.statefulset.pods import creation, deletion, named
 
 
-def next_steps(state: StatefulState, plan: Plan) -> list[Effect]:
+def next_steps(state: StatefulState, plan: DesiredState) -> list[Effect]:
     """Return the next effects: create missing pods, then delete surplus ones, then update."""
     by_ordinal = {ordinal_of(pod.name): pod for pod in state.pods}
     fills: list[list[Effect]] = []
@@ -47,7 +47,9 @@ def _slow_start(steps: list[list[Effect]]) -> list[Effect]:
     return [effect for size in sizes for effect in independent(*steps[size - 1 : 2 * size - 1])]
 
 
-def _fill(state: StatefulState, plan: Plan, ordinal: int, pod: PodRecord | None) -> list[Effect]:
+def _fill(
+    state: StatefulState, plan: DesiredState, ordinal: int, pod: PodRecord | None
+) -> list[Effect]:
     if pod is None:
         name = f"{plan.owner.name}-{ordinal}"
         return [] if must_wait(state, plan, name) else creation(state, plan, ordinal)
@@ -57,7 +59,7 @@ def _fill(state: StatefulState, plan: Plan, ordinal: int, pod: PodRecord | None)
     return [*claims, *named(pod)]
 
 
-def _remove_last(plan: Plan, condemned: list[PodRecord]) -> list[Effect]:
+def _remove_last(plan: DesiredState, condemned: list[PodRecord]) -> list[Effect]:
     """Delete the highest surplus pod, unless both it and a lower one are unavailable."""
     last, *others = condemned
     if last.deleting:
@@ -67,7 +69,7 @@ def _remove_last(plan: Plan, condemned: list[PodRecord]) -> list[Effect]:
     return [deletion(plan, last)]
 
 
-def _update(plan: Plan, by_ordinal: Mapping[int, PodRecord]) -> list[Effect]:
+def _update(plan: DesiredState, by_ordinal: Mapping[int, PodRecord]) -> list[Effect]:
     """Delete outdated pods from the highest ordinal down, within ``maxUnavailable``.
 
     With ``Parallel``, outdated pods that are already unavailable go first, outside that limit.
@@ -91,7 +93,7 @@ def _update(plan: Plan, by_ordinal: Mapping[int, PodRecord]) -> list[Effect]:
     return [deletion(plan, pod) for pod in (*ill, *serving[: max(0, budget)])]
 
 
-def _update_next(plan: Plan, by_ordinal: Mapping[int, PodRecord]) -> list[Effect]:
+def _update_next(plan: DesiredState, by_ordinal: Mapping[int, PodRecord]) -> list[Effect]:
     """Delete the highest outdated pod, once all pods above it are available.
 
     This is Kubernetes' rule while the gate MaxUnavailableStatefulSet is off, even for ``Parallel``.

@@ -15,13 +15,15 @@ from kube_actors.selftest.cluster.scenarios import (
     READ_ONLY,
     ClusterScenario,
 )
-from kube_actors.selftest.cluster.simulator import Plan
+from kube_actors.selftest.cluster.simulator import SimulationPlan
 from kube_actors.selftest.cluster.workloads import write_and_delete_range
 from kube_actors.selftest.mutant import Mutant, defines
 
-SMALL = Plan(shape=Shape(nodes=3, faults_s=12.0), settle_s=40.0)
-BUSY = Plan(shape=Shape(nodes=3, faults_s=12.0, verbs=("pause",)), users=4, settle_s=20.0)
-LINKS = Plan(shape=Shape(nodes=1, faults_s=15.0, verbs=("partition", "isolate", "delay")), users=0)
+SMALL = SimulationPlan(shape=Shape(nodes=3, faults_s=12.0), settle_s=40.0)
+BUSY = SimulationPlan(shape=Shape(nodes=3, faults_s=12.0, verbs=("pause",)), users=4, settle_s=20.0)
+LINKS = SimulationPlan(
+    shape=Shape(nodes=1, faults_s=15.0, verbs=("partition", "isolate", "delay")), users=0
+)
 SERVER_SIDE_APPLY = evolve(
     APPLY, shape=Shape(nodes=1, faults_s=5.0, verbs=("pause",)), settle_s=10.0
 )
@@ -36,28 +38,30 @@ NODE_CHURN = evolve(NODES, shape=Shape(nodes=1, faults_s=8.0, verbs=("delay",)),
 VOLUME_CLAIMS = evolve(CLAIMS, shape=Shape(nodes=1, faults_s=8.0, verbs=("pause",)), settle_s=10.0)
 BRIEF = evolve(BUSY, settle_s=6.0)
 CROWDED = evolve(BUSY, pods_fit=8)
-CRASHES = Plan(shape=Shape(nodes=1, faults_s=15.0, verbs=("crash",)), users=2, settle_s=40.0)
-CLOCKS = Plan(
+CRASHES = SimulationPlan(
+    shape=Shape(nodes=1, faults_s=15.0, verbs=("crash",)), users=2, settle_s=40.0
+)
+CLOCKS = SimulationPlan(
     shape=Shape(nodes=1, faults_s=12.0, verbs=("clock-ahead", "clock-behind", "clock-drift")),
     users=0,
     settle_s=20.0,
 )
-DISKS = Plan(
+DISKS = SimulationPlan(
     shape=Shape(nodes=1, faults_s=15.0, verbs=("disk-rot", "disk-lost", "disk-misdirected")),
     users=0,
     settle_s=20.0,
 )
 ROT = evolve(DISKS, shape=evolve(DISKS.shape, verbs=("disk-rot",)))
 QUORUM_LOSS = evolve(READ_ONLY, settle_s=5.0)
-RANGE_DELETE = Plan(
+RANGE_DELETE = SimulationPlan(
     shape=Shape(nodes=1, faults_s=2.0, verbs=("delay",)),
     users=0,
     registers=False,
     setup=(write_and_delete_range,),
     settle_s=10.0,
 )
-KINDS = Plan(shape=Shape(nodes=1, faults_s=10.0), users=2, only="kinds", registers=False)
-ROLLOUT = Plan(shape=Shape(nodes=3, faults_s=10.0), only="rollouts", registers=False)
+KINDS = SimulationPlan(shape=Shape(nodes=1, faults_s=10.0), users=2, only="kinds", registers=False)
+ROLLOUT = SimulationPlan(shape=Shape(nodes=3, faults_s=10.0), only="rollouts", registers=False)
 
 _NAMES: Final = {
     SMALL: "cluster-small",

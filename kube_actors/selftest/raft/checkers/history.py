@@ -7,7 +7,12 @@ linearizable; this costs one sort. The general checker, which sees no log, is a 
 from bisect import bisect_right
 from collections.abc import Container, Sequence
 
-from kube_actors.checkers.linearizability import CasRegister, Verdict, check_operations, explain
+from kube_actors.checkers.linearizability import (
+    CasRegister,
+    Linearizability,
+    check_operations,
+    explain,
+)
 from kube_actors.checkers.linearizability import Operation as CheckedOperation
 from kube_actors.selftest.raft.checkers.invariants import Ledger
 from kube_actors.selftest.raft.checkers.properties import violated
@@ -91,9 +96,9 @@ def check_linearizable(
     judgement = check_operations(
         to_operations(effective), model, steps_max=steps_max, explain=False
     )
-    if judgement.verdict is Verdict.NOT:
+    if judgement.verdict is Linearizability.NOT:
         judgement = check_operations(to_operations(history), model, steps_max=steps_max)
-    if judgement.verdict is Verdict.NOT:
+    if judgement.verdict is Linearizability.NOT:
         raise violated("linearizable history", explain(judgement, model))
 
 

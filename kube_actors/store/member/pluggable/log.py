@@ -91,7 +91,7 @@ class ProtocolLog(NodeDriver):
     def submit(self) -> None:
         """Make the attempts that are due."""
         for target, request, batch in self.submissions.attempts(self.peers.ticks):
-            self._tell(target, Submit(request, Blob(batch)))
+            self._send_to_member(target, Submit(request, Blob(batch)))
 
     def announce(self) -> None:
         """Tell the other members that this one is running."""
@@ -100,7 +100,7 @@ class ProtocolLog(NodeDriver):
         presence = Presence(self.node.id, status.role == "leader", term, self.length)
         for member in self.node.nodes:
             if member != self.node.id:
-                self._tell(member, presence)
+                self._send_to_member(member, presence)
 
     def accept(self, message: PeerMessage) -> None:
         """Handle a message from a member, which may be this one."""
@@ -141,7 +141,7 @@ class ProtocolLog(NodeDriver):
         """Send one of the node's messages. A broadcast is encoded once."""
         if self._last_sent is None or self._last_sent[0] is not message:
             self._last_sent = message, ProtocolMessage(self.node.id, *self._codec.pack(message))
-        self._tell(target, self._last_sent[1])
+        self._send_to_member(target, self._last_sent[1])
 
     def encode_record(self, record: object) -> Entry:
         """Return the next entry of the disk's log, with the batches kept apart."""
@@ -153,17 +153,19 @@ class ProtocolLog(NodeDriver):
 
     def reply(self, request_id: int, value: Any) -> None:
         """Pass a read's result to the member that asked. A write's is ignored there."""
-        self._tell(origin_of(request_id), Submitted(request_id, value if type(value) is int else 0))
+        self._send_to_member(
+            origin_of(request_id), Submitted(request_id, value if type(value) is int else 0)
+        )
 
     def reject(self, request_id: int) -> None:
         """Pass a rejection to the member that asked."""
-        self._tell(origin_of(request_id), Submitted(request_id, -1))
+        self._send_to_member(origin_of(request_id), Submitted(request_id, -1))
 
     def _progress(self) -> tuple[int, int]:
         entries = max(self.peers.length, self.node.status().last_index)
         return self.length, _IDLE_ROUNDS_MIN + _ROUNDS_PER_ENTRY * entries
 
-    def _tell(self, member: int, message: PeerMessage) -> None:
+    def _send_to_member(self, member: int, message: PeerMessage) -> None:
         if member == self.node.id:
             self.accept(message)
         else:
