@@ -12,6 +12,7 @@ from importlib.util import find_spec as _find_spec
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from kube_actors._base.invariants import Livelock
     from kube_actors.api import StatusError
     from kube_actors.client import Client
     from kube_actors.client.remote import connect as connect
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
         Timings,
         run,
     )
-    from kube_actors.invariants import Livelock
     from kube_actors.node.runtimes import PropertyViolation
     from kube_actors.testing import BlockingCluster
 
@@ -52,7 +52,7 @@ __all__ = [
 _PACKAGES = {
     "BlockingCluster": "testing",
     "Client": "client",
-    "Livelock": "invariants",
+    "Livelock": "_base.invariants",
     "PropertyViolation": "node.runtimes",
     "StatusError": "api",
     "connect": "client.remote",

@@ -4,7 +4,7 @@ import pickle
 
 import pytest
 
-from kube_actors.invariants import Invariant, InvariantViolation, Violation, Violations
+from kube_actors._base.invariants import Invariant, InvariantViolation, Violation, Violations
 
 
 def test_the_first_violation_of_each_invariant_is_kept_with_its_context() -> None:

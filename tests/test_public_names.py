@@ -26,7 +26,9 @@ PUBLIC = [
         if each.ispkg and "._" not in each.name
     ),
 ]
-NEED_AN_EXTRA = {f"kube_actors.{name}" for name in ("client.remote", "etcd", "grpc", "kwok")}
+NEED_AN_EXTRA = {
+    f"kube_actors.{name}" for name in ("client.remote", "etcd", "net.grpc", "controllers.kwok")
+}
 
 # All packages are listed before any is documented, which loads its lazy names.
 LOOK = """

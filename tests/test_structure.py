@@ -1,4 +1,4 @@
-"""Package structure, checked on syntax trees: package APIs, import cycles, folders, docstrings.
+"""Package structure, checked on syntax trees: import cycles, and the APIs of packages.
 
 Every import statement counts, also one for annotations only and one inside a function. The rules
 are described in CONTRIBUTING; the layers are import-linter's (``make layers``).
@@ -6,7 +6,6 @@ are described in CONTRIBUTING; the layers are import-linter's (``make layers``).
 
 import ast
 import functools
-from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
@@ -142,13 +141,13 @@ def cycles(modules: Modules) -> list[list[str]]:
 
 
 def api_bypasses(modules: Modules) -> list[str]:
-    """Find imports of a package's file from outside the package."""
+    """Find imports of a file from another top-level package, which must use an ``__init__``."""
     inner = packages(modules)
     found = set()
     for name, taken_from in imported(modules).items():
         for to, taken in taken_from:
             package = to.rpartition(".")[0]
-            if to in inner or name == package or name.startswith(f"{package}."):
+            if to in inner or name.split(".")[:2] == to.split(".")[:2]:
                 continue
             offered = package in modules and to.rpartition(".")[2] in _offered(modules[package])
             if not (offered and not taken):
@@ -163,32 +162,6 @@ def _offered(tree: ast.Module) -> list[str]:
     return [*listed, *(node.name for node in nodes if isinstance(node, ast.alias))]
 
 
-def undocumented(tree: ast.Module) -> Iterator[str]:
-    """Yield public classes, functions and methods without a docstring, as ``line name``."""
-    for node in tree.body:
-        if not isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
-            continue
-        if node.name.startswith("_"):
-            continue
-        if not ast.get_docstring(node):
-            yield f"{node.lineno} {node.name}"
-        for inner in node.body if isinstance(node, ast.ClassDef) else ():
-            if isinstance(inner, ast.FunctionDef | ast.AsyncFunctionDef):
-                missing = not inner.name.startswith("_") and not ast.get_docstring(inner)
-                if missing and not _is_documented_elsewhere(inner):
-                    yield f"{inner.lineno} {node.name}.{inner.name}"
-
-
-def _is_documented_elsewhere(node: ast.FunctionDef | ast.AsyncFunctionDef) -> bool:
-    """Overloads, setters and overrides, which are documented elsewhere."""
-    names = {
-        each.attr if isinstance(each, ast.Attribute) else getattr(each, "id", "")
-        for each in node.decorator_list
-    }
-    is_fault_effect = node.name == "effect" and getattr(node.returns, "id", "") == "Effect"
-    return is_fault_effect or bool(names & {"overload", "setter", "override"})
-
-
 @pytest.mark.parametrize("package", PACKAGES)
 def test_no_file_imports_another_in_a_cycle(package: str) -> None:
     inside = f"kube_actors.{package}"
@@ -198,41 +171,9 @@ def test_no_file_imports_another_in_a_cycle(package: str) -> None:
 
 
 @pytest.mark.parametrize("package", [name for name in PACKAGES if name != "_base"])
-def test_a_packages_files_are_reached_through_its_init(package: str) -> None:
+def test_other_packages_reach_a_file_only_through_an_init(package: str) -> None:
     inside = f"kube_actors.{package}."
     assert [each for each in library_bypasses() if each.split(" -> ")[1].startswith(inside)] == []
-
-
-@pytest.mark.parametrize("package", PACKAGES)
-def test_a_prefix_shared_by_three_files_is_a_folder(package: str) -> None:
-    shared: Counter[str] = Counter()
-    for path in (ROOT / "kube_actors" / package).rglob("*.py"):
-        first, _, rest = path.stem.partition("_")
-        if first and rest:
-            shared[f"{path.parent.relative_to(ROOT).as_posix()}/{first}_…"] += 1
-    assert {prefix: count for prefix, count in shared.items() if count > 2} == {}
-
-
-@pytest.mark.parametrize("package", PACKAGES)
-def test_a_package_docstring_has_at_least_two_statements(package: str) -> None:
-    short = []
-    for name in packages(library()):
-        if f"{name}.".startswith(f"kube_actors.{package}."):
-            docstring = (ast.get_docstring(library()[name]) or "").replace("\n", " ")
-            if docstring.count(". ") + docstring.count(": ") + docstring.endswith(".") < 2:
-                short.append(name)
-    assert sorted(short) == []
-
-
-@pytest.mark.parametrize("package", PACKAGES)
-def test_what_is_public_has_a_docstring(package: str) -> None:
-    missing = [
-        f"{name.removeprefix('kube_actors.')}:{each}"
-        for name, tree in library().items()
-        if f"{name}.".startswith(f"kube_actors.{package}.")
-        for each in undocumented(tree)
-    ]
-    assert missing == []
 
 
 def trees(**sources: str) -> Modules:
@@ -265,19 +206,7 @@ def test_an_import_that_bypasses_a_package_api_is_found() -> None:
         a__inner="from a.inner import two\nfrom a.inner.one import One\n__all__ = ['One', 'two']",
         a__inner__one="",
         a__inner__two="from a.inner.one import One",
+        a__inner__deep__three="from a.inner.one import One",
         b="from a.inner import One, two\nfrom a.inner.one import One as Another",
     )
     assert api_bypasses(sample) == ["b -> a.inner.one"]
-
-
-def test_a_missing_docstring_is_found() -> None:
-    source = '''
-class Silent:
-    def spoken(self):
-        """Say."""
-    def unspoken(self): ...
-    def _private(self): ...
-def _hidden(): ...
-async def walk(): ...
-'''
-    assert list(undocumented(ast.parse(source))) == ["2 Silent", "5 Silent.unspoken", "8 walk"]

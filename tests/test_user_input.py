@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import attrs
 import pytest
 
-from kube_actors import admin_api, serialization
+from kube_actors import serialization
 from kube_actors.actor.messaging import window
 from kube_actors.actor.tcp import TcpConfig
 from kube_actors.api import manifest
@@ -17,10 +17,11 @@ from kube_actors.api.validation import configuration, metadata
 from kube_actors.apiserver import ApiServerConfig, request
 from kube_actors.apiserver.http import Limits
 from kube_actors.checkers.linearizability import edn
+from kube_actors.client import admin_api
 from kube_actors.etcd.gateway import calls, proto_json
 from kube_actors.etcd.services import lease
 from kube_actors.faults import schedule
-from kube_actors.grpc import server as grpc_server
+from kube_actors.net.grpc import server as grpc_server
 from kube_actors.serialization import yaml_values
 from kube_actors.store import MemberConfig
 from kube_actors.store.auth import tokens

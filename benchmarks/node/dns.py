@@ -14,13 +14,13 @@ from functools import partial
 import anyio
 
 from benchmarks.harness.report import Row, publish
-from kube_actors.dns import open_sockets
-from kube_actors.dns.records import ServiceRecord, SliceRecord
-from kube_actors.dns.resolver import QueryHandler
-from kube_actors.dns.response_cache import ResponseCache
-from kube_actors.dns.sockets import serve_udp
-from kube_actors.dns.upstreams import Upstreams
-from kube_actors.dns.zone import Zone
+from kube_actors.proxy.dns import open_sockets
+from kube_actors.proxy.dns.records import ServiceRecord, SliceRecord
+from kube_actors.proxy.dns.resolver import QueryHandler
+from kube_actors.proxy.dns.response_cache import ResponseCache
+from kube_actors.proxy.dns.sockets import serve_udp
+from kube_actors.proxy.dns.upstreams import Upstreams
+from kube_actors.proxy.dns.zone import Zone
 
 SERVICES = 1000
 QUESTIONS = 200_000

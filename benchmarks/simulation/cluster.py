@@ -18,9 +18,9 @@ import anyio
 
 from benchmarks.harness.report import Row, publish
 from kube_actors import Cluster, run
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import Clock
 from kube_actors.cluster import Timings
-from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster import INVARIANTS, ClusterSimulation, SimulationPlan
 from kube_actors.selftest.cluster.clients import Acknowledged, register
 from kube_actors.selftest.cluster.faults import Shape

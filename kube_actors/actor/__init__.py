@@ -12,6 +12,7 @@ in-memory network.
 from typing import TYPE_CHECKING
 
 from kube_actors._base.lazy import lazy_exports
+from kube_actors._base.links import LinkQuality
 from kube_actors.actor.address import Address, covering
 from kube_actors.actor.errors import (
     ActorCrashed,
@@ -57,7 +58,6 @@ from kube_actors.actor.supervision import (
     Workers,
     serve_metrics,
 )
-from kube_actors.links import LinkQuality
 
 if TYPE_CHECKING:
     from kube_actors.actor.tcp import TcpConfig, TcpNetwork, Tls, mutual_tls

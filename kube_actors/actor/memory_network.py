@@ -15,12 +15,12 @@ from itertools import count, permutations
 import attrs
 
 from kube_actors._base.frozen import define
+from kube_actors._base.links import HEALTHY, LinkQuality
 from kube_actors.actor.address import Address, prefixes
 from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.link_rules import Rules
 from kube_actors.actor.loop import Timer, Timers
 from kube_actors.actor.messaging import Envelope, Frame, undeliverable
-from kube_actors.links import HEALTHY, LinkQuality
 
 HELD_MAX = 65_536
 """Envelopes a held link keeps; the oldest are lost beyond that."""

@@ -44,7 +44,7 @@ from kube_actors.apiserver.oidc import id_tokens
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.simulated_addresses import SimulatedAddresses
 from kube_actors.apiserver.webhooks import WebhookClient
-from kube_actors.outbound import guard_addresses
+from kube_actors.net.outbound import guard_addresses
 from kube_actors.store import Store, StoreClient
 
 

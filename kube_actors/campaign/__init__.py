@@ -37,7 +37,7 @@ if TYPE_CHECKING:
         keep_result,
         run_in_order,
     )
-    from kube_actors.delta_debugging import Minimized, minimize
+    from kube_actors.checkers import Minimized, minimize
 else:
     __getattr__, __dir__ = lazy_exports(
         __name__,
@@ -80,7 +80,7 @@ else:
                 "keep_result",
                 "run_in_order",
             ],
-            "kube_actors.delta_debugging": ["Minimized", "minimize"],
+            "kube_actors.checkers.delta_debugging": ["Minimized", "minimize"],
         },
     )
 

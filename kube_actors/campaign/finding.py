@@ -5,7 +5,7 @@ from typing import Any
 
 from attrs import asdict, field, frozen
 
-from kube_actors.invariants import Violation
+from kube_actors._base.invariants import Violation
 
 
 @frozen

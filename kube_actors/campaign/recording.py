@@ -11,7 +11,7 @@ from typing import Any, Literal, cast, get_args
 
 from attrs import evolve, field, frozen
 
-from kube_actors.invariants import Violation
+from kube_actors._base.invariants import Violation
 from kube_actors.serialization import (
     InputError,
     Malformed,

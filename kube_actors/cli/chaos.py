@@ -257,7 +257,7 @@ def _plain(given: dict[str, Any]) -> dict[str, Any]:
 
 def _read(file: Path) -> list[Any]:
     """Read rules and check them here, where their lines are known. Raises UsageError."""
-    from kube_actors.admin_api import REQUEST_BYTES_MAX, REQUESTS
+    from kube_actors.client.admin_api import REQUEST_BYTES_MAX, REQUESTS
     from kube_actors.faults import FaultRule
     from kube_actors.serialization import InputError, read_documents
 

@@ -11,7 +11,7 @@ from ipaddress import ip_address
 from typing import Any, TypeVar
 from urllib.parse import SplitResult, unquote, urlsplit
 
-from kube_actors.kubeconfig import ClientConfig
+from kube_actors.client.kubeconfig import ClientConfig
 from kube_actors.serialization import trusting
 
 T = TypeVar("T")

@@ -11,7 +11,7 @@ import click
 from kube_actors.cli.parameters import UserPath
 
 if TYPE_CHECKING:
-    from kube_actors.kubeconfig import ClientConfig, Credentials
+    from kube_actors.client.kubeconfig import ClientConfig, Credentials
 
 DEFAULT_DIRECTORY: Final = Path(".kube-actors")
 """Relative to the directory in which the command is typed."""

@@ -13,7 +13,7 @@ import click
 
 from kube_actors.cli.connection import send_request
 from kube_actors.cli.default_directory import DEFAULT_DIRECTORY, Kubeconfig
-from kube_actors.kubeconfig import (
+from kube_actors.client.kubeconfig import (
     BadKubeconfig,
     ClientConfig,
     Credentials,

@@ -51,7 +51,7 @@ from kube_actors.host import (
     skipping_status,
     start_outside,
 )
-from kube_actors.network import ClusterNetwork
+from kube_actors.net.namespaces import ClusterNetwork
 
 if TYPE_CHECKING:
     from kube_actors.cluster.stand_ins import Envtest, Kind

@@ -7,10 +7,10 @@ from typing import Any
 
 import click
 
-from kube_actors.admin_api import ClusterStatus, MemberState, StoreState
 from kube_actors.cli.default_directory import Kubeconfig
 from kube_actors.cli.output import echo, echo_json, is_terminal
 from kube_actors.cli.remote import CannotReach, request_json
+from kube_actors.client.admin_api import ClusterStatus, MemberState, StoreState
 from kube_actors.serialization import Malformed
 
 READ_ONLY_EXIT = 3

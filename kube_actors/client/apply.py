@@ -35,7 +35,7 @@ Manifest = Object | Model | ManifestObject | str | Path
 
 _ESTABLISH_ATTEMPTS, _ESTABLISH_POLL_S = 300, 0.1
 """Long enough for another master to take over the controller that establishes CRDs."""
-MANAGER = "kube-actors"
+APPLY_MANAGER = "kube-actors"
 
 
 def objects_of(manifest: Object | Sequence[Object] | str | Path) -> list[Object]:
@@ -162,9 +162,9 @@ async def _apply(
         stored = await client.create(wanted, validation="Strict")
     else:
         if instance is not None:
-            await adopt_fields(client, kind, wanted, MANAGER)
+            await adopt_fields(client, kind, wanted, APPLY_MANAGER)
         stored = await client.patch(
-            kind, name, wanted, place, type="apply", manager=MANAGER, force=force
+            kind, name, wanted, place, type="apply", manager=APPLY_MANAGER, force=force
         )
     if instance is None:
         if kind.has_status and _ignores_status(obj, stored):

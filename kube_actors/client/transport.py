@@ -34,7 +34,7 @@ _NOT_RECEIVED = (Unreachable, Overloaded)
 _UNKNOWN = (ActorCrashed, DeadlineExceeded)
 _PROBE_S = 1.0
 _REQUESTS = "rest_client_requests_total"
-MEANINGS = {_REQUESTS: "Requests to API servers, by status code, method and host."}
+REQUEST_MEANINGS = {_REQUESTS: "Requests to API servers, by status code, method and host."}
 
 
 def status_of(response: ApiResponse | ApiRefused) -> StatusError:
@@ -51,7 +51,8 @@ class FailoverTransport:
 
     ``attempt_s`` is the timeout of one read attempt, ``write_s`` that of a write. ``retry_s`` is
     how long to retry when no server accepts the request. Requests are counted in ``metrics``, which
-    must have this module's HELP texts (``MEANINGS``). The servers' warnings go to ``warnings``.
+    must have this module's HELP texts (``REQUEST_MEANINGS``). The servers' warnings go to
+    ``warnings``.
     """
 
     def __init__(

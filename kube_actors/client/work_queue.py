@@ -19,7 +19,7 @@ from kube_actors.actor import Clock, Histogram, Metrics, read_help_texts
 BACKOFF_FIRST_S = 0.005
 BACKOFF_MAX_S = 1000.0
 SECONDS = (1e-8, 1e-7, 1e-6, 1e-5, 1e-4, 1e-3, 1e-2, 0.1, 1.0, 10.0)
-MEANINGS = read_help_texts("""\
+QUEUE_MEANINGS = read_help_texts("""\
 workqueue_adds_total Number of keys added to the queue.
 workqueue_depth Number of keys waiting in the queue.
 workqueue_longest_running_processor_seconds Age of the longest-running work item.
@@ -83,7 +83,7 @@ class WorkQueue:
     def tell(self, metrics: Metrics, name: str) -> None:
         """Export the queue's ``workqueue_*`` Prometheus metrics, labelled with ``name``.
 
-        The registry ``metrics`` must have this module's HELP texts (``MEANINGS``).
+        The registry ``metrics`` must have this module's HELP texts (``QUEUE_MEANINGS``).
         """
         labels = (("name", name),)
         metrics.gauge("workqueue_depth", len(self._queue), labels)

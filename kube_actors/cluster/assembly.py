@@ -16,6 +16,7 @@ from typing import Any
 
 import anyio
 
+from kube_actors._base.invariants import Livelock
 from kube_actors.actor import (
     ActorSystem,
     Clock,
@@ -50,7 +51,6 @@ from kube_actors.cluster.simulated import (
     serving_embedder,
 )
 from kube_actors.host import tracer_process
-from kube_actors.invariants import Livelock
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.node.images import PythonImage
 from kube_actors.serialization import remove_tree

@@ -5,10 +5,10 @@ from contextlib import asynccontextmanager
 
 import anyio
 
+from kube_actors._base.invariants import InvariantViolation, Violation
 from kube_actors.api import BUILTIN, Object
 from kube_actors.client import ObjectTarget, find_target, parse_condition
 from kube_actors.cluster.running import RunningCluster
-from kube_actors.invariants import InvariantViolation, Violation
 
 _DEFINITIONS = ("apiextensions.k8s.io", "customresourcedefinitions")
 _FIRST_READ_S = 1.0

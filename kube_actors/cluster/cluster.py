@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, overload
 
 from kube_actors._base.blocks import block
+from kube_actors._base.invariants import Violation
 from kube_actors.actor import (
     Actor,
     ActorSystem,
@@ -70,9 +71,8 @@ from kube_actors.cluster.simulated import (
 )
 from kube_actors.cluster.spawning import ActorFunction, RestartPolicy, SpawnedActor, user_actor
 from kube_actors.controllers import CustomController
-from kube_actors.dns import Resolve
-from kube_actors.invariants import Violation
 from kube_actors.node.images import Image, ImagePolicy
+from kube_actors.proxy.dns import Resolve
 from kube_actors.raft import RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration, SchedulerPlugin
 from kube_actors.serialization import Duration, checked, checked_as, seconds_of

@@ -19,11 +19,11 @@ from anyio.streams.stapled import MultiListener
 
 from kube_actors.actor import ActorError
 from kube_actors.actor.tcp import listen_tcp
-from kube_actors.admin_api import REQUEST_BYTES_MAX
 from kube_actors.api import StatusError, forbidden, service_unavailable, unauthorized
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.apiserver.http import ASGI, as_request
 from kube_actors.apiserver.webhooks import Router
+from kube_actors.client.admin_api import REQUEST_BYTES_MAX
 from kube_actors.cluster.mounted import HostServers, is_endless
 from kube_actors.serialization import parse_json
 from kube_actors.store import MemberStatus

@@ -9,6 +9,7 @@ import anyio
 import attrs
 
 from kube_actors._base.frozen import frozen
+from kube_actors._base.invariants import Livelock
 from kube_actors.actor import (
     Actor,
     ActorSystem,
@@ -28,7 +29,6 @@ from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.controllers import ControllersConfig, CustomController, SignToken, run_controllers
-from kube_actors.invariants import Livelock
 from kube_actors.raft import MAJORITY, RaftOptions, SafetyViolation
 from kube_actors.scheduler import SchedulerConfig, SchedulerConfiguration, run_scheduler
 from kube_actors.store import (

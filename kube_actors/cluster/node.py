@@ -27,7 +27,7 @@ from kube_actors.cluster.address_rules import node_may_reach, node_of
 from kube_actors.cluster.addresses import PodNetwork, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine, machine_of
-from kube_actors.network import NodeNetwork
+from kube_actors.net.namespaces import NodeNetwork
 from kube_actors.node import ExtraMount, KubeletConfig, run_kubelet
 from kube_actors.node.images import Image, ImagePolicy
 from kube_actors.node.runtimes import ContainerRuntime, ProvidesDisks, SimulatedRuntime
@@ -298,7 +298,7 @@ async def _run_kubelet(
 def kwok_child(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:
     """Return the actor that runs KWOK Stages for nodes without a kubelet; raises InvalidConfig."""
     try:
-        from kube_actors import kwok
+        from kube_actors.controllers import kwok
     except ImportError:
         raise InvalidConfig("stages need an extra: pip install 'kube-actors[kwok]'") from None
     try:

@@ -2,7 +2,7 @@
 
 from html import escape
 
-from kube_actors.admin_api import ClusterStatus
+from kube_actors.client.admin_api import ClusterStatus
 
 _NODES_MAX = 20
 

@@ -20,8 +20,8 @@ from kube_actors.actor import (
     MemoryNetwork,
     Supervisor,
 )
-from kube_actors.admin_api import REQUESTS, ChaosVerb, ClusterStatus, FaultChange, Nothing
 from kube_actors.client import Client
+from kube_actors.client.admin_api import REQUESTS, ChaosVerb, ClusterStatus, FaultChange, Nothing
 from kube_actors.cluster.addresses import PodNetwork, dns_endpoint
 from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
 from kube_actors.cluster.faults import Faults, cached, change_faults, run_verb

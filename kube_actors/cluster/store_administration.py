@@ -18,7 +18,7 @@ from kube_actors.actor import (
     Overloaded,
     Unreachable,
 )
-from kube_actors.admin_api import (
+from kube_actors.client.admin_api import (
     REQUESTS,
     AddedMember,
     AskedMember,

@@ -5,6 +5,7 @@ Each controller has a pure ``reconcile`` and one line in ``registry``; the recon
 holds the leader election Lease.
 
 The garbage collector is at the top level; the other controllers are in folders by resource.
+``kwok`` runs KWOK's stages.
 """
 
 from kube_actors.controllers.actor import run_controllers

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 import attrs
 from anyio.abc import ByteStream
 
-from kube_actors.grpc import Endpoint, dial_tcp
+from kube_actors.net.grpc import Endpoint, dial_tcp
 
 CLIENT_PORT = 2379
 

@@ -16,7 +16,16 @@ from kube_actors.etcd import client_errors, failures
 from kube_actors.etcd.history import OFFSET_KEY, History, stored_offset
 from kube_actors.etcd.offsets import from_etcd, to_etcd
 from kube_actors.etcd.schema import Parser, pb
-from kube_actors.grpc import Channel, Code, Dial, Endpoint, GrpcError, Headers, Spawn, Subchannel
+from kube_actors.net.grpc import (
+    Channel,
+    Code,
+    Dial,
+    Endpoint,
+    GrpcError,
+    Headers,
+    Spawn,
+    Subchannel,
+)
 
 T = TypeVar("T")
 ELECTION_S = 3.0

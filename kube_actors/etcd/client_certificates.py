@@ -10,7 +10,7 @@ from attrs import field, frozen
 from cryptography import x509
 from cryptography.x509.oid import NameOID
 
-from kube_actors.grpc import Certificate, common_name
+from kube_actors.net.grpc import Certificate, common_name
 
 
 @frozen

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from kube_actors.actor import ActorError, DeadlineExceeded, Overloaded, Unreachable
 from kube_actors.etcd import failures
-from kube_actors.grpc import Code, GrpcError
+from kube_actors.net.grpc import Code, GrpcError
 from kube_actors.store.messages import (
     Compacted,
     Corrupt,

@@ -20,7 +20,7 @@ from kube_actors.etcd.key_values import range_to, ranged_from, txn_from, txn_to
 from kube_actors.etcd.member_status import read_status
 from kube_actors.etcd.schema import pb
 from kube_actors.etcd.watch_stream import open_watch
-from kube_actors.grpc import Dial, Endpoint, dial_tcp
+from kube_actors.net.grpc import Dial, Endpoint, dial_tcp
 from kube_actors.store.messages import (
     InvalidRequest,
     KeyValue,

@@ -4,7 +4,7 @@ Clients compare the messages, so they match etcd's exactly (its api/v3rpc/rpctyp
 """
 
 from kube_actors.actor import ActorCrashed, ActorError, DeadlineExceeded, Overloaded, Unreachable
-from kube_actors.grpc import Code, GrpcError
+from kube_actors.net.grpc import Code, GrpcError
 from kube_actors.store.messages import (
     AccessRefused,
     Compacted,

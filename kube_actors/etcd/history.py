@@ -17,7 +17,7 @@ import attrs
 from kube_actors.etcd import failures
 from kube_actors.etcd.client_errors import FOREIGN
 from kube_actors.etcd.schema import pb
-from kube_actors.grpc import Code, GrpcError
+from kube_actors.net.grpc import Code, GrpcError
 
 OFFSET_KEY = b"/reservations/revision-offset"
 OFFSET_STEP = 1_000_000_000

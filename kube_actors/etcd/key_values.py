@@ -6,7 +6,7 @@ from typing import Any
 from kube_actors.actor import Blob
 from kube_actors.etcd.failures import INVALID_SORT, KEY_NOT_FOUND
 from kube_actors.etcd.schema import pb
-from kube_actors.grpc import Code, GrpcError
+from kube_actors.net.grpc import Code, GrpcError
 from kube_actors.store.messages import (
     Compare,
     CompareResult,

@@ -11,7 +11,7 @@ from typing import Any
 from kube_actors.etcd import client_errors, failures
 from kube_actors.etcd.client import AttemptFailed, EtcdClient, Session
 from kube_actors.etcd.schema import pb
-from kube_actors.grpc import Code, GrpcError
+from kube_actors.net.grpc import Code, GrpcError
 from kube_actors.store.messages import MemberStatus
 
 STATUS_TIMEOUT_S = 1.0

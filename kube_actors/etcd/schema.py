@@ -5,7 +5,7 @@ from typing import Any
 from google.protobuf.message import DecodeError
 
 from kube_actors.etcd.schema_table import TABLE
-from kube_actors.grpc import messages_of
+from kube_actors.net.grpc import messages_of
 
 pb = messages_of(TABLE)
 

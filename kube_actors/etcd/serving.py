@@ -28,7 +28,7 @@ from kube_actors.etcd.services import (
     Origin,
     WatchService,
 )
-from kube_actors.grpc import GrpcServer
+from kube_actors.net.grpc import GrpcServer
 from kube_actors.store import StoreClient
 
 

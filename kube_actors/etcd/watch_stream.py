@@ -14,7 +14,7 @@ from kube_actors.etcd.history import OFFSET_KEY
 from kube_actors.etcd.key_values import event_from
 from kube_actors.etcd.offsets import etcd_revision, from_etcd
 from kube_actors.etcd.schema import pb
-from kube_actors.grpc import Call, Code, GrpcError
+from kube_actors.net.grpc import Call, Code, GrpcError
 from kube_actors.store.messages import Compacted, Event, Watch, Watched
 
 CHECK_S = 0.5

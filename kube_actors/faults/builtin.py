@@ -8,6 +8,7 @@ import attrs
 from attrs import field
 
 from kube_actors._base.frozen import frozen
+from kube_actors._base.links import LinkQuality
 from kube_actors.faults.api_rules import KINDS, FaultRule
 from kube_actors.faults.catalogue import (
     SYSTEMS,
@@ -21,7 +22,6 @@ from kube_actors.faults.catalogue import (
     selector_tuple,
 )
 from kube_actors.faults.effect import Effect
-from kube_actors.links import LinkQuality
 from kube_actors.serialization import Malformed, StrictConverter
 
 _ANY: Final = ("master", "node", "actor")

@@ -5,7 +5,7 @@ from functools import reduce
 from typing import Final
 
 from kube_actors._base.frozen import frozen
-from kube_actors.links import LinkQuality
+from kube_actors._base.links import LinkQuality
 
 PARTS: Final = {
     "process": ("down", "paused"),

@@ -6,9 +6,9 @@ from typing import Protocol
 from attrs import evolve
 
 from kube_actors._base.frozen import frozen
+from kube_actors._base.links import HEALTHY, LinkQuality
 from kube_actors.faults.builtin import LinkFault, Partition
 from kube_actors.faults.catalogue import Fault
-from kube_actors.links import HEALTHY, LinkQuality
 
 
 class Resolved(Protocol):

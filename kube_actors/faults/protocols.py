@@ -7,10 +7,10 @@ from typing import ClassVar
 from attrs import field
 
 from kube_actors._base.frozen import frozen
+from kube_actors._base.links import LinkQuality, Stragglers
 from kube_actors.faults.builtin import LinkFault, RandomLinkFault
 from kube_actors.faults.catalogue import F, Fault, TargetedFault, about, register
 from kube_actors.faults.effect import Effect
-from kube_actors.links import LinkQuality, Stragglers
 from kube_actors.serialization import Malformed
 
 

@@ -1,7 +1,7 @@
 """The kube-proxy equivalent: pod addresses (IPAM), Service virtual IPs and load balancing.
 
 ``make_routes`` and ``Balancer`` are pure; ``run_proxy`` is the actor ``proxy/<node>``. Only the
-code that assembles a cluster imports this package.
+code that assembles a cluster imports this package. Cluster DNS is in ``dns``.
 """
 
 from kube_actors.proxy.actor import ProxyConfig, run_proxy

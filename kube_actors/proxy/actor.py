@@ -27,7 +27,7 @@ from kube_actors.client import (
     NoAddress,
     ReleaseAddress,
 )
-from kube_actors.network import NodeNetwork, socket_family
+from kube_actors.net.namespaces import NodeNetwork, socket_family
 from kube_actors.proxy.addresses import AddressesExhausted, PodAddresses
 from kube_actors.proxy.frontends import Frontends, report_bind_failure
 from kube_actors.proxy.health import HealthPorts

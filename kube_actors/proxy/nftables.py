@@ -4,7 +4,7 @@ from itertools import chain
 
 from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.api import stacked
-from kube_actors.network import NodeNetwork, NoNetwork, family_of
+from kube_actors.net.namespaces import NodeNetwork, NoNetwork, family_of
 from kube_actors.proxy import rules
 from kube_actors.proxy.routing import Frontend, Route
 

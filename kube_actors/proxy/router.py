@@ -5,7 +5,7 @@ from anyio.abc import TaskStatus
 
 from kube_actors.api import stacked
 from kube_actors.client import Client
-from kube_actors.network import NodeNetwork
+from kube_actors.net.namespaces import NodeNetwork
 from kube_actors.proxy.nftables import Nftables
 from kube_actors.proxy.table import RoutingTable
 

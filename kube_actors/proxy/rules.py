@@ -9,7 +9,7 @@ from ipaddress import ip_address, ip_network
 from itertools import zip_longest
 
 from kube_actors.api import with_port
-from kube_actors.network import family_of, table
+from kube_actors.net.namespaces import family_of, table
 from kube_actors.proxy.routing import Frontend, Route
 
 Routes = Mapping[Frontend, Route]

@@ -7,7 +7,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors.api import CNI_LABEL, Object, untwinned
 from kube_actors.client import Client, Informer
-from kube_actors.outbound import is_in_namespaces
+from kube_actors.net.outbound import is_in_namespaces
 from kube_actors.proxy.health import Health
 from kube_actors.proxy.routing import (
     Frontend,

@@ -17,7 +17,7 @@ from anyio.abc import ByteStream, SocketAttribute, TaskGroup
 
 from kube_actors.actor import Actor
 from kube_actors.actor.tcp import listen_tcp, rate_limited, serve_streams
-from kube_actors.outbound import connect_tcp
+from kube_actors.net.outbound import connect_tcp
 from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.forwarding import Forwarding
 from kube_actors.proxy.limits import Limits

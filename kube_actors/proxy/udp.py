@@ -12,7 +12,7 @@ import anyio
 from anyio.abc import ConnectedUDPSocket, SocketAttribute, TaskGroup, UDPSocket
 
 from kube_actors.actor.tcp import bind_shared_udp
-from kube_actors.outbound import connect_udp
+from kube_actors.net.outbound import connect_udp
 from kube_actors.proxy.balancer import Backend
 from kube_actors.proxy.forwarding import Forwarding
 from kube_actors.proxy.routing import Frontend, Route

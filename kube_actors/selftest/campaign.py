@@ -19,9 +19,9 @@ from typing import Final
 
 from attrs import Factory, define, evolve, frozen
 
+from kube_actors._base.invariants import without_values
 from kube_actors.campaign import Budget, Finding, Round, WorkerPool, finding_id, run_rounds
 from kube_actors.faults import Evidence, Schedule
-from kube_actors.invariants import without_values
 from kube_actors.selftest.rarity import ROUND_RUNS, Rarity
 from kube_actors.selftest.scenario import Run, failures_as_findings
 from kube_actors.selftest.shrink import Shrunk, shrink_schedule

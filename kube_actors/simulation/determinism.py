@@ -29,7 +29,7 @@ import anyio
 import anyio.to_thread
 import trio
 
-from kube_actors.invariants import Livelock as Livelock
+from kube_actors._base.invariants import Livelock as Livelock
 from kube_actors.simulation.private_hooks import check_hooks
 from kube_actors.simulation.virtual_time import VirtualTimeLoop, trio_clock
 

@@ -18,9 +18,9 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from kube_actors.client.kubeconfig import BadKubeconfig, merge_files
 from kube_actors.cluster.kind_replacement import OWN_KUBECONFIG, client_environment
 from kube_actors.host import names_cluster, user_kubeconfigs
-from kube_actors.kubeconfig import BadKubeconfig, merge_files
 
 Server = tuple[str, int]
 

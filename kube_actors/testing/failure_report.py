@@ -17,7 +17,7 @@ from kube_actors.actor import ActorError, Clock
 from kube_actors.api import Object, StatusError
 from kube_actors.campaign.redaction import Redactor
 from kube_actors.client import Client
-from kube_actors.kubeconfig import Credentials, load_config
+from kube_actors.client.kubeconfig import Credentials, load_config
 from kube_actors.serialization import printable
 
 EVENTS_MAX, CONTAINERS_MAX, LOG_LINES, LINE_CHARACTERS = 30, 8, 20, 500

@@ -8,9 +8,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kube_actors import Cluster
+from kube_actors._base.invariants import InvariantViolation
 from kube_actors.campaign import check_failure, read_checks
 from kube_actors.client import split_target
-from kube_actors.invariants import InvariantViolation
 from kube_actors.operators.plan.steps import parse_entry
 from kube_actors.plugins import crd_of
 from tests.support.core_api import CONFIG_MAP, Widget

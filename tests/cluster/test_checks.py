@@ -6,7 +6,7 @@ import anyio
 import pytest
 
 from kube_actors import Cluster
-from kube_actors.invariants import InvariantViolation
+from kube_actors._base.invariants import InvariantViolation
 from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.virtual_time

@@ -12,7 +12,7 @@ import sniffio
 from kube_actors import Cluster
 from kube_actors.api import StatusError
 from kube_actors.cluster.addresses import announce_dns, dns_sockets, pods_dns, real_plan
-from kube_actors.dns import PORT
+from kube_actors.proxy.dns import PORT
 from tests.controllers.plane import plane
 from tests.support.polling import NotYet, eventually
 

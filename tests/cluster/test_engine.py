@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from kube_actors import Cluster
-from kube_actors.admin_api import ClusterStatus
 from kube_actors.cli.status import render_status
+from kube_actors.client.admin_api import ClusterStatus
 from tests.cluster.local_engine import LocalEngine
 
 pytestmark = pytest.mark.anyio

@@ -5,9 +5,9 @@ import pytest
 
 from kube_actors import Cluster, FaultRule
 from kube_actors.actor import ActorError, Clock
-from kube_actors.admin_api import REQUESTS, ChaosVerb
 from kube_actors.api import StatusError
 from kube_actors.cli.chaos import LISTS, VALUES
+from kube_actors.client.admin_api import REQUESTS, ChaosVerb
 from kube_actors.cluster import Timings, UnknownTarget
 from kube_actors.cluster.faults import run_verb
 from tests.cluster.few_controllers import EVICTION, only

@@ -13,9 +13,9 @@ import yaml
 from kube_actors import Cluster
 from kube_actors.api.manifest import dump_yaml
 from kube_actors.apiserver.auth import create_authority, kubeconfig
+from kube_actors.client.kubeconfig import merge_files
 from kube_actors.cluster import in_kubeconfig, write_kubeconfig
 from kube_actors.cluster.kubeconfig import file as kubeconfig_file
-from kube_actors.kubeconfig import merge_files
 from kube_actors.serialization import OutputError, read_document
 from tests.cluster.test_up import kube_actors
 

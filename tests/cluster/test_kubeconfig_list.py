@@ -8,9 +8,9 @@ from functools import partial
 import pytest
 
 from kube_actors import BlockingCluster
+from kube_actors.client.kubeconfig import BadKubeconfig, load_config
 from kube_actors.cluster import in_kubeconfig, write_kubeconfig
 from kube_actors.cluster.kind_replacement import command_environment
-from kube_actors.kubeconfig import BadKubeconfig, load_config
 from kube_actors.serialization import OutputError
 from tests.cluster import test_kubeconfig_file
 from tests.cluster.test_kubeconfig_file import THEIRS, read

@@ -7,7 +7,7 @@ import anyio
 import orjson
 import pytest
 
-from kube_actors.admin_api import REQUESTS, ChaosVerb
+from kube_actors.client.admin_api import REQUESTS, ChaosVerb
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.store import MemberStatus
 

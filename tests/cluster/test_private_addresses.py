@@ -117,7 +117,7 @@ nft list table ip seen >&2
 PROGRAM = """
 import anyio, json, sys
 from kube_actors import Cluster
-from kube_actors.outbound import connect_tcp
+from kube_actors.net.outbound import connect_tcp
 
 SERVE = "echo hello >/tmp/index.html; ip -o -4 address show eth0; exec httpd -f -h /tmp"
 APP = f'''

@@ -18,7 +18,7 @@ from kube_actors import Cluster
 from kube_actors.actor import Blob
 from kube_actors.api import CNI_LABEL, Object, StatusError
 from kube_actors.client import ApiRequest
-from kube_actors.outbound import SimulatedAddress, connect_tcp, connect_udp
+from kube_actors.net.outbound import SimulatedAddress, connect_tcp, connect_udp
 from kube_actors.proxy.table import RoutingTable
 from tests.cluster.few_controllers import DEPLOYMENTS, SERVICES, only
 

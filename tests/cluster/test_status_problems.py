@@ -6,7 +6,7 @@ import anyio
 import pytest
 
 from kube_actors import Cluster
-from kube_actors.admin_api import ClusterStatus, MemberState, NodeState, StoreState
+from kube_actors.client.admin_api import ClusterStatus, MemberState, NodeState, StoreState
 from kube_actors.store.messages import ActivateAlarm, AlarmKind
 
 pytestmark = pytest.mark.anyio

@@ -6,8 +6,8 @@ import anyio
 import pytest
 
 from kube_actors import Cluster
-from kube_actors.admin_api import ClusterStatus
 from kube_actors.cli.status import render_status
+from kube_actors.client.admin_api import ClusterStatus
 from tests.cluster.few_controllers import only
 from tests.support.polling import NotYet, eventually
 

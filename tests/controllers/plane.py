@@ -13,6 +13,7 @@ from typing import Any
 import anyio
 from attrs import frozen
 
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import (
     Actor,
     ActorError,
@@ -27,7 +28,6 @@ from kube_actors.api import StatusError
 from kube_actors.apiserver import ApiServerConfig, run_apiserver
 from kube_actors.client import Client, Informer
 from kube_actors.controllers import ControllersConfig, run_controllers
-from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster import INVARIANTS
 from kube_actors.selftest.cluster.checkers import WithinRights
 from kube_actors.selftest.harness import LoggedNetwork

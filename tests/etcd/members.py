@@ -12,7 +12,7 @@ from kube_actors.actor import Blob
 from kube_actors.etcd import EtcdStore
 from kube_actors.etcd.history import History
 from kube_actors.etcd.schema import Parser, pb
-from kube_actors.grpc import Code, Endpoint, GrpcError, GrpcServer, Peer, Streaming, Unary
+from kube_actors.net.grpc import Code, Endpoint, GrpcError, GrpcServer, Peer, Streaming, Unary
 from kube_actors.store.messages import Put, Txn
 from tests.etcd.wires import EtcdWorld, PipeEnd, etcd_world, pipe
 

@@ -7,11 +7,11 @@ import anyio
 import pytest
 
 from kube_actors import Cluster
+from kube_actors._base.invariants import InvariantViolation
 from kube_actors.api import StatusError
 from kube_actors.cluster import Timings
 from kube_actors.etcd import engine
 from kube_actors.faults import UnsupportedFault
-from kube_actors.invariants import InvariantViolation
 from tests.cluster.test_checks import ON, flag
 from tests.cluster.test_engine import DEPLOYMENT
 from tests.etcd.real_etcd import RealEtcd, etcdctl, real_etcd

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from kube_actors.etcd.addresses import parse_endpoints
 from kube_actors.etcd.schema import pb
-from kube_actors.grpc import Channel, GrpcError
+from kube_actors.net.grpc import Channel, GrpcError
 from tests.etcd.real_etcd import RealEtcd
 from tests.etcd.requests import ANSWERS, Step, shift, steps
 from tests.etcd.wires import etcd_world

@@ -16,7 +16,7 @@ import pytest
 
 from kube_actors.etcd.addresses import parse_endpoints
 from kube_actors.etcd.schema import pb
-from kube_actors.grpc import Channel, GrpcError
+from kube_actors.net.grpc import Channel, GrpcError
 from tests.etcd.real_etcd import RealEtcd, real_etcd
 from tests.etcd.requests import shift
 from tests.etcd.test_differential import empty

@@ -13,7 +13,7 @@ import pytest
 
 from kube_actors.etcd.addresses import parse_endpoints
 from kube_actors.etcd.schema import pb
-from kube_actors.grpc import Call, Channel
+from kube_actors.net.grpc import Call, Channel
 from tests.etcd.real_etcd import RealEtcd
 from tests.etcd.requests import shift
 from tests.etcd.test_differential import empty

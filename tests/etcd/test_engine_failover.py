@@ -9,7 +9,7 @@ from kube_actors.actor import ActorCrashed, ActorError, Blob, Overloaded, Unreac
 from kube_actors.etcd.client import EtcdUser
 from kube_actors.etcd.client_errors import from_cancel_reason, read_failure, write_failure
 from kube_actors.etcd.schema import pb
-from kube_actors.grpc import Code, GrpcError
+from kube_actors.net.grpc import Code, GrpcError
 from kube_actors.store.messages import (
     Corrupt,
     InvalidRequest,

@@ -15,7 +15,7 @@ from kube_actors.cluster import Timings
 from kube_actors.controllers.loop.informer_view import InformerView
 from kube_actors.etcd import EtcdStore, engine
 from kube_actors.etcd.history import FOREIGN_AFTER_S, OFFSET_KEY, OFFSET_STEP
-from kube_actors.grpc import Endpoint
+from kube_actors.net.grpc import Endpoint
 from kube_actors.store.messages import (
     Compacted,
     Compare,

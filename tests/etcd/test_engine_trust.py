@@ -15,7 +15,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from kube_actors.etcd import InvalidAddress, addresses, engine
 from kube_actors.etcd.addresses import ReloadingDial, client_tls, parse_endpoints
-from kube_actors.grpc import Endpoint
+from kube_actors.net.grpc import Endpoint
 
 PEM, PKCS8 = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
 CA = x509.BasicConstraints(ca=True, path_length=None)

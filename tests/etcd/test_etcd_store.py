@@ -9,7 +9,7 @@ import pytest
 from kube_actors.actor import ActorCrashed, ActorError, Address, Blob, DeadlineExceeded, Unreachable
 from kube_actors.etcd.etcd_store import EtcdStore
 from kube_actors.etcd.schema import Parser, pb
-from kube_actors.grpc import Code, Endpoint, GrpcError, GrpcServer, Streaming, Unary
+from kube_actors.net.grpc import Code, Endpoint, GrpcError, GrpcServer, Streaming, Unary
 from kube_actors.store.messages import (
     Compacted,
     Compare,

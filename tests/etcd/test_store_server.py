@@ -18,7 +18,7 @@ from click.testing import CliRunner
 from kube_actors.cli.command import main
 from kube_actors.cluster import DataDirectoryError, InvalidConfig, NotReady
 from kube_actors.cluster.etcd import StoreServer
-from kube_actors.grpc.sniffing import sniff
+from kube_actors.net.grpc.sniffing import sniff
 from kube_actors.store import Range
 from tests.etcd.json_client import JsonClient, b64
 from tests.etcd.real_etcd import PATIENT, etcdctl

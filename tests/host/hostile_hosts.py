@@ -27,7 +27,7 @@ from tempfile import TemporaryDirectory
 import anyio
 
 from kube_actors import BlockingCluster, Cluster, Image
-from kube_actors.outbound import connect_tcp
+from kube_actors.net.outbound import connect_tcp
 
 MANIFESTS = """
 apiVersion: v1

@@ -8,7 +8,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.host import run_child
-from kube_actors.network.tools import run_tool
+from kube_actors.net.namespaces.tools import run_tool
 from kube_actors.node.runtimes.process import group
 
 

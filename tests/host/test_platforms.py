@@ -19,7 +19,7 @@ LINUX_ONLY = (
     "host/time_skipping/",
     "host/features/trial.py",
     "host/redirect.py",
-    "network/holder.py",
+    "net/namespaces/holder.py",
     "node/runtimes/process/",
     "node/runtimes/oci/",
     "simulation/files/fuse/",

@@ -9,9 +9,9 @@ import pytest
 from attrs import evolve
 from click.testing import CliRunner
 
+from kube_actors._base.invariants import Violation
 from kube_actors.cli import main
 from kube_actors.faults import Entry, Operations, Partition, ResidualCut, RunSetup, Schedule
-from kube_actors.invariants import Violation
 from kube_actors.lab import (
     Bounds,
     LabError,

@@ -7,6 +7,7 @@ from random import Random
 
 import pytest
 
+from kube_actors._base.invariants import InvariantViolation
 from kube_actors.faults import (
     CrashInWrite,
     DiskHold,
@@ -20,7 +21,6 @@ from kube_actors.faults import (
     Straggler,
     TornWrite,
 )
-from kube_actors.invariants import InvariantViolation
 from kube_actors.lab import (
     Bounds,
     LabError,

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from kube_actors.network.tools import NoNetwork, find_tools
+from kube_actors.net.namespaces.tools import NoNetwork, find_tools
 
 UNPRIVILEGED = ("unshare", "--map-user=1000", "--map-group=1000")
 

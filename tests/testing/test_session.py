@@ -12,7 +12,7 @@ pytestmark = pytest.mark.system
 
 ON_IMPORT = """
 import os
-from kube_actors.kubeconfig import load_config
+from kube_actors.client.kubeconfig import load_config
 load_config()
 with open(os.path.join(os.path.dirname(os.environ["KUBECONFIG"]), "test_of_a_pod.py"), "w") as file:
     file.write("raise AssertionError('collected')")

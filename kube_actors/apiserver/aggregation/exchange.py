@@ -9,7 +9,7 @@ import anyio
 from kube_actors.apiserver.request import Relayed, Request
 from kube_actors.apiserver.webhooks import describe_connection_error
 from kube_actors.client.streaming import OF_ONE_HOP, is_forwarded_header
-from kube_actors.outbound import HttpConnection, MalformedResponse, connect_tcp
+from kube_actors.net.outbound import HttpConnection, MalformedResponse, connect_tcp
 
 Headers = list[tuple[bytes, bytes]]
 

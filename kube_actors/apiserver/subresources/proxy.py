@@ -47,7 +47,7 @@ from kube_actors.apiserver.webhooks import (
     choose_endpoint,
 )
 from kube_actors.client import ReadPods
-from kube_actors.outbound import is_in_namespaces, unverified_tls
+from kube_actors.net.outbound import is_in_namespaces, unverified_tls
 
 _PATH_SAFE = "/:@!$&'()*+,;=~-._"
 _SCHEMES = ("", "http", "https")

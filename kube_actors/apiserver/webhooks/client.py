@@ -22,7 +22,12 @@ from kube_actors.apiserver.webhooks.endpoints import endpoint_of
 from kube_actors.apiserver.webhooks.failures import WebhookFailed, describe_connection_error
 from kube_actors.apiserver.webhooks.hook import Hook
 from kube_actors.apiserver.webhooks.simulated import SimulatedBackend
-from kube_actors.outbound import HttpConnection, MalformedResponse, StaleConnection, is_plaintext
+from kube_actors.net.outbound import (
+    HttpConnection,
+    MalformedResponse,
+    StaleConnection,
+    is_plaintext,
+)
 
 ANSWER_BYTES_MAX = 32 * 1024 * 1024
 """Large enough for the conversion of a long list; admission responses are far smaller."""

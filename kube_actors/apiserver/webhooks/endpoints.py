@@ -12,7 +12,7 @@ from kube_actors.apiserver.cache import Entry, WatchCache
 from kube_actors.apiserver.webhooks.failures import WebhookFailed
 from kube_actors.apiserver.webhooks.hook import ServiceReference
 from kube_actors.apiserver.webhooks.simulated import SimulatedBackend
-from kube_actors.outbound import is_in_namespaces
+from kube_actors.net.outbound import is_in_namespaces
 
 _SERVICE_LABEL = "kubernetes.io/service-name"
 _ROUTED = ("ClusterIP", "LoadBalancer", "NodePort")

@@ -5,7 +5,7 @@ import ssl
 import anyio
 
 from kube_actors.api import with_port
-from kube_actors.outbound import connection_error_reason
+from kube_actors.net.outbound import connection_error_reason
 
 _UNTRUSTED = (18, 19, 20, 21)
 _OUT_OF_DATE = (9, 10)

@@ -16,7 +16,7 @@ from kube_actors.campaign.redaction import truncated
 from kube_actors.campaign.suite import go, pytest
 from kube_actors.campaign.suite.cases import REPORT, Failure, Line, Outcome, TestCase
 from kube_actors.host import as_real_user, exit_code, init_command
-from kube_actors.network import ClusterNetwork
+from kube_actors.net.namespaces import ClusterNetwork
 
 _LINES_MAX: Final = 20_000
 _LINE_MAX: Final = 2_000

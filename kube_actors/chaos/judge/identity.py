@@ -5,6 +5,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from itertools import combinations, islice
 from typing import Final
 
+from kube_actors._base.invariants import Violation
 from kube_actors.campaign import finding_id
 from kube_actors.chaos.judge.causes import Diagnosis, final_obstacles
 from kube_actors.chaos.judge.findings import (
@@ -29,7 +30,6 @@ from kube_actors.chaos.record import (
     RequestsFail,
     Stop,
 )
-from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
 
 DATA_CHECKS: Final = (

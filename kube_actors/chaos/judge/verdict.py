@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 
 from attrs import evolve
 
+from kube_actors._base.invariants import Violation
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
 from kube_actors.chaos.judge.causes import Diagnosis, diagnose
@@ -61,7 +62,6 @@ from kube_actors.chaos.record import (
     ScriptedProbe,
     Silence,
 )
-from kube_actors.invariants import Violation
 
 
 def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdict:

@@ -5,11 +5,11 @@ from typing import Literal, NamedTuple
 
 from attrs import Factory, frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.api import Object
 from kube_actors.chaos.plan import PodState, Probe
 from kube_actors.checkers import Write
 from kube_actors.faults import Entry, Fault, FileLoss, Partition
-from kube_actors.invariants import Violation
 
 # -- faults
 

@@ -6,6 +6,7 @@ from copy import deepcopy
 
 from attrs import define, evolve, field
 
+from kube_actors._base.invariants import Violation
 from kube_actors.chaos.judge import RunFinding, RunVerdict, id_of
 from kube_actors.chaos.judge.causes import pods_at, signals_of
 from kube_actors.chaos.plan import Plan, PodState, disk_points_of
@@ -18,7 +19,6 @@ from kube_actors.chaos.report.phrases import event_lines
 from kube_actors.chaos.report.run_remarks import Remark, remarks_on
 from kube_actors.chaos.report.unused_input import why_data_unchecked
 from kube_actors.faults import Evidence
-from kube_actors.invariants import Violation
 
 
 class _View[T]:

@@ -6,13 +6,13 @@ from typing import Any, Final, get_args
 
 from attrs import evolve, frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge import NO_SPARE, twins
 from kube_actors.chaos.report.remedies import Remedy
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.weaknesses import Kind, Weakness, weaknesses_of
-from kube_actors.invariants import Violation
 
 OUTAGES: Final = ("outage", "strategy")
 _KINDS: Final = get_args(Kind)

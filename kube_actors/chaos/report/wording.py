@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Final, assert_never
 
+from kube_actors._base.invariants import Violation
 from kube_actors.chaos.judge import (
     BrokenOldPods,
     CutShort,
@@ -67,7 +68,6 @@ from kube_actors.chaos.report.phrases import (
     seconds,
 )
 from kube_actors.checkers import Write, linearizability
-from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
 from kube_actors.serialization import printable
 

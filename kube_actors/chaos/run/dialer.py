@@ -27,8 +27,8 @@ from kube_actors.chaos.record import (
 from kube_actors.cluster import Cluster
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import Pause
+from kube_actors.net.outbound import connect_tcp
 from kube_actors.node.runtimes import ContainerState, ProbeKind, RunsPrograms
-from kube_actors.outbound import connect_tcp
 from kube_actors.simulation.network import Host, connect
 
 _SYN_TIMES_S: Final = (0.0, 1.0)

@@ -14,7 +14,7 @@ import anyio
 from anyio.abc import ByteStream
 from anyio.streams.tls import TLSStream
 
-from kube_actors.outbound import unverified_tls
+from kube_actors.net.outbound import unverified_tls
 
 NOT_HTTP: Final = "got no HTTP response"
 INCOMPLETE: Final = "got an incomplete response"

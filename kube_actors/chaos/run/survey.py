@@ -8,7 +8,7 @@ import anyio
 
 from kube_actors.chaos.plan import API, CLIENTS, Application, Objects, Packets, name_of
 from kube_actors.cluster import Cluster
-from kube_actors.network import count_connections, start_counting, stop_counting
+from kube_actors.net.namespaces import count_connections, start_counting, stop_counting
 
 _QUIET_S: Final = 5.0
 _ECHO_S: Final = 0.2

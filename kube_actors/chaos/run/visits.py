@@ -273,7 +273,7 @@ class Visitor:
 
     async def _check_health(self, backend: Backend, page: Page) -> Answer:
         """Send a gRPC health check. A response other than SERVING counts as status 503."""
-        from kube_actors.grpc import Endpoint, health
+        from kube_actors.net.grpc import Endpoint, health
 
         async def check(_: object) -> str:
             # The dialer's connection shows that the pod is reachable, and its timeout comes first.

@@ -12,10 +12,10 @@ from typing import Any
 
 from attrs import evolve, frozen
 
+from kube_actors.checkers.delta_debugging import remove_chunks
 from kube_actors.checkers.linearizability.history import Operation
 from kube_actors.checkers.linearizability.models import Model, exact
 from kube_actors.checkers.linearizability.search import Search
-from kube_actors.delta_debugging import remove_chunks
 
 TRY_STEPS = 4_000
 STEPS_PER_OPERATION = 20

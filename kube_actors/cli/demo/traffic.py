@@ -7,7 +7,7 @@ from typing import Any
 import anyio
 import attrs
 
-from kube_actors.outbound import connect_tcp
+from kube_actors.net.outbound import connect_tcp
 
 
 class RequestFailed(Exception):

@@ -14,8 +14,8 @@ from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import Duration, InputPath, Number, parse_assignments
 
 if TYPE_CHECKING:
+    from kube_actors._base.invariants import Violation
     from kube_actors.campaign import CampaignVerdict, Finding
-    from kube_actors.invariants import Violation
     from kube_actors.lab import Counterexample, Summary
 
 _SIZES = {"nodes": "nodes", "clients": "clients", "keys": "keys", "duration": "duration_s"}

@@ -32,8 +32,8 @@ def trace(
 
     Recording starts with the first call of this command, and keeps the last 10,000 lines.
     """
-    from kube_actors.admin_api import REQUESTS
     from kube_actors.cli.remote import request_json
+    from kube_actors.client.admin_api import REQUESTS
     from kube_actors.faults import AskedTrace, Trace
 
     if actors:
@@ -66,8 +66,8 @@ def trace(
 def _trace_actors(
     kubeconfig: Kubeconfig, address: str, *, follow: bool, stop: bool, as_json: bool
 ) -> None:
-    from kube_actors.admin_api import REQUESTS
     from kube_actors.cli.remote import request_json
+    from kube_actors.client.admin_api import REQUESTS
     from kube_actors.faults import AskedMessages
 
     after, patterns = 0, (address, f"{address}/*")

@@ -13,10 +13,10 @@ from textual.binding import BindingType
 from textual.containers import VerticalScroll
 from textual.widgets import DataTable, Footer, Static
 
-from kube_actors.admin_api import ClusterStatus
 from kube_actors.cli.default_directory import Kubeconfig
 from kube_actors.cli.remote import request_json
 from kube_actors.cli.status import member_role, render_status
+from kube_actors.client.admin_api import ClusterStatus
 from kube_actors.serialization import printable
 
 Rows = dict[str, dict[str, Any]]

@@ -9,7 +9,7 @@ from kube_actors._base.dependencies import require_extra
 require_extra("operators", "kube_actors.client.remote", "httpx")
 
 
+from kube_actors.client.kubeconfig import BadKubeconfig
 from kube_actors.client.remote.gateway import connect
-from kube_actors.kubeconfig import BadKubeconfig
 
 __all__ = ["BadKubeconfig", "connect"]

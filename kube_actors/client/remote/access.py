@@ -10,8 +10,8 @@ from pathlib import Path
 import anyio
 
 from kube_actors.actor import Clock
+from kube_actors.client.kubeconfig import ClientConfig, Credentials, load_config
 from kube_actors.host import ReportingCommand
-from kube_actors.kubeconfig import ClientConfig, Credentials, load_config
 
 
 class Access:

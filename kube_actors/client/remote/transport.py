@@ -15,11 +15,11 @@ from attrs import evolve
 
 from kube_actors.actor import Blob, Delivery
 from kube_actors.api import StatusError, errors
+from kube_actors.client.kubeconfig import BadKubeconfig, without_password
 from kube_actors.client.messages import STORED, ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.remote.access import Access
 from kube_actors.client.streaming import is_forwarded_header
 from kube_actors.client.transport import status_of
-from kube_actors.kubeconfig import BadKubeconfig, without_password
 from kube_actors.serialization import trusting
 
 RETRIES_MAX = 10

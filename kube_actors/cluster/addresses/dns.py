@@ -15,7 +15,14 @@ from kube_actors.actor import Actor, ActorError, Child, Supervisor
 from kube_actors.api import Object, StatusError, ip_family, with_port
 from kube_actors.client import Client
 from kube_actors.cluster.addresses.plan import AddressPlan
-from kube_actors.dns import PORT, DnsConfig, DnsSockets, machine_servers, open_sockets, run_dns
+from kube_actors.proxy.dns import (
+    PORT,
+    DnsConfig,
+    DnsSockets,
+    machine_servers,
+    open_sockets,
+    run_dns,
+)
 
 NAME = "kube-dns"
 AGAIN_S = 1.0

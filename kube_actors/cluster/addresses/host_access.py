@@ -7,7 +7,7 @@ from typing import Final
 
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig
 from kube_actors.host import close_on_fork
-from kube_actors.network import ClusterNetwork
+from kube_actors.net.namespaces import ClusterNetwork
 
 HOST_NAMES: Final = ("host.kube-actors.internal", "host.docker.internal")
 """The machine's names in pods. Suites that were written for kind use the second."""

@@ -12,7 +12,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Final
 
-from kube_actors.network import describe_host_network
+from kube_actors.net.namespaces import describe_host_network
 
 _TIERS: Final = (
     [(10, second) for second in range(16, 64)],

@@ -39,9 +39,8 @@ from kube_actors.cluster.addresses.private import machine_networks
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
 from kube_actors.controllers import LOAD_BALANCER
-from kube_actors.dns import DnsSockets, Resolve
 from kube_actors.host.features import NFTABLES
-from kube_actors.network import ClusterNetwork, NodeNetwork
+from kube_actors.net.namespaces import ClusterNetwork, NodeNetwork
 from kube_actors.proxy import (
     on_loopback,
     route_services,
@@ -50,6 +49,7 @@ from kube_actors.proxy import (
     run_simulated_load_balancer,
     try_nftables,
 )
+from kube_actors.proxy.dns import DnsSockets, Resolve
 from kube_actors.proxy.policies import USER, Peer, run_network_policies
 
 _API_PORT = 6443

@@ -6,11 +6,11 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
+from kube_actors._base.invariants import Violation
 from kube_actors.apiserver.objects import decode_value, split_key
 from kube_actors.cluster.custom_consensus.history import Change, Revision
 from kube_actors.cluster.custom_consensus.journal import Journal
 from kube_actors.consensus import Status, describe_error
-from kube_actors.invariants import Violation
 from kube_actors.serialization import printable
 from kube_actors.store.messages import KeyValue
 from kube_actors.store.state import Keyspace

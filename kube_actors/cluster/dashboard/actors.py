@@ -11,7 +11,7 @@ from typing import Any, Final, cast
 import anyio
 
 from kube_actors.actor import ActorSystem, Supervisor
-from kube_actors.admin_api import REQUESTS, Nothing
+from kube_actors.client.admin_api import REQUESTS, Nothing
 from kube_actors.cluster.faults import Faults
 from kube_actors.cluster.tracing import ActorMessage, Change, MessageStream, causal_trace, changes
 from kube_actors.faults import AskedMessages, AskedSequence

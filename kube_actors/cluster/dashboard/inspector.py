@@ -4,7 +4,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, cast
 
 from kube_actors.actor import Actor, ActorSystem, Address
-from kube_actors.admin_api import REQUESTS
+from kube_actors.client.admin_api import REQUESTS
 from kube_actors.cluster.dashboard.recorder import Recorder
 from kube_actors.cluster.dashboard.rows import history, rows
 from kube_actors.cluster.faults import SUPPORTED, Faults

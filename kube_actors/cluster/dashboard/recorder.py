@@ -4,8 +4,8 @@ from collections import deque
 from itertools import islice
 from typing import Any
 
-from kube_actors.admin_api import REQUESTS
 from kube_actors.apiserver.faults import FaultRuleSet
+from kube_actors.client.admin_api import REQUESTS
 from kube_actors.cluster.faults import FaultHandle, Faults
 from kube_actors.faults import AskedTrace, Trace, Traced
 

@@ -10,10 +10,10 @@ import anyio
 import orjson
 
 from kube_actors._base.frozen import frozen
-from kube_actors.admin_api import REQUESTS
 from kube_actors.api import Object
 from kube_actors.apiserver.objects import decode_value, prefix_end, resource_prefix
 from kube_actors.client import pod_unready_reason
+from kube_actors.client.admin_api import REQUESTS
 from kube_actors.store import Store
 from kube_actors.store.messages import Compacted, KeyValue, Range, Watch
 

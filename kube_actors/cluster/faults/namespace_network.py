@@ -13,7 +13,7 @@ from kube_actors.cluster.faults.machines import cached, owners
 from kube_actors.cluster.faults.packets import CLIENT, Endpoint, RealLinks
 from kube_actors.faults import Delay, Partition
 from kube_actors.host import links_changed, real_time_only
-from kube_actors.network import (
+from kube_actors.net.namespaces import (
     ClusterNetwork,
     Interceptor,
     NodeNetwork,

@@ -14,7 +14,7 @@ from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.links import link_state
 from kube_actors.cluster.faults.machines import owners
 from kube_actors.faults import Bandwidth, LinkEnd, covers, link_between
-from kube_actors.network import PacketRule
+from kube_actors.net.namespaces import PacketRule
 
 CLIENT: Final = frozenset({"client"})
 _CUT: Final = LinkQuality(drop=1.0)

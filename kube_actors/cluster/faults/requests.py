@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kube_actors.admin_api import ChaosVerb, FaultChange
+from kube_actors.client.admin_api import ChaosVerb, FaultChange
 from kube_actors.cluster.faults.methods import Faults
 from kube_actors.faults import fault_from_data
 

@@ -7,8 +7,8 @@ import anyio
 from attrs import evolve
 
 from kube_actors.actor import Actor, ActorError
-from kube_actors.admin_api import MemberState, StoreState
 from kube_actors.client import ApiRequest
+from kube_actors.client.admin_api import MemberState, StoreState
 from kube_actors.cluster.health.journal import HealthLogger
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.raft import MAJORITY

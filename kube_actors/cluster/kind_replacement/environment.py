@@ -47,7 +47,7 @@ def command_environment(kubeconfig: Path, expected: Mapping[str, Any]) -> dict[s
     ``expected`` is that cluster's own kubeconfig. Raises ValueError unless kubectl, given the
     result, would reach the same server and trust the same authority.
     """
-    from kube_actors.kubeconfig import load_config
+    from kube_actors.client.kubeconfig import load_config
 
     merged = {**os.environ, **client_environment(kubeconfig)}
     environment = {name: value for name, value in merged.items() if value is not None}

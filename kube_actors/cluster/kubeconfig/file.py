@@ -164,7 +164,7 @@ def _remove(path: Path, added: Config, before: Config, switch_back: bool) -> Non
 def _read(path: Path) -> Config:
     if is_stream(path) or not path.exists():
         return {}
-    from kube_actors.kubeconfig import merge_files
+    from kube_actors.client.kubeconfig import merge_files
 
     try:
         merge_files([path])

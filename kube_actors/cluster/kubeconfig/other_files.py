@@ -49,7 +49,7 @@ def names_elsewhere(path: Path) -> NamesElsewhere:
     clusters: set[str] = set()
     users: set[str] = set()
     for other in filter(os.path.isfile, (listed | _real_paths(["~/.kube/config"])) - {own}):
-        from kube_actors.kubeconfig import BadKubeconfig, merge_files
+        from kube_actors.client.kubeconfig import BadKubeconfig, merge_files
 
         with suppress(BadKubeconfig):
             file = merge_files([Path(other)])
@@ -66,7 +66,7 @@ def is_user_nearby(path: Path, user: str) -> bool:
 
     Those files are the most likely to be listed with ``path`` later.
     """
-    from kube_actors.kubeconfig import BadKubeconfig, merge_files
+    from kube_actors.client.kubeconfig import BadKubeconfig, merge_files
 
     folders = _real_paths([str(path.parent), "~/.kube"])
     for other in (Path(each) for folder in folders for each in glob(f"{escape(folder)}/*")):

@@ -22,7 +22,7 @@ from kube_actors.actor import (
     TcpNetwork,
     message,
 )
-from kube_actors.admin_api import REQUESTS, ChaosVerb, FaultChange
+from kube_actors.client.admin_api import REQUESTS, ChaosVerb, FaultChange
 from kube_actors.cluster.faults import (
     RULE_IDS,
     FaultSet,

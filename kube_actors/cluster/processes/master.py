@@ -26,7 +26,6 @@ from kube_actors.actor import (
 )
 from kube_actors.actor.loop import HostClock
 from kube_actors.actor.tcp import listen_tcp
-from kube_actors.admin_api import REQUESTS, ClusterStatus, MasterState, NodeState, Nothing
 from kube_actors.api import with_port
 from kube_actors.apiserver import EVENT_TTL_S, ApiServerConfig, StaticToken
 from kube_actors.apiserver.audit import AuditConfig
@@ -34,6 +33,7 @@ from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import Client
+from kube_actors.client.admin_api import REQUESTS, ClusterStatus, MasterState, NodeState, Nothing
 from kube_actors.cluster.address_rules import FAULT_REPLIES
 from kube_actors.cluster.addresses import (
     PodNetwork,

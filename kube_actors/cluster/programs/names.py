@@ -7,8 +7,8 @@ from typing import Final
 
 from kube_actors.api import Object
 from kube_actors.cluster.programs.objects import STAND_IN, NetworkObjects
-from kube_actors.dns import Zone
 from kube_actors.node import names_of
+from kube_actors.proxy.dns import Zone
 from kube_actors.simulation.network import OutsideName
 
 DOMAIN: Final = "cluster.local"

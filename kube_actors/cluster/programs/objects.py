@@ -9,7 +9,6 @@ from typing import Any, Final, TypeVar, cast
 from kube_actors.api import SIMULATE_PREFIX, Object
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.cluster.faults import Machine
-from kube_actors.dns import ServiceRecord, SliceRecord, record_service, record_slice
 from kube_actors.proxy import (
     Frontend,
     Route,
@@ -18,6 +17,7 @@ from kube_actors.proxy import (
     project_service,
     project_slice,
 )
+from kube_actors.proxy.dns import ServiceRecord, SliceRecord, record_service, record_slice
 from kube_actors.proxy.policies import Peer, Policies, peer_of
 
 T = TypeVar("T")

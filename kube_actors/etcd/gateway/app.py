@@ -22,7 +22,7 @@ from kube_actors.etcd.gateway.transports import (
     Send,
     WebSocketTransport,
 )
-from kube_actors.grpc import GrpcServer
+from kube_actors.net.grpc import GrpcServer
 
 _PREFIXES = ("v3", "v3beta")
 _NOT_ALLOWED = b"Method Not Allowed\n"

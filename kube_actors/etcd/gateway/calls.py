@@ -12,7 +12,7 @@ import orjson
 from kube_actors.etcd.gateway.proto_json import InvalidJson, ObjectSplitter, decode, encode
 from kube_actors.etcd.gateway.transports import Disconnected, HttpTransport
 from kube_actors.etcd.schema import Parser, pb
-from kube_actors.grpc import (
+from kube_actors.net.grpc import (
     MESSAGE_BYTES_MAX,
     Code,
     GrpcError,

@@ -8,7 +8,7 @@ from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
 from kube_actors.etcd.services.passwords import Entropy, Passwords
-from kube_actors.grpc import Code, GrpcError, Methods, Peer, Unary
+from kube_actors.net.grpc import Code, GrpcError, Methods, Peer, Unary
 from kube_actors.store import StoreClient
 from kube_actors.store.auth import UNUSABLE
 from kube_actors.store.messages import (

@@ -6,7 +6,7 @@ certificate, as in etcd with ``--client-cert-auth``. Nothing is checked while au
 
 from typing import Any
 
-from kube_actors.grpc import Peer
+from kube_actors.net.grpc import Peer
 from kube_actors.store import StoreClient
 from kube_actors.store.messages import MayAdminister, MayEnter, OnBehalf
 

@@ -24,7 +24,7 @@ from kube_actors.etcd.key_values import fill_kv
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import Code, GrpcError, Methods, Peer, ResponseWriter, Streaming, Unary
+from kube_actors.net.grpc import Code, GrpcError, Methods, Peer, ResponseWriter, Streaming, Unary
 from kube_actors.store import StoreClient
 from kube_actors.store.messages import (
     Compacted,

@@ -8,7 +8,7 @@ import anyio
 from kube_actors.actor import ActorError
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import Methods, Peer, ResponseWriter, Streaming, Unary
+from kube_actors.net.grpc import Methods, Peer, ResponseWriter, Streaming, Unary
 
 SERVING, NOT_SERVING = 1, 2
 POLL_S = 1.0

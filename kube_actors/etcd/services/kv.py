@@ -16,7 +16,7 @@ from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
 from kube_actors.etcd.services.request_checks import check_delete, check_put, check_range, check_txn
-from kube_actors.grpc import Methods, Peer, Unary
+from kube_actors.net.grpc import Methods, Peer, Unary
 from kube_actors.store.messages import (
     Compact,
     DeleteDone,

@@ -12,7 +12,7 @@ from kube_actors.actor import ActorError
 from kube_actors.actor.loop import unwrap_single
 from kube_actors.etcd.failures import NO_LEADER
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import Code, GrpcError, Headers
+from kube_actors.net.grpc import Code, GrpcError, Headers
 
 WANTED = (b"hasleader", b"true")
 POLL_S = 1.0

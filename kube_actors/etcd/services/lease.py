@@ -7,7 +7,7 @@ from kube_actors.etcd.failures import LEASE_TTL_TOO_LARGE
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import Code, GrpcError, Methods, Peer, ResponseWriter, Streaming, Unary
+from kube_actors.net.grpc import Code, GrpcError, Methods, Peer, ResponseWriter, Streaming, Unary
 from kube_actors.store.messages import (
     LeaseGrant,
     LeaseKeepAlive,

@@ -13,7 +13,7 @@ from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.administration import Administration
 from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import Code, GrpcError, Methods, Peer, ResponseWriter, Streaming, Unary
+from kube_actors.net.grpc import Code, GrpcError, Methods, Peer, ResponseWriter, Streaming, Unary
 from kube_actors.store.backup import padding_of
 from kube_actors.store.messages import (
     ActivateAlarm,

@@ -6,7 +6,7 @@ The store rejects the same requests; only the choice among several errors is spe
 from typing import Any
 
 from kube_actors.etcd.failures import EMPTY_KEY, INVALID_SORT, KEY_NOT_FOUND
-from kube_actors.grpc import Code, GrpcError
+from kube_actors.net.grpc import Code, GrpcError
 
 TXN_OPERATIONS_MAX = 128
 _SORT_ORDERS = 3

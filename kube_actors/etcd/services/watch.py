@@ -16,7 +16,7 @@ from kube_actors.etcd.key_values import fill_event
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import GrpcError, Methods, Peer, ResponseWriter, Streaming
+from kube_actors.net.grpc import GrpcError, Methods, Peer, ResponseWriter, Streaming
 from kube_actors.store import StoreClient, WatchSessionClient
 from kube_actors.store.messages import (
     AccessRefused,

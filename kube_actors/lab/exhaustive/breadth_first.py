@@ -10,9 +10,9 @@ from typing import Any, Final
 
 from attrs import frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.consensus import LabError
 from kube_actors.host import peak_memory_bytes
-from kube_actors.invariants import Violation
 from kube_actors.lab.exhaustive.liveness import Liveness, Stall
 from kube_actors.lab.exhaustive.visited import Visited
 from kube_actors.lab.models import Model

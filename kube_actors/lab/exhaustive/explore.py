@@ -7,9 +7,9 @@ from typing import Any, Final
 
 from attrs import Factory, evolve, frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.campaign import CampaignVerdict, Ending, RunSummary
 from kube_actors.consensus import DRIFT_RATES, USER_ERRORS, LabError, Node, describe_error
-from kube_actors.invariants import Violation
 from kube_actors.lab.exhaustive.breadth_first import Limits, Progress
 from kube_actors.lab.exhaustive.deepening import STALE_READ, excluded_bounds, walk_bounds
 from kube_actors.lab.exhaustive.liveness import UndecidedError

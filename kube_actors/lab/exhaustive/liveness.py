@@ -13,8 +13,8 @@ from typing import Any, Final
 
 from attrs import frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.consensus import LabError, locate
-from kube_actors.invariants import Violation
 from kube_actors.lab.exhaustive.space import Space
 from kube_actors.lab.exhaustive.walks import walk
 from kube_actors.lab.models import Model

@@ -9,8 +9,8 @@ from typing import Any, Final
 
 from attrs import evolve
 
+from kube_actors._base.invariants import Violation
 from kube_actors.consensus import LabError, Node
-from kube_actors.invariants import Violation
 from kube_actors.lab.exhaustive.breadth_first import BreadthFirst, Limits, Progress, resident_bytes
 from kube_actors.lab.exhaustive.deepening import Deepening, covers
 from kube_actors.lab.exhaustive.liveness import Liveness, Stall

@@ -18,6 +18,7 @@ from typing import Any, Final
 import anyio
 from attrs import evolve, fields_dict
 
+from kube_actors._base.invariants import Livelock, Violation
 from kube_actors.actor import ActorError, Address, MemoryNetwork
 from kube_actors.actor.loop import Timers
 from kube_actors.actor.messaging import Envelope, undeliverable
@@ -29,7 +30,6 @@ from kube_actors.cluster.custom_consensus import StoreMonitor
 from kube_actors.cluster.faults import link_state, machine_of
 from kube_actors.consensus import LabError
 from kube_actors.faults import Fault, Pause, Schedule
-from kube_actors.invariants import Livelock, Violation
 from kube_actors.lab.experiments.client_counts import Attempt, Span
 from kube_actors.lab.experiments.definition import Point
 from kube_actors.lab.experiments.elections import ElectionTimer

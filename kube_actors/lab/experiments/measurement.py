@@ -11,10 +11,10 @@ from typing import Any, Final
 
 from attrs import evolve
 
+from kube_actors._base.invariants import Violation
 from kube_actors.campaign import Round, run_rounds
 from kube_actors.consensus import LabError, Protocol, Status
 from kube_actors.faults import Schedule
-from kube_actors.invariants import Violation
 from kube_actors.lab.experiments.client_counts import Attempt, Span, add_runs, describe_failures
 from kube_actors.lab.experiments.definition import (
     DEFAULT_STORE,

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from attrs import Factory, asdict, field, frozen
 
-from kube_actors.invariants import Violation
+from kube_actors._base.invariants import Violation
 from kube_actors.lab.experiments.client_counts import ClientCounts
 from kube_actors.lab.experiments.estimates import Estimate
 from kube_actors.lab.experiments.plots import draw

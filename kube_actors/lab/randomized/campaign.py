@@ -15,6 +15,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.campaign import (
     Budget,
     Corpus,
@@ -25,7 +26,6 @@ from kube_actors.campaign import (
 )
 from kube_actors.consensus import LabError, Protocol
 from kube_actors.faults import Evidence, Schedule
-from kube_actors.invariants import Violation
 from kube_actors.lab.guards import SharedState
 from kube_actors.lab.randomized.abstraction import FAMILIES, RIVALRY, Step
 from kube_actors.lab.randomized.audit import check_determinism

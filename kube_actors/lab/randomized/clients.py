@@ -11,9 +11,9 @@ from typing import Final, Protocol
 
 from attrs import evolve
 
+from kube_actors._base.invariants import Violation
 from kube_actors.consensus import USER_ERRORS, LabError, Node, Request, describe_error, locate
 from kube_actors.faults import ClientRequest, Entry
-from kube_actors.invariants import Violation
 from kube_actors.lab.randomized.history import (
     OUTCOMES,
     Operation,

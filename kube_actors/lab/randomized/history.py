@@ -7,9 +7,9 @@ from typing import Any, Final
 
 from attrs import define
 
+from kube_actors._base.invariants import Violation
 from kube_actors.checkers.linearizability import HistoryError
 from kube_actors.consensus import USER_ERRORS, LabError, Request, describe_error
-from kube_actors.invariants import Violation
 from kube_actors.workloads import Anomaly, Call, LinearizableWorkload, Workload, run_checker
 
 OUTCOMES: Final = {"ok": "ok", "rejected": "fail", "timeout": "info"}

@@ -3,9 +3,9 @@
 import linecache
 import re
 
+from kube_actors._base.invariants import Violation, without_values
 from kube_actors.campaign import finding_id
 from kube_actors.consensus import Protocol
-from kube_actors.invariants import Violation, without_values
 
 
 def violation_id(protocol: Protocol, violation: Violation, size: str = "") -> str:

@@ -7,10 +7,10 @@ from typing import Any, Final
 
 from attrs import evolve
 
+from kube_actors._base.invariants import Violation
 from kube_actors.campaign import minimize
 from kube_actors.consensus import LabError, Protocol
 from kube_actors.faults import Entry, Schedule
-from kube_actors.invariants import Violation
 from kube_actors.lab.guards import SharedState
 from kube_actors.lab.randomized.audit import check_determinism
 from kube_actors.lab.randomized.mix import Mix

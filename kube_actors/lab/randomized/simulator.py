@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from attrs import evolve, field, frozen
 
+from kube_actors._base.invariants import InvariantViolation, Violation
 from kube_actors.consensus import (
     USER_ERRORS,
     Effects,
@@ -30,7 +31,6 @@ from kube_actors.faults import (
     UnsupportedFault,
     require_system,
 )
-from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.lab.guards import handler_watchdog
 from kube_actors.lab.randomized.checkers import Agreement
 from kube_actors.lab.randomized.clients import Clients, Operation, check_extra_request

@@ -8,9 +8,9 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.consensus import LabError, Protocol, Request
 from kube_actors.faults import Entry, Fault, Kill, RunSetup, Schedule
-from kube_actors.invariants import Violation
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import simulate
 from kube_actors.lab.randomized.timeline import selector

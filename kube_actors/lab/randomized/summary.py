@@ -5,9 +5,9 @@ from collections.abc import Iterator
 
 from attrs import Factory, define, field, frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.campaign import Finding
 from kube_actors.faults import Evidence, Schedule
-from kube_actors.invariants import Violation
 from kube_actors.lab.randomized.recorder import Replay
 from kube_actors.lab.stepper import Trace
 

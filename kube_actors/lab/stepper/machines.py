@@ -6,6 +6,7 @@ from typing import Any
 
 from attrs import Factory, evolve, frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.consensus import (
     USER_ERRORS,
     LabError,
@@ -15,7 +16,6 @@ from kube_actors.consensus import (
     message_fates,
     surviving_counts,
 )
-from kube_actors.invariants import Violation
 from kube_actors.lab.models import Model
 from kube_actors.lab.stepper.disk_notes import describe_disk_change
 from kube_actors.lab.stepper.steps import Step, parse_step

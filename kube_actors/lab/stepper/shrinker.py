@@ -14,9 +14,9 @@ from typing import Any, Final
 
 from attrs import evolve, frozen
 
+from kube_actors._base.invariants import Violation
+from kube_actors.checkers import coarse_sizes, remove_chunks
 from kube_actors.consensus import LabError
-from kube_actors.delta_debugging import coarse_sizes, remove_chunks
-from kube_actors.invariants import Violation
 from kube_actors.lab.stepper.guard import guarded
 from kube_actors.lab.stepper.machines import GroupMachine, Message, ModelMachine, load_machine
 from kube_actors.lab.stepper.recorded_timing import RecordedTiming

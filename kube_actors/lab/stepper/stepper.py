@@ -8,8 +8,8 @@ from typing import Any, Final
 
 from attrs import evolve, field, frozen
 
+from kube_actors._base.invariants import InvariantViolation, Violation
 from kube_actors.consensus import LabError, Node, Status
-from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.lab.models import Model
 from kube_actors.lab.stepper.disk_notes import show_records, unfinished_records
 from kube_actors.lab.stepper.guard import guarded

@@ -4,8 +4,8 @@ import re
 from collections.abc import Collection
 from typing import Any
 
+from kube_actors._base.invariants import Violation
 from kube_actors.consensus import LabError, Status
-from kube_actors.invariants import Violation
 from kube_actors.lab.untimed.values import freeze, show
 
 

@@ -6,6 +6,7 @@ from typing import Any, Final, cast
 
 from attrs import frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.checkers.linearizability import (
     CasRegister,
     Event,
@@ -15,7 +16,6 @@ from kube_actors.checkers.linearizability import (
     explain,
 )
 from kube_actors.consensus import USER_ERRORS, LabError, Request, Status, describe_error, locate
-from kube_actors.invariants import Violation
 from kube_actors.lab.untimed.logs import check_comparable
 from kube_actors.lab.untimed.process import Output
 from kube_actors.lab.untimed.values import show

@@ -93,7 +93,7 @@ def _address(url: SplitResult) -> str:
 
 def _proxy_for(url: SplitResult) -> SplitResult | None:
     # Imported here, so that starting a cluster does not pay for it.
-    from kube_actors.kubeconfig import BadKubeconfig, proxy_from_environment
+    from kube_actors.client.kubeconfig import BadKubeconfig, proxy_from_environment
 
     try:
         found = proxy_from_environment(url, os.environ)

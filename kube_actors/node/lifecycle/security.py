@@ -5,7 +5,7 @@ from collections.abc import Container
 from attrs import evolve
 
 from kube_actors.api import Amounts, Object, containers_of, in_units, pod_requests, read_amounts
-from kube_actors.network import HostPort
+from kube_actors.net.namespaces import HostPort
 from kube_actors.node.runtimes import OF_USER_NAMESPACE, Limits, SandboxConfig, Security
 
 _FEATURES_BY_KEY = (

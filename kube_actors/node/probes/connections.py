@@ -16,8 +16,7 @@ from attrs import evolve, field
 
 from kube_actors._base.frozen import define
 from kube_actors.api import with_port
-from kube_actors.node.probes.requests import Request
-from kube_actors.outbound import (
+from kube_actors.net.outbound import (
     HttpConnection,
     MalformedResponse,
     connect_tcp,
@@ -25,6 +24,7 @@ from kube_actors.outbound import (
     is_plaintext,
     unverified_tls,
 )
+from kube_actors.node.probes.requests import Request
 
 Connect = Callable[[int], Awaitable[ByteStream]] | None
 """Connects to a port of a pod on the simulated network; None for the real network."""

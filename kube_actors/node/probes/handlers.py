@@ -171,7 +171,7 @@ def _quoted(text: str) -> str:
 
 async def _grpc(action: dict[str, Any], pod_ip: str, timeout_s: float) -> None:
     try:
-        from kube_actors.grpc import Endpoint, health
+        from kube_actors.net.grpc import Endpoint, health
     except ImportError:
         raise ProbeErrored("gRPC probes need an extra: pip install 'kube-actors[grpc]'") from None
     endpoint, service = Endpoint(pod_ip, action["port"]), action.get("service") or ""

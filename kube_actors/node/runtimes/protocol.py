@@ -14,7 +14,7 @@ from typing import Protocol
 from attrs import evolve, field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.network import HostPort
+from kube_actors.net.namespaces import HostPort
 from kube_actors.node.runtimes.security import Limits, Security, User
 from kube_actors.node.runtimes.session import Session, SessionConfig
 

@@ -7,8 +7,8 @@ import anyio
 from anyio.abc import ByteStream, TaskGroup
 
 from kube_actors.api import with_port
+from kube_actors.net.outbound import connect_within
 from kube_actors.node.runtimes import ContainerRuntime, PortForwarder, RuntimeRefused, Session
-from kube_actors.outbound import connect_within
 
 _CONNECT_S = 3.0
 _PIECE_BYTES = 256 << 10

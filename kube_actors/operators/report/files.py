@@ -7,7 +7,6 @@ from pathlib import Path
 import orjson
 from attrs import evolve
 
-from kube_actors.admin_api import REQUESTS
 from kube_actors.campaign import CampaignVerdict, Ending
 from kube_actors.campaign.report import (
     Block,
@@ -24,6 +23,7 @@ from kube_actors.campaign.report import (
     junit,
     perfetto,
 )
+from kube_actors.client.admin_api import REQUESTS
 from kube_actors.faults import Traced
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import (

@@ -47,7 +47,7 @@ _LEADER: Final = "control-plane.alpha.kubernetes.io/leader"
 
 
 class Observer:
-    """Writes one run's events into its ``OperatorRecord``, and tracks the cluster's current objects.
+    """Writes one run's events into its ``OperatorRecord``, and tracks the current objects.
 
     Attributes:
         state: The same as ``objects``, but with the values of Secrets hashed.

@@ -20,6 +20,7 @@ from kube_actors.campaign import prefer_private
 from kube_actors.cluster import Cluster, PreferPrivate
 from kube_actors.host import has_other_ids, mapping_command, real_time_only
 from kube_actors.host.features import SUBORDINATE_IDS
+from kube_actors.net.outbound import connect_tcp
 from kube_actors.node.runtimes import ImageSpec, ImageState, ImageStatus
 from kube_actors.operators.plan import ImageUnusable, OperatorTest
 from kube_actors.operators.record import OperatorRecord, RestartRequested
@@ -32,7 +33,6 @@ from kube_actors.operators.run.pod_states import (
 )
 from kube_actors.operators.runners import A_POD, RealNetwork
 from kube_actors.operators.stand_ins import StandIns
-from kube_actors.outbound import connect_tcp
 
 _LOOK_S: Final = 0.25
 _SIMULATED_PODS: Final = re.compile(r"(^|//)10\.[\d.]*\*")

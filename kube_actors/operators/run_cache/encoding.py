@@ -1,4 +1,4 @@
-"""The JSON form of a ``OperatorRecord``. Decoding creates only the classes that are listed here. Pure."""
+"""The JSON form of an ``OperatorRecord``. Decoding creates only the classes listed here. Pure."""
 
 from collections.abc import Callable, Mapping
 from typing import Any

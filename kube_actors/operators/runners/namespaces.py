@@ -17,13 +17,13 @@ from kube_actors.apiserver.http import connection_handler
 from kube_actors.cluster.kind_replacement import has_credentials, hide_credentials
 from kube_actors.host import resolver_files
 from kube_actors.host.features import NAMESPACES, NETWORK_NAMESPACES
+from kube_actors.net.outbound import connect_socket, connect_tcp
 from kube_actors.node.runtimes import process
 from kube_actors.operators.record import NamespacesDenied
 from kube_actors.operators.runners.network import API_NAMES
 from kube_actors.operators.runners.protocol import Stage
 from kube_actors.operators.runners.proxy import TLS_HANDSHAKE, proxy_environment, serve_proxy
 from kube_actors.operators.runners.servers import STREAM_ERRORS
-from kube_actors.outbound import connect_socket, connect_tcp
 
 _SCRIPT = Path(__file__).with_stem("namespace_init")
 _LOOPBACK, _SERVICE_IP = "127.0.0.1", "127.96.0.1"

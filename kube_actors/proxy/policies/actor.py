@@ -10,7 +10,7 @@ from kube_actors.actor import Actor, Address
 from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.api import Object
 from kube_actors.client import Client, Informer
-from kube_actors.network import NodeNetwork
+from kube_actors.net.namespaces import NodeNetwork
 from kube_actors.proxy.policies.rules import Peer, Policies, peer_of
 
 USER = "system:network-policies"

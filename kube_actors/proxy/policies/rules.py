@@ -15,7 +15,7 @@ from attrs import evolve
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, containers_of, ipv6_counterpart
 from kube_actors.api.selectors import from_label_selector
-from kube_actors.network import family_of, table
+from kube_actors.net.namespaces import family_of, table
 
 _BLOCKS = {"ip": IPv4Network, "ip6": IPv6Network}
 _SIDES = {"Egress": ("saddr", "daddr", "to"), "Ingress": ("daddr", "saddr", "from")}

@@ -9,10 +9,10 @@ from typing import Any
 import anyio
 import orjson
 
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import ActorError, Overloaded, Unreachable
 from kube_actors.api import StatusError
 from kube_actors.client import ApiRequest, Client
-from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster.checkers import WatchChecker
 from kube_actors.selftest.cluster.history import History, Object
 from kube_actors.selftest.harness import LoggedNetwork

@@ -7,8 +7,8 @@ from typing import Any
 import orjson
 from attrs import frozen
 
+from kube_actors._base.invariants import Violations
 from kube_actors.api.apply import unpacked
-from kube_actors.invariants import Violations
 from kube_actors.selftest.harness import ReportedHistory
 from kube_actors.store import EventType
 

@@ -8,11 +8,11 @@ violation.
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Protocol
 
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import Actor, ActorError
 from kube_actors.api import StatusError
 from kube_actors.campaign.runner import settle
 from kube_actors.client import Client
-from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster.checkers import WatchChecker, unfinished
 from kube_actors.selftest.cluster.clients import register
 from kube_actors.selftest.cluster.history import History

@@ -7,9 +7,9 @@ moments of an outage are not checked.
 import anyio
 import orjson
 
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import ActorError, Blob
 from kube_actors.client import ApiRequest, Client
-from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster.clients import core_object
 from kube_actors.selftest.cluster.faults import ClusterInjector
 

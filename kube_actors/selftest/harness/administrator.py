@@ -27,9 +27,9 @@ from typing import Any, Final, Protocol
 import anyio
 from anyio.abc import TaskGroup
 
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import Actor, ActorError, ActorSystem
 from kube_actors.faults import Administer
-from kube_actors.invariants import Violations
 from kube_actors.selftest.harness.backups import Backup
 from kube_actors.selftest.harness.network_log import LoggedNetwork
 from kube_actors.store import AlarmKind, MajorityClient, StoreClient, member_address

@@ -3,7 +3,7 @@
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 
-from kube_actors.invariants import Violations
+from kube_actors._base.invariants import Violations
 from kube_actors.store import Event, EventType, KeyValue
 
 FIRST_REVISION = 1

@@ -9,10 +9,10 @@ from itertools import count
 import anyio
 
 from kube_actors._base.dependencies import DependencyError
+from kube_actors._base.invariants import Violation, Violations
 from kube_actors.campaign import Finding, Recording, describe_exception
 from kube_actors.checkers.linearizability import CasRegister, Linearizability, check, explain
 from kube_actors.faults import Evidence, Schedule
-from kube_actors.invariants import Violation, Violations
 from kube_actors.selftest.coverage import Coverage, CoveragePoints
 from kube_actors.selftest.harness.administrator import Administrator
 from kube_actors.selftest.harness.backups import check_restore

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from random import Random
 
-from kube_actors.links import LinkQuality
+from kube_actors._base.links import LinkQuality
 from kube_actors.selftest.raft.admin import Administrator
 from kube_actors.selftest.raft.budget import Budget
 from kube_actors.selftest.raft.checkers import Ledger

@@ -11,9 +11,9 @@ from typing import ClassVar, Final
 
 from attrs import evolve, frozen
 
+from kube_actors._base.invariants import Violation
 from kube_actors.campaign import Finding, Recording, describe_exception
 from kube_actors.faults import Entry, Schedule, supported_faults
-from kube_actors.invariants import Violation
 from kube_actors.raft import QuorumSystem
 from kube_actors.selftest.raft.checkers import INVARIANTS
 from kube_actors.selftest.raft.faults import (

@@ -9,8 +9,8 @@ from typing import ClassVar
 
 from attrs import frozen
 
+from kube_actors._base.invariants import InvariantViolation
 from kube_actors.faults import Schedule
-from kube_actors.invariants import InvariantViolation
 from kube_actors.selftest.raft.checkers import check_history, check_linearizable
 from kube_actors.selftest.raft.faults import RaftInjector
 from kube_actors.selftest.raft.group import SimulatedGroup

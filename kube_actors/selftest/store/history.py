@@ -4,7 +4,7 @@ from bisect import bisect_right
 from collections.abc import Callable
 from operator import attrgetter
 
-from kube_actors.invariants import Violations
+from kube_actors._base.invariants import Violations
 from kube_actors.selftest.harness import ReportedHistory
 from kube_actors.store import Event, EventType, KeyValue
 

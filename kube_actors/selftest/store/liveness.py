@@ -7,8 +7,8 @@ from typing import Protocol
 
 import anyio
 
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import ActorError, Blob
-from kube_actors.invariants import Violations
 from kube_actors.selftest.harness import Administrator, differing_hashes
 from kube_actors.selftest.store.checkers import LeaseChecker, WatchChecker
 from kube_actors.selftest.store.faults import StoreInjector

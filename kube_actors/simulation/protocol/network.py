@@ -13,8 +13,8 @@ from typing import Final
 
 from attrs import evolve
 
+from kube_actors._base.links import HEALTHY, LinkQuality, either
 from kube_actors.consensus import is_local, is_lost_in_crash
-from kube_actors.links import HEALTHY, LinkQuality, either
 from kube_actors.simulation.protocol.events import EventQueue
 from kube_actors.simulation.protocol.states import Link
 from kube_actors.simulation.protocol.watcher import Packet, Watcher

@@ -3,8 +3,8 @@
 from abc import abstractmethod
 from typing import Final
 
+from kube_actors._base.invariants import InvariantViolation, Violation
 from kube_actors.faults import Operations, Schedule
-from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.simulation.protocol.injector import Injector
 from kube_actors.simulation.protocol.simulator import Simulator
 

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from attrs import Factory, define
 
 from kube_actors import faults
-from kube_actors.links import LinkQuality
+from kube_actors._base.links import LinkQuality
 
 Link = tuple[int, int]
 """One direction between two nodes: the source and the target."""

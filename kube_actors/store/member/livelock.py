@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Final
 
+from kube_actors._base.invariants import Livelock
 from kube_actors.actor import Actor
-from kube_actors.invariants import Livelock
 
 CHECK_EVERY: Final = 100
 """The rounds between two checks. In a round a member handles all that waits, even a backlog."""

@@ -167,9 +167,9 @@ async def test_what_is_sent_behind_a_stream_is_bounded(rest: bytes, length: byte
 
 
 @pytest.mark.parametrize("brought", [b"", b"hal"])
-async def test_a_body_that_takes_too_long_is_408(body_received: bytes) -> None:
+async def test_a_body_that_takes_too_long_is_408(brought: bytes) -> None:
     async with served(App(), body_timeout_s=0.05) as port:
-        found = await converse(port, POST + b"Content-Length: 5\r\n\r\n" + body_received)
+        found = await converse(port, POST + b"Content-Length: 5\r\n\r\n" + brought)
     assert found.startswith(b"HTTP/1.1 408")
     assert b"connection: close" in found
 

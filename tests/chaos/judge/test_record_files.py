@@ -7,10 +7,10 @@ from typing import get_args
 import pytest
 
 from kube_actors import faults
+from kube_actors._base.invariants import Violation
 from kube_actors.chaos import record as records
 from kube_actors.chaos.plan import Page, PodState, Probe, Visit
 from kube_actors.chaos.record import Record, read_record, write_record
-from kube_actors.invariants import Violation
 from tests.chaos.judge.records import WEB, down, ended, injected, reads, record
 
 REJECTION = records.Rejection("got status 503")

@@ -262,8 +262,8 @@ def test_checker_and_recording_import_no_cluster_code(part: str) -> None:
         "kube_actors.checkers",
         "kube_actors.checkers.reads",
         "kube_actors.checkers.writes",
-        "kube_actors.delta_debugging",
-        "kube_actors.invariants",
+        "kube_actors.checkers.delta_debugging",
+        "kube_actors._base.invariants",
     }
     # Histories and recordings are data at rest: they are read at a boundary.
     allowed_prefixes = (module, "kube_actors.serialization", "kube_actors.host")

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kube_actors.actor import Metrics
-from kube_actors.client.work_queue import MEANINGS
+from kube_actors.client.work_queue import QUEUE_MEANINGS
 from kube_actors.controllers import ControllersConfig
 from kube_actors.controllers.loop import Controller, Patch, Watch, own_key, run_controller, whole
 from kube_actors.controllers.loop.rate_limiter import BURST, INTERVAL_S, KeyRateLimiter
@@ -36,7 +36,7 @@ async def test_a_key_that_wakes_itself_slows_down_and_holds_up_no_other(failing)
     secret = {"apiVersion": "v1", "kind": "Secret"}
     async with plane() as p, anyio.create_task_group() as tasks:
         config = ControllersConfig(1, ("apiserver/1",))
-        tasks.start_soon(run_controller, p.actor, spinner, config, Metrics(MEANINGS))
+        tasks.start_soon(run_controller, p.actor, spinner, config, Metrics(QUEUE_MEANINGS))
         await p.client.create(secret | {"metadata": {"name": "spins", "namespace": "default"}})
         await anyio.sleep(2)
         made_s = p.actor.clock.now()

@@ -8,7 +8,7 @@ import pytest
 from kube_actors.actor import Address
 from kube_actors.etcd.schema import pb
 from kube_actors.etcd.serving import etcd_server
-from kube_actors.grpc import Code, GrpcError
+from kube_actors.net.grpc import Code, GrpcError
 from kube_actors.store.client import LEARN_S
 from tests.etcd.wires import ENTROPY, EtcdWorld, etcd_world, wired
 

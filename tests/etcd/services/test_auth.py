@@ -10,7 +10,7 @@ import pytest
 from kube_actors.actor import Address, Blob
 from kube_actors.etcd.schema import pb
 from kube_actors.etcd.serving import etcd_server
-from kube_actors.grpc import Channel, Code, GrpcError
+from kube_actors.net.grpc import Channel, Code, GrpcError
 from kube_actors.store import StoreClient
 from kube_actors.store.backup import disks_from_snapshot
 from kube_actors.store.messages import Put, Range, Txn

@@ -10,7 +10,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors.etcd.schema import pb
 from kube_actors.etcd.services.concurrency import WRITE_TIMEOUT_S
-from kube_actors.grpc import Code, GrpcError
+from kube_actors.net.grpc import Code, GrpcError
 from kube_actors.store import StoreClient, member_address
 from tests.etcd.json_client import JsonClient, b64, json_world
 from tests.etcd.wires import EtcdWorld, etcd_world

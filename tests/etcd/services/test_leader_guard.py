@@ -8,7 +8,7 @@ from attrs import define
 
 from kube_actors.etcd.services import LeaderGuard, Origin
 from kube_actors.etcd.services.leader_guard import MISSES_MAX, POLL_S, WANTED
-from kube_actors.grpc import Code, GrpcError
+from kube_actors.net.grpc import Code, GrpcError
 
 pytestmark = pytest.mark.anyio
 

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from kube_actors.etcd.schema import pb
-from kube_actors.grpc import GrpcError
+from kube_actors.net.grpc import GrpcError
 from tests.etcd.wires import EtcdWorld, etcd_world
 
 pytestmark = pytest.mark.anyio

@@ -9,8 +9,8 @@ import pytest
 
 from kube_actors import Cluster, InvalidConfig, PythonImage, Timings
 from kube_actors.host.features import FUSE
+from kube_actors.net.outbound import connect_socket
 from kube_actors.node.runtimes import namespaces_unavailable
-from kube_actors.outbound import connect_socket
 from tests.faults.effects.world import SLOW_S, World, workload
 
 PEER = """

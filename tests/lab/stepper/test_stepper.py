@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from kube_actors.invariants import InvariantViolation
+from kube_actors._base.invariants import InvariantViolation
 from kube_actors.lab import LabError, Stepper, Trace
 from kube_actors.lab.stepper.steps import Step, parse_step
 from kube_actors.lab.untimed import freeze

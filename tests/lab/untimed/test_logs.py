@@ -1,6 +1,6 @@
 """Which log entry a report or a page shows first."""
 
-from kube_actors.invariants import Violation
+from kube_actors._base.invariants import Violation
 from kube_actors.lab import Status
 from kube_actors.lab.untimed import first_conflict
 

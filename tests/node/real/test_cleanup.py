@@ -16,7 +16,7 @@ import pytest
 from kube_actors import Cluster, InvalidConfig
 from kube_actors.client import ApiRequest
 from kube_actors.host.features import find_parents
-from kube_actors.network.tools import NoNetwork, find_tools
+from kube_actors.net.namespaces.tools import NoNetwork, find_tools
 from kube_actors.node.runtimes import Limits
 from kube_actors.node.runtimes.cri.engine import Engine, EngineError
 from kube_actors.node.runtimes.process.cgroups import Cgroup

@@ -10,8 +10,8 @@ import anyio
 import pytest
 
 from kube_actors import Cluster, Timings
+from kube_actors.net.outbound import connect_tcp
 from kube_actors.node.runtimes.process.disks import disks_unavailable
-from kube_actors.outbound import connect_tcp
 from tests.support.polling import NotYet, eventually
 from tests.support.programs import find_program
 

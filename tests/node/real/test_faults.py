@@ -13,8 +13,8 @@ import pytest
 from kube_actors import Cluster, faults
 from kube_actors.host import skipping_obstacle
 from kube_actors.host.features import FUSE, Lack
+from kube_actors.net.outbound import connect_tcp
 from kube_actors.node.runtimes.process.disks import disks_unavailable, ext4
-from kube_actors.outbound import connect_tcp
 from tests.node.real.site import SERVE, Site
 
 pytestmark = pytest.mark.system

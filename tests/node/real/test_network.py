@@ -151,7 +151,7 @@ def test_a_pod_is_kept_in_from_its_first_packet_and_may_ask_for_names(site: Site
 
 WHOLE_OR_NOT = """
 import anyio, contextlib
-from kube_actors.network import ClusterNetwork, table
+from kube_actors.net.namespaces import ClusterNetwork, table
 
 async def main():
     with contextlib.closing(ClusterNetwork("10.0.0.1")) as fabric:

@@ -12,7 +12,7 @@ import pytest
 from kube_actors import Cluster, NodeSpec, Timings
 from kube_actors.api import StatusError
 from kube_actors.cluster import NotReady
-from kube_actors.grpc import GrpcServer, Unary
+from kube_actors.net.grpc import GrpcServer, Unary
 from kube_actors.node.runtimes.cri import runtime
 from kube_actors.node.runtimes.cri.engine import CALL_S
 from kube_actors.node.runtimes.cri.messages import pb

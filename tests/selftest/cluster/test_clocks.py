@@ -3,9 +3,9 @@
 import anyio
 import pytest
 
+from kube_actors._base.invariants import Violations
 from kube_actors.cluster import Cluster
 from kube_actors.faults import ClockDrift
-from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster import INVARIANTS, Change
 from kube_actors.selftest.cluster.checkers import LeaseExclusive
 from kube_actors.selftest.cluster.faults import ClockHistory

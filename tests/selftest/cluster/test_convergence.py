@@ -5,10 +5,10 @@ from typing import Any
 import pytest
 from attrs import evolve
 
+from kube_actors._base.invariants import Violations
 from kube_actors.controllers import registry
 from kube_actors.controllers.loop import Update
 from kube_actors.controllers.namespaces import deletion as namespace
-from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster import ClusterSimulation, Part, SimulationPlan
 from kube_actors.selftest.cluster.faults import Shape
 

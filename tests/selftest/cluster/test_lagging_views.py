@@ -9,12 +9,12 @@ import anyio
 import pytest
 
 from kube_actors import Cluster, Timings
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import Clock, MemoryNetwork
 from kube_actors.actor.messaging import Envelope
 from kube_actors.actor.messaging.envelope import CALL, ITEM
 from kube_actors.api import StatusError
 from kube_actors.cluster import NodeSpec
-from kube_actors.invariants import Violations
 from kube_actors.node import Script, Stage
 from kube_actors.selftest.cluster import INVARIANTS
 from kube_actors.selftest.cluster.clients import Acknowledged

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 from attrs import evolve
 
+from kube_actors._base.invariants import Violations
 from kube_actors.faults import BitRot, Destroy, DiskLoss, Entry, Schedule
-from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster import INVARIANTS, Change
 from kube_actors.selftest.cluster.checkers import history_checker
 from kube_actors.selftest.cluster.checkers.limits import (

@@ -6,9 +6,9 @@ from itertools import combinations, product
 import pytest
 from attrs import evolve
 
+from kube_actors._base.invariants import Violations
 from kube_actors.campaign.recording import Recording
 from kube_actors.faults import Crash, Entry, Kill, Loss, Schedule, StartElection
-from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster import INVARIANTS, ClusterSimulation, SimulationPlan
 from kube_actors.selftest.cluster import read_only as cluster_read_only
 from kube_actors.selftest.cluster.coverage_points import COVERAGE_POINTS

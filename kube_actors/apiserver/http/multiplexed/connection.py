@@ -23,7 +23,7 @@ from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.multiplexed.frames import Frames
 from kube_actors.apiserver.http.multiplexed.stream import Stream, request_of
 from kube_actors.apiserver.http.parsing import BadRequest, Incoming
-from kube_actors.grpc import Signal, link
+from kube_actors.net.grpc import Signal, link
 
 _WINDOW_BYTES = 65535
 _FRAMES_AT_ONCE = 16

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from kube_actors.grpc import link
+from kube_actors.net.grpc import link
 
 _PREFACE_BYTES, _HEAD_BYTES, _FRAME_BYTES_MAX = 24, 9, 16 * 1024
 _HEADERS, _SETTINGS, _PUSH_PROMISE, _GOAWAY, _CONTINUATION = 1, 4, 5, 7, 9

@@ -10,7 +10,7 @@ from kube_actors.apiserver.asgi_types import Message
 from kube_actors.apiserver.http.exchange import ClientGone
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.parsing import BadRequest, Incoming
-from kube_actors.grpc import Signal, link
+from kube_actors.net.grpc import Signal, link
 
 _OF_ONE_HOP = frozenset(
     (b"connection", b"keep-alive", b"proxy-connection", b"transfer-encoding", b"upgrade")

@@ -12,7 +12,7 @@ import anyio
 from google.protobuf.message import DecodeError
 
 from kube_actors.actor.tcp import BareStream
-from kube_actors.grpc import Channel, Endpoint, GrpcError
+from kube_actors.net.grpc import Channel, Endpoint, GrpcError
 from kube_actors.node.runtimes.cri.messages import pb
 
 CALL_S = 120.0

@@ -5,7 +5,7 @@ serves for any message of which only a string in field 1 matters, ``Number`` lik
 integer, and a repeated ``Pair`` for a map.
 """
 
-from kube_actors.grpc import messages_of
+from kube_actors.net.grpc import messages_of
 
 _TABLE = """
 package cri

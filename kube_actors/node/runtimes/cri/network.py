@@ -7,7 +7,7 @@ from typing import Any
 
 import orjson
 
-from kube_actors.network import link_to_host
+from kube_actors.net.namespaces import link_to_host
 from kube_actors.node.runtimes.cri.engine import Engine, EngineError
 from kube_actors.node.runtimes.cri.messages import pb
 from kube_actors.node.runtimes.protocol import SandboxConfig

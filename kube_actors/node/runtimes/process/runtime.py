@@ -20,7 +20,7 @@ from attrs import evolve
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.faults import FileLoss
 from kube_actors.host.features import find_parents
-from kube_actors.network import NodeNetwork
+from kube_actors.net.namespaces import NodeNetwork
 from kube_actors.node.images import Catalogue, Image, ImagePolicy
 from kube_actors.node.runtimes.capabilities import PodClock
 from kube_actors.node.runtimes.pod_table import BaseRuntime

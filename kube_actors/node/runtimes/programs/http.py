@@ -13,6 +13,7 @@ import orjson
 
 from kube_actors.actor import Actor, Blob, message
 from kube_actors.actor.loop import unwrap_single
+from kube_actors.net.outbound import HttpConnection
 from kube_actors.node.runtimes.programs.requests import (
     PORTS,
     Connect,
@@ -20,7 +21,6 @@ from kube_actors.node.runtimes.programs.requests import (
     socket_errors,
     start_http,
 )
-from kube_actors.outbound import HttpConnection
 from kube_actors.simulation.network import Host, Stream, connect
 
 if TYPE_CHECKING:

@@ -6,6 +6,7 @@ from contextlib import contextmanager, suppress
 import anyio
 import httpx
 
+from kube_actors.net.outbound import HttpConnection
 from kube_actors.node.runtimes.programs.requests import (
     PORTS,
     Connect,
@@ -13,7 +14,6 @@ from kube_actors.node.runtimes.programs.requests import (
     socket_errors,
     start_http,
 )
-from kube_actors.outbound import HttpConnection
 from kube_actors.simulation.network import Stream
 
 

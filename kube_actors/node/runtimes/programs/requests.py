@@ -8,7 +8,7 @@ from typing import Final
 
 import anyio
 
-from kube_actors.outbound import HttpConnection, MalformedResponse, unverified_tls
+from kube_actors.net.outbound import HttpConnection, MalformedResponse, unverified_tls
 from kube_actors.simulation.network import Stream
 
 Connect = Callable[[str, int], Awaitable[Stream]]

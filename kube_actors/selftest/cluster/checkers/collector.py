@@ -6,10 +6,10 @@ An owner in foreground deletion does not count as living.
 
 import orjson
 
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import MalformedMessage
 from kube_actors.actor.messaging import CALL, Envelope, decode
 from kube_actors.client import ApiRequest
-from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster.history import Change, History
 
 COLLECTOR = "controller/garbage-collector/"

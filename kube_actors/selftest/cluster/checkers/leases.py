@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.invariants import Violations
+from kube_actors._base.invariants import Violations
 from kube_actors.selftest.cluster.history import Change
 
 LEASES = "coordination.k8s.io/leases"

@@ -8,9 +8,9 @@ from typing import Final
 
 import orjson
 
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import Frame
 from kube_actors.actor.messaging import Envelope
-from kube_actors.invariants import Violations
 
 COMPONENTS: Final = ("controller/", "controllers/", "scheduler/", "kubelet/", "proxy/")
 _FORBIDDEN = b'"code":403'

@@ -5,7 +5,7 @@ Pure. A watch may run ahead of the history, so events wait here until it has cau
 
 from collections import deque
 
-from kube_actors.invariants import Violations
+from kube_actors._base.invariants import Violations
 from kube_actors.selftest.cluster.history import Change, History
 
 

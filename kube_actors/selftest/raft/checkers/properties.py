@@ -3,7 +3,7 @@
 from collections.abc import Collection
 from typing import Final
 
-from kube_actors.invariants import InvariantViolation, Violation
+from kube_actors._base.invariants import InvariantViolation, Violation
 from kube_actors.raft import MAJORITY, ConfigState, QuorumSystem
 
 INVARIANTS: Final[dict[str, str]] = {

@@ -8,8 +8,8 @@ from random import Random
 from typing import Final
 
 from kube_actors import faults
+from kube_actors._base.links import HEALTHY
 from kube_actors.faults import Entry
-from kube_actors.links import HEALTHY
 from kube_actors.selftest.raft.faults.targets import targets_of
 from kube_actors.selftest.raft.group import SimulatedGroup, uniform_latency
 from kube_actors.simulation.protocol import (

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from attrs import define
 
-from kube_actors.invariants import Violations
+from kube_actors._base.invariants import Violations
 from kube_actors.store import Event, EventType
 
 LEASES = b"l/"

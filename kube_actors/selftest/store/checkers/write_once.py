@@ -4,7 +4,7 @@ rejected.
 
 from collections import Counter
 
-from kube_actors.invariants import Violations
+from kube_actors._base.invariants import Violations
 from kube_actors.selftest.store.history import History
 from kube_actors.store import EventType
 

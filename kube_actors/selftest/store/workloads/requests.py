@@ -1,7 +1,7 @@
 """Sends the clients' requests and passes the responses to the checkers."""
 
+from kube_actors._base.invariants import Violations
 from kube_actors.actor import ActorError
-from kube_actors.invariants import Violations
 from kube_actors.selftest.harness import LoggedNetwork
 from kube_actors.selftest.store.checkers import ResponseChecker, WriteOnceChecker
 from kube_actors.store import (

@@ -8,9 +8,9 @@ from typing import Any, Final
 import anyio
 from attrs import evolve
 
+from kube_actors._base.invariants import Livelock
 from kube_actors.actor import Actor, Delivery, ReadMetrics, Unreachable, log_event
 from kube_actors.actor.loop import unwrap_single
-from kube_actors.invariants import Livelock
 from kube_actors.raft import ConfigState, SnapshotMetadata
 from kube_actors.store.config import MemberConfig
 from kube_actors.store.disk import (
