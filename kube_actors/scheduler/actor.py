@@ -22,15 +22,15 @@ from kube_actors.scheduler.configuration import Rate
 from kube_actors.scheduler.cycle import (
     Placement,
     Unschedulable,
-    hindrance,
-    refused_by,
+    pre_filter,
+    rejected_by_extenders,
     schedule,
     still_fits,
 )
 from kube_actors.scheduler.device_writer import DeviceWriter
 from kube_actors.scheduler.event_handlers import EventHandlers
 from kube_actors.scheduler.extenders import ExtenderFailed, Extenders, open_extenders
-from kube_actors.scheduler.metrics import MEANINGS, Attempts, Result
+from kube_actors.scheduler.metrics import HELP_TEXTS, AttemptMetrics, Result
 from kube_actors.scheduler.plugins import (
     DEFAULT_PROFILE,
     VOLUME_PLUGINS,
@@ -47,9 +47,9 @@ from kube_actors.scheduler.plugins import (
 )
 from kube_actors.scheduler.pod_writer import FAILED, UNSCHEDULABLE, Binding, PodWriter
 from kube_actors.scheduler.pods import PodInfo
-from kube_actors.scheduler.preemption import NoPreemption, Preemption, best_of, preempt
+from kube_actors.scheduler.preemption import NoPreemption, Preemption, pick_best_candidate, preempt
 from kube_actors.scheduler.queue import QueueTimes, SchedulingFailure, SchedulingQueue
-from kube_actors.scheduler.rate_limiter import paced
+from kube_actors.scheduler.rate_limiter import rate_limited
 from kube_actors.scheduler.volume_writer import VolumeWriter
 from kube_actors.scheduler.waiting_pods import WaitingPods
 
@@ -57,9 +57,9 @@ USER = "system:kube-scheduler"
 GROUPS = ("system:authenticated",)
 DECISIONS_PER_TURN = 32
 
-Writing = Callable[[], Awaitable[Result]]
+PendingWrite = Callable[[], Awaitable[Result]]
 """A write that a binder task performs; it returns the attempt's result."""
-Attempt = tuple[str, float, Writing]
+Attempt = tuple[str, float, PendingWrite]
 """The pod's profile name, the start time of the attempt, and the write to perform."""
 
 
@@ -93,13 +93,13 @@ class SchedulerConfig:
 
 async def run_scheduler(actor: Actor, config: SchedulerConfig) -> None:
     """Run leader election and schedule pods while leading; never returns."""
-    metrics = Metrics(MEANINGS)
+    metrics = Metrics(HELP_TEXTS)
     client = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
     actor.spawn(serve_metrics, actor, metrics, name="metrics")
 
     async def lead() -> None:
         async with open_extenders(config.extenders) as extenders:
-            await _Scheduling(actor, client, config, metrics, extenders).run()
+            await _Scheduler(actor, client, config, metrics, extenders).run()
 
     if config.election is None:
         await lead()
@@ -117,7 +117,7 @@ async def run_scheduler(actor: Actor, config: SchedulerConfig) -> None:
 
 
 @frozen
-class _Waiting:
+class _WaitingPod:
     """An assumed pod that is not ready to be bound, and what is held for it."""
 
     pod: PodInfo
@@ -128,7 +128,7 @@ class _Waiting:
     scope: anyio.CancelScope
 
 
-class _Scheduling:
+class _Scheduler:
     """Scheduling state for one leadership term; the cache starts empty in each term."""
 
     def __init__(
@@ -144,16 +144,16 @@ class _Scheduling:
         self._config = config
         self._snapshot = Snapshot()
         self._queue = SchedulingQueue(config.queue_times)
-        self._attempts = Attempts(metrics, actor.clock, self._queue)
+        self._attempts = AttemptMetrics(metrics, actor.clock, self._queue)
         self._profiles = {profile.name: profile for profile in config.profiles}
         name = config.profiles[0].name
-        self._events = EventRecorder(paced(client, config.rate, metrics), name, actor.clock)
-        client = paced(client, config.rate, metrics)
+        self._events = EventRecorder(rate_limited(client, config.rate, metrics), name, actor.clock)
+        client = rate_limited(client, config.rate, metrics)
         self._writer = PodWriter(actor, client, self._events, name)
         self._volumes = VolumeWriter(client, self._snapshot, config.binders)
         self._waiting = WaitingPods()
         self._bind_slots = anyio.Semaphore(config.binders)
-        self._watching = EventHandlers(
+        self._handlers = EventHandlers(
             client,
             actor.clock,
             self._profiles,
@@ -164,12 +164,12 @@ class _Scheduling:
             config.extenders,
         )
         self._devices = DeviceWriter(
-            client, self._snapshot.devices, self._watching.device_claim_changed
+            client, self._snapshot.devices, self._handlers.device_claim_changed
         )
-        self._start = 0
+        self._next_start_node_index = 0
         custom = {profile.name: profile.custom for profile in config.profiles if profile.custom}
         objects = ObjectSource(
-            self._watching.whole_pod, self._watching.whole_node, self._snapshot.nodes.values
+            self._handlers.full_pod, self._handlers.full_node, self._snapshot.nodes.values
         )
         self._plugins = CustomPlugins(custom, objects)
         if custom:
@@ -184,30 +184,30 @@ class _Scheduling:
         try:
             async with anyio.create_task_group() as tasks, send, receive:
                 tasks.start_soon(self._events.run)
-                await self._watching.start(tasks)
+                await self._handlers.start(tasks)
                 for _ in range(self._config.binders):
-                    tasks.start_soon(self._write_all, receive)
-                await self._decide_all(send, tasks)
+                    tasks.start_soon(self._binding_loop, receive)
+                await self._scheduling_loop(send, tasks)
         finally:
             self._attempts.close()
 
-    async def _decide_all(
+    async def _scheduling_loop(
         self, attempts: MemoryObjectSendStream[Attempt], tasks: TaskGroup
     ) -> None:
         while True:
-            self._watching.pass_on()
+            self._handlers.flush_hints()
             for _ in range(DECISIONS_PER_TURN):
                 began_s = self._actor.clock.monotonic()
                 pod = self._queue.pop(began_s)
                 if pod is None:
-                    await self._rest()
+                    await self._wait_for_work()
                     break
                 try:
-                    write = await self._decide(pod)
+                    write = await self._schedule_one(pod)
                 except PluginFailed as error:
-                    write = partial(self._postpone, pod, str(error))
-                self._attempts.decided(began_s)
-                if isinstance(write, _Waiting):
+                    write = partial(self._retry_after_backoff, pod, str(error))
+                self._attempts.observe_algorithm(began_s)
+                if isinstance(write, _WaitingPod):
                     # Not in a binder task: a gang may have more pods than there are binders.
                     tasks.start_soon(self._wait_and_bind, write, began_s)
                     continue
@@ -220,72 +220,84 @@ class _Scheduling:
             # Decisions are pure computing: without this, watches and heartbeats would wait.
             await anyio.lowlevel.checkpoint()
 
-    async def _rest(self) -> None:
+    async def _wait_for_work(self) -> None:
         next_s = self._queue.next_s()
         left_s = math.inf if next_s is None else next_s - self._actor.clock.monotonic()
         with anyio.move_on_after(max(0.0, left_s)):
-            await self._watching.changed()
+            await self._handlers.changed()
 
-    async def _decide(self, pod: PodInfo) -> Writing | _Waiting:
+    async def _schedule_one(self, pod: PodInfo) -> PendingWrite | _WaitingPod:
         """Choose a node, assume the pod on it, and return the write to perform."""
         profile = self._profiles[pod.scheduler_name]
         decision = schedule(
-            pod, self._snapshot, start=self._start, random=self._actor.random, profile=profile
+            pod,
+            self._snapshot,
+            start=self._next_start_node_index,
+            random=self._actor.random,
+            profile=profile,
         )
         if isinstance(decision, Unschedulable):
-            return await self._refuse(pod, decision)
-        self._start = (self._start + decision.evaluated) % max(1, len(self._snapshot.nodes))
+            return await self._handle_unschedulable(pod, decision)
+        self._next_start_node_index = (self._next_start_node_index + decision.evaluated) % max(
+            1, len(self._snapshot.nodes)
+        )
         if self._extenders is not None:
-            return await self._extend(self._extenders, pod, decision)
-        return self._place(pod, decision.node_name)
+            return await self._run_extenders(self._extenders, pod, decision)
+        return self._assume_and_reserve(pod, decision.node_name)
 
-    async def _extend(
+    async def _run_extenders(
         self, extenders: Extenders, pod: PodInfo, decision: Placement
-    ) -> Writing | _Waiting:
+    ) -> PendingWrite | _WaitingPod:
         """Let extenders choose among the feasible nodes; no other pod is scheduled meanwhile."""
         nodes = (self._snapshot.slots[slot] for slot in decision.slots)
         scores = {n.info.name: score for n, score in zip(nodes, decision.scores, strict=True) if n}
-        whole = self._watching.whole_pod(pod)
+        full_pod = self._handlers.full_pod(pod)
         try:
             refused = (
-                await extenders.judge(whole, scores, self._watching.whole_node) if whole else {}
+                await extenders.filter_and_score(full_pod, scores, self._handlers.full_node)
+                if full_pod
+                else {}
             )
         except ExtenderFailed as error:
-            return partial(self._postpone, pod, str(error))
-        if not scores and pod.uid in self._queue and not hindrance(pod, self._snapshot):
-            return await self._refuse(
-                pod, refused_by(pod, self._snapshot, refused), is_external=True
+            return partial(self._retry_after_backoff, pod, str(error))
+        if not scores and pod.uid in self._queue and not pre_filter(pod, self._snapshot):
+            return await self._handle_unschedulable(
+                pod, rejected_by_extenders(pod, self._snapshot, refused), is_external=True
             )
         best = max(scores, key=lambda name: (scores[name], name == decision.node_name), default="")
         if pod.uid not in self._queue or not still_fits(pod, self._snapshot, best):
-            return partial(self._postpone, pod, "")
-        return self._place(pod, best)
+            return partial(self._retry_after_backoff, pod, "")
+        return self._assume_and_reserve(pod, best)
 
-    async def _postpone(self, pod: PodInfo, failure: str, reason: str = FAILED) -> Result:
+    async def _retry_after_backoff(
+        self, pod: PodInfo, failure: str, reason: str = FAILED
+    ) -> Result:
         """Try a pod again after its backoff."""
         if failure and pod.uid in self._queue:
-            await self._writer.say_why(pod, failure, self._snapshot.nomination(pod.uid), reason)
+            await self._writer.report_failure(
+                pod, failure, self._snapshot.nomination(pod.uid), reason
+            )
         self._queue.failed(pod.uid, self._actor.clock.monotonic())
-        self._watching.wake()
+        self._handlers.wake()
         return "error" if reason == FAILED else "unschedulable"
 
-    def _place(self, pod: PodInfo, node_name: str) -> Writing | _Waiting:
+    def _assume_and_reserve(self, pod: PodInfo, node_name: str) -> PendingWrite | _WaitingPod:
         """Assume a pod on a node, and run the Reserve plugins. Raises PluginFailed."""
         node = self._snapshot.nodes[node_name]
         volumes = choose_volumes(pod, self._snapshot, node) if pod.volumes.claims else ()
         devices = choose_devices(pod, self._snapshot, node) if pod.devices else []
         assert not isinstance(volumes, FilterFailure), "the node has just been found to fit"
         assert not isinstance(devices, FilterFailure), "the node has just been found to fit"
-        self._devices.promise(devices)
+        self._devices.assume_allocation(devices)
         self._snapshot.assume(pod, node_name)
         self._queue.placed(pod.uid)
-        self._watching.news.arrived(pod)
+        self._handlers.hints.pod_placed(pod)
         reservation = self._plugins.reservation(pod, node) if self._snapshot.custom else None
         if not volumes and reservation is None:
             return partial(self._bind, pod, node_name, devices)
-        self._volumes.promise(pod, volumes, node_name)
+        self._volumes.assume_volumes(pod, volumes, node_name)
         scope = self._waiting.add(pod.uid)
-        waiting = _Waiting(pod, node_name, volumes, devices, reservation, scope)
+        waiting = _WaitingPod(pod, node_name, volumes, devices, reservation, scope)
         try:
             rejection = self._plugins.reserve(reservation) if reservation else ""
         except PluginFailed:
@@ -293,10 +305,10 @@ class _Scheduling:
             raise
         if rejection:
             self._release(waiting)
-            return partial(self._postpone, pod, rejection, UNSCHEDULABLE)
+            return partial(self._retry_after_backoff, pod, rejection, UNSCHEDULABLE)
         return waiting
 
-    def _release(self, waiting: _Waiting) -> None:
+    def _release(self, waiting: _WaitingPod) -> None:
         """Give back everything that is held for a waiting pod."""
         pod = waiting.pod
         self._waiting.remove(pod.uid)
@@ -304,30 +316,34 @@ class _Scheduling:
         self._devices.withdraw(waiting.devices)
         self._snapshot.forget(pod.uid)
         self._snapshot.nominate(pod, "")
-        self._watching.news.left(pod, waiting.node_name)
+        self._handlers.hints.pod_removed(pod, waiting.node_name)
         if waiting.volumes:
             self._snapshot.changed()
-            self._watching.news.plugins(*VOLUME_PLUGINS)
+            self._handlers.hints.plugins(*VOLUME_PLUGINS)
         if waiting.reservation:
             self._plugins.unreserve(waiting.reservation)
 
-    async def _wait_and_bind(self, waiting: _Waiting, began_s: float) -> None:
+    async def _wait_and_bind(self, waiting: _WaitingPod, began_s: float) -> None:
         pod = waiting.pod
         # A cancelled wait keeps this value. It is reported only if the pod still needs a node.
         rejection: tuple[str, str] | None = ("preempted while waiting to be bound", UNSCHEDULABLE)
         try:
             with waiting.scope:
-                outcome = await self._wait(waiting)
+                outcome = await self._permit_and_pre_bind(waiting)
                 await anyio.lowlevel.checkpoint_if_cancelled()
                 rejection = outcome
         finally:
             # Also when leadership ends, because the plugins' state outlives the term.
             if rejection:
                 self._release(waiting)
-        result = await (self._postpone(pod, *rejection) if rejection else self._finish(waiting))
-        self._attempts.ended(pod.scheduler_name, result, began_s)
+        result = await (
+            self._retry_after_backoff(pod, *rejection)
+            if rejection
+            else self._bind_waiting_pod(waiting)
+        )
+        self._attempts.observe_attempt(pod.scheduler_name, result, began_s)
 
-    async def _wait(self, waiting: _Waiting) -> tuple[str, str] | None:
+    async def _permit_and_pre_bind(self, waiting: _WaitingPod) -> tuple[str, str] | None:
         """Run Permit, then bind the volumes. Return None, or a PodScheduled message and reason."""
         if reservation := waiting.reservation:
             for plugin in reservation.plugins:
@@ -345,7 +361,7 @@ class _Scheduling:
             return f'running PreBind plugin "VolumeBinding": binding volumes: {failure}', FAILED
         return None
 
-    async def _finish(self, waiting: _Waiting) -> Result:
+    async def _bind_waiting_pod(self, waiting: _WaitingPod) -> Result:
         """Bind a pod whose wait is over, and run Unreserve if that fails."""
         self._waiting.remove(waiting.pod.uid)
         self._volumes.withdraw(waiting.pod, waiting.volumes)
@@ -358,20 +374,22 @@ class _Scheduling:
                 self._plugins.unreserve(waiting.reservation)
         return result
 
-    async def _refuse(
+    async def _handle_unschedulable(
         self, pod: PodInfo, decision: Unschedulable, *, is_external: bool = False
-    ) -> Writing:
+    ) -> PendingWrite:
         """Handle an unschedulable pod, preempting if that helps.
 
         ``is_external`` is true if an extender took part in rejecting it.
         """
-        message, alike = decision.message, decision.alike
+        message, equivalence_key = decision.message, decision.equivalence_key
         victims: tuple[PodInfo, ...] = ()
         profile = self._profiles[pod.scheduler_name]
-        if decision.misfits and profile.preempts:
-            preemption = preempt(pod, self._snapshot, decision, start=self._start, profile=profile)
+        if decision.failures and profile.preempts:
+            preemption = preempt(
+                pod, self._snapshot, decision, start=self._next_start_node_index, profile=profile
+            )
             if self._extenders and isinstance(preemption, Preemption):
-                preemption = await self._extend_preemption(self._extenders, pod, preemption)
+                preemption = await self._preempt_with_extenders(self._extenders, pod, preemption)
                 is_external = is_external or isinstance(preemption, NoPreemption)
             if isinstance(preemption, Preemption):
                 # Nominate before evicting, so that the freed capacity is reserved for this pod.
@@ -380,44 +398,52 @@ class _Scheduling:
                 victims = tuple(
                     victim for victim in preemption.victims if not self._waiting.cancel(victim.uid)
                 )
-                alike = pod.uid
+                equivalence_key = pod.uid
             else:
                 message += f" preemption: {preemption.message}"
                 if not preemption.keep:
                     self._snapshot.nominate(pod, "")
         # No cluster event signals that an extender or a user's plugin would now decide differently.
         is_external = is_external or any(each.name in decision.plugins for each in profile.custom)
-        refusal = None if is_external else SchedulingFailure(pod, alike, decision.plugins)
-        return partial(self._say, pod, refusal, message, victims)
+        rejection = (
+            None if is_external else SchedulingFailure(pod, equivalence_key, decision.plugins)
+        )
+        return partial(self._report_unschedulable, pod, rejection, message, victims)
 
-    async def _extend_preemption(
+    async def _preempt_with_extenders(
         self, extenders: Extenders, pod: PodInfo, found: Preemption
     ) -> Preemption | NoPreemption:
-        whole, left = self._watching.whole_pod, found.candidates
+        full_pod, left = self._handlers.full_pod, found.candidates
         try:
-            if sent := whole(pod):
-                left = await extenders.preempt(sent, left, self._snapshot, whole)
+            if sent := full_pod(pod):
+                left = await extenders.preempt(sent, left, self._snapshot, full_pod)
         except ExtenderFailed as error:
             return NoPreemption(str(error), keep=True)
         # Do not evict for a pod that was deleted while the extenders were called.
         wanted = left and pod.uid in self._queue
-        return best_of(left) if wanted else NoPreemption("no candidate node for preemption")
+        return (
+            pick_best_candidate(left)
+            if wanted
+            else NoPreemption("no candidate node for preemption")
+        )
 
-    async def _say(
+    async def _report_unschedulable(
         self,
         pod: PodInfo,
-        refusal: SchedulingFailure | None,
+        rejection: SchedulingFailure | None,
         message: str,
         victims: tuple[PodInfo, ...],
     ) -> Result:
         """Evict victims and report why the pod is unschedulable; only then requeue it."""
         await self._writer.evict(pod, victims)
         await self._devices.release(pod)
-        written = await self._writer.say_why(pod, message, self._snapshot.nomination(pod.uid))
+        written = await self._writer.report_failure(
+            pod, message, self._snapshot.nomination(pod.uid)
+        )
         # If the reason could not be written, retry after backoff instead of awaiting an event.
         now_s = self._actor.clock.monotonic()
-        self._queue.failed(pod.uid, now_s, refusal if written else None)
-        self._watching.wake()
+        self._queue.failed(pod.uid, now_s, rejection if written else None)
+        self._handlers.wake()
         return "unschedulable"
 
     async def _bind(self, pod: PodInfo, node_name: str, devices: DeviceChoice) -> Result:
@@ -426,32 +452,32 @@ class _Scheduling:
         if binding is Binding.DONE:
             self._queue.remove(pod.uid)
             text = f"Successfully assigned {pod.key} to {node_name}"
-            self._writer.tell(pod, "Normal", "Scheduled", text)
+            self._writer.record_event(pod, "Normal", "Scheduled", text)
             return "scheduled"
         if binding is Binding.GONE:
-            self._watching.dismiss(pod.uid)
+            self._handlers.dequeue(pod.uid)
         self._snapshot.forget(pod.uid)
         self._queue.failed(pod.uid, self._actor.clock.monotonic())
-        self._watching.news.left(pod, node_name)
+        self._handlers.hints.pod_removed(pod, node_name)
         return "error"
 
     async def _binding(self, pod: PodInfo, node_name: str) -> Binding:
         extenders = self._extenders
         if (
             extenders
-            and (whole := self._watching.whole_pod(pod))
-            and (by := extenders.binder(whole))
+            and (full_pod := self._handlers.full_pod(pod))
+            and (by := extenders.binder(full_pod))
         ):
             try:
-                await extenders.bind(by, whole, node_name)
+                await extenders.bind(by, full_pod, node_name)
             except ExtenderFailed as error:
                 if await self._writer.outcome(pod, node_name) is Binding.DONE:
                     return Binding.DONE
-                await self._writer.say_why(pod, str(error), pod.nominated_node, FAILED)
+                await self._writer.report_failure(pod, str(error), pod.nominated_node, FAILED)
                 return Binding.REFUSED
             return await self._writer.outcome(pod, node_name)
         return await self._writer.bind(pod, node_name)
 
-    async def _write_all(self, attempts: MemoryObjectReceiveStream[Attempt]) -> None:
+    async def _binding_loop(self, attempts: MemoryObjectReceiveStream[Attempt]) -> None:
         async for profile, began_s, write in attempts:
-            self._attempts.ended(profile, await write(), began_s)
+            self._attempts.observe_attempt(profile, await write(), began_s)

@@ -35,14 +35,14 @@ class DeviceWriter:
         self._inventory = inventory
         self._changed = changed
 
-    def promise(self, chosen: DeviceChoice) -> None:
+    def assume_allocation(self, chosen: DeviceChoice) -> None:
         """Mark the chosen devices as taken in the cache, until ``reserve`` has written them."""
         for claim, allocation in chosen:
             if claim.allocation is None:
-                self._inventory.promise(claim.key, allocation)
+                self._inventory.assume_allocation(claim.key, allocation)
 
     def withdraw(self, chosen: DeviceChoice) -> None:
-        """Undo ``promise`` for a pod that was rejected before ``reserve``."""
+        """Undo ``assume_allocation`` for a pod that was rejected before ``reserve``."""
         for claim, _ in chosen:
             if claim.allocation is None:
                 self._inventory.withdraw(claim.key)
@@ -52,7 +52,7 @@ class DeviceWriter:
         """Allocate every claim and reserve it for the pod; return whether all succeeded."""
         done = True
         for claim, allocation in chosen:
-            written = await self._settle(pod, claim, allocation) if done else None
+            written = await self._write_with_retries(pod, claim, allocation) if done else None
             done = written is not None
             if written is not None and claim.key in self._inventory.claims:
                 self._inventory.set_claim(claim.key, project_claim(written))
@@ -61,7 +61,9 @@ class DeviceWriter:
                 self._changed(claim.key, not done)
         return done
 
-    async def _settle(self, pod: PodInfo, claim: DeviceClaim, allocation: Object) -> Object | None:
+    async def _write_with_retries(
+        self, pod: PodInfo, claim: DeviceClaim, allocation: Object
+    ) -> Object | None:
         while True:
             try:
                 return await self._write(pod, claim, allocation)

@@ -40,7 +40,7 @@ _MATCHES = ("matchExpressions", "matchFields")
 class EventHandlers:
     """Runs the informers that keep the scheduler's cache and queue up to date while it leads.
 
-    ``mine`` has this scheduler's profiles by name; only pods that name one of them are queued.
+    ``profiles`` has this scheduler's profiles by name; only pods that name one of them are queued.
     ``forget`` is called with the uid of every pod that no longer needs a node, and
     ``claim_changed`` with the namespace and name of every claim that changes. If there are
     extenders, the full pod and node objects are kept, to be sent to them.
@@ -50,7 +50,7 @@ class EventHandlers:
         self,
         client: Client,
         clock: Clock,
-        mine: Mapping[str, Profile],
+        profiles: Mapping[str, Profile],
         snapshot: Snapshot,
         queue: SchedulingQueue,
         forget: Callable[[str], None],
@@ -58,19 +58,19 @@ class EventHandlers:
         extenders: Collection[Extender] = (),
     ) -> None:
         self._clock = clock
-        self._mine = mine
+        self._profiles = profiles
         self._snapshot = snapshot
         self._queue = queue
         self._forget = forget
         self._claim_changed = claim_changed
-        self._news = QueueingHints(snapshot)
+        self._hints = QueueingHints(snapshot)
         self._changed = anyio.Event()
-        uncounted = frozenset(name for each in extenders for name in each.counts_alone)
-        keeps_objects = bool(extenders) or any(each.custom for each in mine.values())
+        uncounted = frozenset(name for each in extenders for name in each.ignored_by_scheduler)
+        keeps_objects = bool(extenders) or any(each.custom for each in profiles.values())
         self._pods = Informer(
             client,
             "pods",
-            project=partial(_as_configured, mine, uncounted),
+            project=partial(_project_with_profile, profiles, uncounted),
             keep_stored=keeps_objects,
             field_selector="status.phase!=Succeeded,status.phase!=Failed",
         )
@@ -84,7 +84,7 @@ class EventHandlers:
         self._budgets.subscribe(snapshot.set_budget)
         self._services = Informer(client, "services", project=project_service)
         self._services.subscribe(snapshot.services.change)
-        if any(each.default_spread for each in mine.values()):
+        if any(each.default_spread for each in profiles.values()):
             self._services.subscribe(self._on_service)
         classes: Informer[Object] = Informer(client, "deviceclasses", project=dict)
         slices = Informer(client, "resourceslices", project=project_slice)
@@ -113,20 +113,20 @@ class EventHandlers:
             await view.wait_synced()
 
     @property
-    def news(self) -> QueueingHints:
+    def hints(self) -> QueueingHints:
         """The cluster changes that the queue has not been told about yet; callers may add more."""
         self._changed.set()
-        return self._news
+        return self._hints
 
-    def pass_on(self) -> None:
+    def flush_hints(self) -> None:
         """Tell the queue about recent cluster changes, so that it retries the pods they may help.
 
         Afterwards ``changed`` waits for the next change.
         """
         self._changed = anyio.Event()
-        if self._news:
-            self._queue.wake(self._news)
-            self._news = QueueingHints(self._snapshot)
+        if self._hints:
+            self._queue.wake(self._hints)
+            self._hints = QueueingHints(self._snapshot)
 
     def wake(self) -> None:
         """Wake the scheduling loop, which waits in ``changed``, after the queue was modified."""
@@ -136,16 +136,16 @@ class EventHandlers:
         """Wait for a cluster event or a new pod."""
         await self._changed.wait()
 
-    def dismiss(self, uid: str) -> None:
+    def dequeue(self, uid: str) -> None:
         """Remove a pod from the scheduling queue, because it no longer needs a node."""
         self._queue.remove(uid)
         self._forget(uid)
 
-    def whole_pod(self, pod: PodInfo) -> Object | None:
+    def full_pod(self, pod: PodInfo) -> Object | None:
         """Return a pod as it is sent to extenders."""
         return self._pods.stored(pod.namespace, pod.name)
 
-    def whole_node(self, name: str) -> Object | None:
+    def full_node(self, name: str) -> Object | None:
         """Return a node as it is sent to extenders."""
         return self._nodes.stored("", name)
 
@@ -168,24 +168,24 @@ class EventHandlers:
 
     def _on_devices(self, *_: object) -> None:
         self._snapshot.changed()
-        self.news.plugins(DEVICE_PLUGIN)
+        self.hints.plugins(DEVICE_PLUGIN)
 
     def _on_service(self, old: object, new: object) -> None:
         if old != new:
             self._snapshot.changed()
-            self.news.plugins("PodTopologySpread")
+            self.hints.plugins("PodTopologySpread")
 
     def _on_node(self, old: NodeInfo | None, new: NodeInfo | None) -> None:
         if new is None:
             assert old is not None
             self._snapshot.remove_node(old.name)
-            self.news.plugins("PodTopologySpread")
+            self.hints.plugins("PodTopologySpread")
             return
         self._snapshot.set_node(new)
         # Images affect only scores, never filters.
         if old is None or attrs.evolve(old, images={}) != attrs.evolve(new, images={}):
-            self.news.node(new.name)
-            self.news.plugins("PodTopologySpread")
+            self.hints.node(new.name)
+            self.hints.plugins("PodTopologySpread")
 
     def _on_namespace(self, old: tuple[str, Labels] | None, new: tuple[str, Labels] | None) -> None:
         if new is None:
@@ -194,63 +194,63 @@ class EventHandlers:
         elif old != new:
             self._snapshot.set_namespace(*new)
             if old is not None:
-                self.news.plugins("InterPodAffinity")
+                self.hints.plugins("InterPodAffinity")
 
     def _on_claim(self, namespace: str, name: str) -> None:
         self._snapshot.changed()
-        self.news.claim(namespace, name)
+        self.hints.claim(namespace, name)
         self._claim_changed(namespace, name)
 
     def _on_storage(self) -> None:
         self._snapshot.changed()
-        self.news.plugins(*VOLUME_PLUGINS)
+        self.hints.plugins(*VOLUME_PLUGINS)
 
     def _on_pod(self, old: PodInfo | None, new: PodInfo | None) -> None:
         if old is not None and (new is None or new.uid != old.uid):
-            self._gone(old)
+            self._on_pod_deleted(old)
         if new is None:
             return
         if new.node_name or new.terminal:
-            self._settled(old, new)
+            self._on_bound_or_terminal(old, new)
         elif new.deleting:
-            self.dismiss(new.uid)
-            self._renounce(new)
+            self.dequeue(new.uid)
+            self._clear_nomination(new)
         elif self._snapshot.is_assumed(new.uid):
             if new.uid in self._queue:
                 # If it is rejected while it waits, the next attempt needs the current pod.
                 self._queue.add(new, self._clock.monotonic())
-        elif new.scheduler_name in self._mine:
+        elif new.scheduler_name in self._profiles:
             self._queue.add(new, self._clock.monotonic())
             if new.nominated_node and not self._snapshot.nomination(new.uid) and old is None:
                 # A previous leader preempted for this pod.
                 self._snapshot.nominate(new, new.nominated_node)
             self._changed.set()
 
-    def _settled(self, old: PodInfo | None, new: PodInfo) -> None:
-        self.dismiss(new.uid)
+    def _on_bound_or_terminal(self, old: PodInfo | None, new: PodInfo) -> None:
+        self.dequeue(new.uid)
         node_name = self._snapshot.node_of(new.uid)
         self._snapshot.set_pod(new)
         if new.terminal:
             if node_name:
-                self.news.left(new, node_name)
-        elif not node_name or (old is not None and old.company != new.company):
-            self.news.arrived(new)
-        if old is not None and old.needs != new.needs:
+                self.hints.pod_removed(new, node_name)
+        elif not node_name or (old is not None and old.constraints != new.constraints):
+            self.hints.pod_placed(new)
+        if old is not None and old.requirements != new.requirements:
             # It was resized in place, maybe to less.
-            self.news.room(new.node_name)
+            self.hints.capacity_freed(new.node_name)
 
-    def _renounce(self, pod: PodInfo) -> None:
+    def _clear_nomination(self, pod: PodInfo) -> None:
         nominated = self._snapshot.nomination(pod.uid)
         if nominated:
             self._snapshot.nominate(pod, "")
-            self.news.room(nominated)
+            self.hints.capacity_freed(nominated)
 
-    def _gone(self, pod: PodInfo) -> None:
-        self.dismiss(pod.uid)
+    def _on_pod_deleted(self, pod: PodInfo) -> None:
+        self.dequeue(pod.uid)
         counted = self._snapshot.node_of(pod.uid) or self._snapshot.nomination(pod.uid)
         self._snapshot.remove_pod(pod.uid)
         if counted:
-            self.news.left(pod, counted)
+            self.hints.pod_removed(pod, counted)
 
 
 def _named_labels(namespace: Object) -> tuple[str, Labels]:
@@ -258,19 +258,23 @@ def _named_labels(namespace: Object) -> tuple[str, Labels]:
     return metadata["name"], metadata.get("labels") or {}
 
 
-def _as_configured(mine: Mapping[str, Profile], uncounted: frozenset[str], pod: Object) -> PodInfo:
+def _project_with_profile(
+    profiles: Mapping[str, Profile], uncounted: frozenset[str], pod: Object
+) -> PodInfo:
     """Project a pod with its profile's settings; ``uncounted`` resources are left to extenders."""
     spec = pod["spec"]
-    profile = mine.get(spec.get("schedulerName", ""))
+    profile = profiles.get(spec.get("schedulerName", ""))
     if profile is None:
         return project_pod(pod)
     if profile.added_affinity:
         affinity = spec.setdefault("affinity", {})
-        affinity["nodeAffinity"] = _both(affinity.get("nodeAffinity") or {}, profile.added_affinity)
+        affinity["nodeAffinity"] = _merge_node_affinities(
+            affinity.get("nodeAffinity") or {}, profile.added_affinity
+        )
     return project_pod(pod, profile.ignored | uncounted, profile.default_spread or ())
 
 
-def _both(own: Mapping[str, Any], added: Mapping[str, Any]) -> Object:
+def _merge_node_affinities(own: Mapping[str, Any], added: Mapping[str, Any]) -> Object:
     """Return the conjunction of two NodeAffinities, with one term per pair of required terms."""
     made = {**own, **added, _PREFERRED: [*own.get(_PREFERRED, ()), *added.get(_PREFERRED, ())]}
     if _REQUIRED in own and _REQUIRED in added:

@@ -37,7 +37,7 @@ class Extenders:
     def __init__(self, clients: "Mapping[Extender, httpx.AsyncClient]") -> None:
         self._clients = clients
 
-    async def judge(
+    async def filter_and_score(
         self, pod: Object, scores: dict[str, int], node: Callable[[str], Object | None]
     ) -> dict[str, FilterFailure]:
         """Let the extenders filter and score the feasible nodes for a pod.
@@ -47,11 +47,13 @@ class Extenders:
         reasons for the rejections by node name. Raises ExtenderFailed.
         """
         refused: dict[str, FilterFailure] = {}
-        interested = [each for each in self._clients if each.cares_for(pod)]
+        interested = [each for each in self._clients if each.is_interested(pod)]
         for extender in (each for each in interested if each.filter_verb and scores):
-            question = _question(extender, pod, scores, node)
+            request = _extender_args(extender, pod, scores, node)
             try:
-                kept, why = await self._ask(extender, extender.filter_verb, question, _filtered)
+                kept, why = await self._send(
+                    extender, extender.filter_verb, request, _parse_filter_result
+                )
             except ExtenderFailed:
                 if extender.ignorable:
                     continue
@@ -61,10 +63,12 @@ class Extenders:
                 if name in why:
                     refused[name] = why[name]
         for extender in (each for each in interested if each.prioritize_verb and len(scores) > 1):
-            question = _question(extender, pod, scores, node)
+            request = _extender_args(extender, pod, scores, node)
             # As in kube-scheduler, scoring errors are ignored: any feasible node will do.
             with suppress(ExtenderFailed):
-                given = await self._ask(extender, extender.prioritize_verb, question, _scored)
+                given = await self._send(
+                    extender, extender.prioritize_verb, request, _parse_priorities
+                )
                 for name in scores:
                     scores[name] += given.get(name, 0) * extender.weight * _SCALE
         return refused
@@ -74,28 +78,28 @@ class Extenders:
         pod: Object,
         candidates: Sequence[Candidate],
         snapshot: Snapshot,
-        whole: Callable[[PodInfo], Object | None],
+        full_pod: Callable[[PodInfo], Object | None],
     ) -> Sequence[Candidate]:
         """Let the extenders review the nodes on which pods could be preempted for ``pod``.
 
-        Returns the nodes that they accept, each with the victims that they name. ``whole`` looks up
-        the full object of a victim. Raises ExtenderFailed.
+        Returns the nodes that they accept, each with the victims that they name. ``full_pod``
+        looks up the full object of a victim. Raises ExtenderFailed.
         """
         for extender in self._clients:
-            if not (candidates and extender.preempt_verb and extender.cares_for(pod)):
+            if not (candidates and extender.preempt_verb and extender.is_interested(pod)):
                 continue
-            short = extender.names_only
+            short = extender.node_cache_capable
             victims = {
                 each.node_name: {
-                    "Pods": [{"UID": v.uid} if short else whole(v) for v in each.victims],
+                    "Pods": [{"UID": v.uid} if short else full_pod(v) for v in each.victims],
                     "NumPDBViolations": each.violations,
                 }
                 for each in candidates
             }
-            question = {"Pod": pod, f"NodeNameTo{'Meta' if short else ''}Victims": victims}
-            read = partial(_victims, snapshot)
+            request = {"Pod": pod, f"NodeNameTo{'Meta' if short else ''}Victims": victims}
+            read = partial(_parse_preemption_result, snapshot)
             try:
-                candidates = await self._ask(extender, extender.preempt_verb, question, read)
+                candidates = await self._send(extender, extender.preempt_verb, request, read)
             except ExtenderFailed:
                 if not extender.ignorable:
                     raise
@@ -103,33 +107,33 @@ class Extenders:
 
     def binder(self, pod: Object) -> Extender | None:
         """Return the extender that binds this pod instead of the scheduler, if any."""
-        return next((e for e in self._clients if e.bind_verb and e.cares_for(pod)), None)
+        return next((e for e in self._clients if e.bind_verb and e.is_interested(pod)), None)
 
     async def bind(self, extender: Extender, pod: Object, node_name: str) -> None:
         """Bind a pod through an extender. Raises ExtenderFailed; the pod may be bound even then."""
         meta = pod["metadata"]
-        question = {
+        request = {
             "PodName": meta["name"],
             "PodNamespace": meta["namespace"],
             "PodUID": meta["uid"],
             "Node": node_name,
         }
-        await self._ask(extender, extender.bind_verb, question, _fields)
+        await self._send(extender, extender.bind_verb, request, _fields)
 
-    async def _ask(
-        self, extender: Extender, verb: str, question: Object, read: Callable[[Any], T]
+    async def _send(
+        self, extender: Extender, verb: str, request: Object, read: Callable[[Any], T]
     ) -> T:
         import httpx
 
         url = f"{extender.url.rstrip('/')}/{verb}"
         try:
             with anyio.fail_after(extender.timeout_s):
-                answer = await self._clients[extender].post(url, content=orjson.dumps(question))
-            if answer.status_code != 200:
+                response = await self._clients[extender].post(url, content=orjson.dumps(request))
+            if response.status_code != 200:
                 raise ExtenderFailed(
-                    f"failed {verb} with extender at URL {url}, code {answer.status_code}"
+                    f"failed {verb} with extender at URL {url}, code {response.status_code}"
                 )
-            return read(load_json(answer.content))
+            return read(load_json(response.content))
         except (httpx.HTTPError, httpx.InvalidURL, OSError) as error:
             raise ExtenderFailed(f'Post "{url}": {str(error) or "no answer in time"}') from None
         except (ValueError, KeyError, TypeError, AttributeError) as error:
@@ -158,24 +162,24 @@ async def open_extenders(extenders: Sequence[Extender]) -> AsyncIterator[Extende
                 await client.aclose()
 
 
-def _question(
+def _extender_args(
     extender: Extender, pod: Object, names: Iterable[str], node: Callable[[str], Object | None]
 ) -> Object:
-    if extender.names_only:
+    if extender.node_cache_capable:
         return {"Pod": pod, "Nodes": None, "NodeNames": list(names)}
     return {"Pod": pod, "Nodes": {"items": list(filter(None, map(node, names)))}, "NodeNames": None}
 
 
-def _fields(answer: Any) -> Object:
+def _fields(response: Any) -> Object:
     """Lower-case a response's keys (Go ignores case); raises ExtenderFailed on its ``error``."""
-    fields = {key.lower(): value for key, value in answer.items() if value is not None}
+    fields = {key.lower(): value for key, value in response.items() if value is not None}
     if fields.get("error"):
         raise ExtenderFailed(str(fields["error"]))
     return fields
 
 
-def _filtered(answer: Any) -> tuple[set[str], dict[str, FilterFailure]]:
-    fields = _fields(answer)
+def _parse_filter_result(response: Any) -> tuple[set[str], dict[str, FilterFailure]]:
+    fields = _fields(response)
     whole = (each["metadata"]["name"] for each in fields.get("nodes", {}).get("items") or ())
     why = {
         name: FilterFailure("Extender", (str(text),), resolvable=field == "failednodes")
@@ -185,17 +189,17 @@ def _filtered(answer: Any) -> tuple[set[str], dict[str, FilterFailure]]:
     return set(fields.get("nodenames", whole)), why
 
 
-def _scored(answer: Any) -> dict[str, int]:
-    return {each["host"]: int(each["score"]) for each in map(_fields, answer)}
+def _parse_priorities(response: Any) -> dict[str, int]:
+    return {each["host"]: int(each["score"]) for each in map(_fields, response)}
 
 
-def _victims(snapshot: Snapshot, answer: Any) -> list[Candidate]:
+def _parse_preemption_result(snapshot: Snapshot, response: Any) -> list[Candidate]:
     """Parse a preempt response into candidates.
 
     Raises ExtenderFailed for a node without victims, KeyError for an unknown node or pod.
     """
     found = []
-    for name, node_victims in _fields(answer).get("nodenametometavictims", {}).items():
+    for name, node_victims in _fields(response).get("nodenametometavictims", {}).items():
         there, fields = snapshot.nodes[name].pods, _fields(node_victims)
         victims = tuple(there[_fields(each)["uid"]] for each in fields.get("pods", ()))
         if not victims:

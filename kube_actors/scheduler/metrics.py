@@ -10,7 +10,7 @@ _ATTEMPTS, _PENDING = "scheduler_schedule_attempts_total", "scheduler_pending_po
 _ALGORITHM = "scheduler_scheduling_algorithm_duration_seconds"
 _ATTEMPT = "scheduler_scheduling_attempt_duration_seconds"
 _QUEUE = "queue"
-MEANINGS = {
+HELP_TEXTS = {
     **REQUEST_MEANINGS,
     **read_help_texts(f"""\
 {_PENDING} Number of pods waiting to be scheduled, by queue.
@@ -18,11 +18,11 @@ MEANINGS = {
 {_ALGORITHM} Duration of the scheduling algorithm in seconds.
 {_ATTEMPT} Duration of a scheduling attempt in seconds, including binding."""),
 }
-SECONDS = tuple(0.001 * 2**power for power in range(15))
+DURATION_BUCKETS_S = tuple(0.001 * 2**power for power in range(15))
 Result = Literal["scheduled", "unschedulable", "error"]
 
 
-class Attempts:
+class AttemptMetrics:
     """Records the Prometheus metrics of scheduling attempts while this scheduler is the leader.
 
     The start times passed to its methods are readings of ``clock.monotonic()``, in seconds.
@@ -32,25 +32,25 @@ class Attempts:
         self._metrics = metrics
         self._clock = clock
         self._queue = queue
-        metrics.before[_QUEUE] = self._tell_queue
+        metrics.before[_QUEUE] = self._update_pending_pods
 
-    def decided(self, began_s: float) -> None:
+    def observe_algorithm(self, began_s: float) -> None:
         """Record the duration of the scheduling algorithm for one pod, started at ``began_s``."""
         duration_s = self._clock.monotonic() - began_s
-        self._metrics.histogram(_ALGORITHM, (), SECONDS).observe(duration_s)
+        self._metrics.histogram(_ALGORITHM, (), DURATION_BUCKETS_S).observe(duration_s)
 
-    def ended(self, profile: str, result: Result, began_s: float) -> None:
+    def observe_attempt(self, profile: str, result: Result, began_s: float) -> None:
         """Record an attempt's result and duration."""
         labels = (("profile", profile), ("result", result))
         self._metrics.count(_ATTEMPTS, labels)
         duration_s = self._clock.monotonic() - began_s
-        self._metrics.histogram(_ATTEMPT, labels, SECONDS).observe(duration_s)
+        self._metrics.histogram(_ATTEMPT, labels, DURATION_BUCKETS_S).observe(duration_s)
 
     def close(self) -> None:
         """Stop reporting queue metrics once leadership is lost."""
         del self._metrics.before[_QUEUE]
         self._metrics.forget(_PENDING)
 
-    def _tell_queue(self) -> None:
+    def _update_pending_pods(self) -> None:
         for place, pods in self._queue.counts().items():
             self._metrics.gauge(_PENDING, pods, (("queue", place),))

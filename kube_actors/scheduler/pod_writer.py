@@ -47,7 +47,7 @@ class PodWriter:
         """Forget the last condition written for a pod that no longer needs a node."""
         self._reported.pop(uid, None)
 
-    def tell(self, pod: PodInfo, type: str, reason: str, message: str) -> None:
+    def record_event(self, pod: PodInfo, type: str, reason: str, message: str) -> None:
         """Record an event about a pod; never waits."""
         reference = {
             "apiVersion": "v1",
@@ -69,7 +69,7 @@ class PodWriter:
                 # A conflict means the pod is already bound or was replaced.
                 if error.code != 409:
                     text = f'running Bind plugin "DefaultBinder": {error.message}'
-                    await self.say_why(pod, text, pod.nominated_node, FAILED)
+                    await self.report_failure(pod, text, pod.nominated_node, FAILED)
                 return Binding.REFUSED
         except ActorError:
             pass
@@ -79,9 +79,9 @@ class PodWriter:
 
     async def outcome(self, pod: PodInfo, node_name: str) -> Binding:
         """Determine the outcome of a binding that got no response or that an extender made."""
-        return Binding.DONE if await self._is_on(pod, node_name) else Binding.REFUSED
+        return Binding.DONE if await self._is_bound_to(pod, node_name) else Binding.REFUSED
 
-    async def _is_on(self, pod: PodInfo, node_name: str) -> bool:
+    async def _is_bound_to(self, pod: PodInfo, node_name: str) -> bool:
         """Check whether the pod is bound to the node, retrying until the API server responds."""
         while True:
             try:
@@ -114,16 +114,16 @@ class PodWriter:
                 # It went away, or the API is busy: the next try sees what is left.
                 continue
             text = f"Preempted by pod {pod.uid} on node {victim.node_name}"
-            self.tell(victim, "Normal", "Preempted", text)
+            self.record_event(victim, "Normal", "Preempted", text)
 
-    async def say_why(
+    async def report_failure(
         self, pod: PodInfo, message: str, nominated: str, reason: str = UNSCHEDULABLE
     ) -> bool:
         """Record a FailedScheduling event, and set the PodScheduled condition if it changed.
 
         ``nominated`` is the nominated node, or "". Returns False if the write failed.
         """
-        self.tell(pod, "Warning", "FailedScheduling", message)
+        self.record_event(pod, "Warning", "FailedScheduling", message)
         known = self._reported.get(pod.uid)
         if known == (message, nominated):
             return True

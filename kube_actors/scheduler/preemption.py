@@ -13,14 +13,14 @@ import attrs
 
 from kube_actors._base.frozen import frozen
 from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
-from kube_actors.scheduler.cycle import Unschedulable, count_reasons, filter_failure_of
+from kube_actors.scheduler.cycle import Unschedulable, failed_scheduling_message, filter_failure_of
 from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Profile
 from kube_actors.scheduler.pods import PodInfo
 
 NOT_HELPFUL = "Preemption is not helpful for scheduling"
 NO_VICTIMS = "No preemption victims found for incoming pod"
 NEVER = "not eligible due to preemptionPolicy=Never."
-UNDER_WAY = "not eligible due to a terminating pod on the nominated node."
+VICTIMS_TERMINATING = "not eligible due to a terminating pod on the nominated node."
 PODS_MAX = 2000
 """After examining this many pods, settle for any candidate so that other pods get scheduled."""
 
@@ -65,7 +65,7 @@ class Candidate:
         if self._costs() != other._costs():
             return self._costs() < other._costs()
         # Victims that started later lose less work.
-        return self._since() > other._since()
+        return self._earliest_start_time() > other._earliest_start_time()
 
     def _costs(self) -> tuple[int, int, int, int]:
         priorities = [victim.priority for victim in self.victims]
@@ -73,7 +73,7 @@ class Candidate:
         total = sum(priority + (1 << 31) for priority in priorities)
         return self.violations, max(priorities), total, len(priorities)
 
-    def _since(self) -> str:
+    def _earliest_start_time(self) -> str:
         top = max(victim.priority for victim in self.victims)
         return min(victim.started for victim in self.victims if victim.priority == top)
 
@@ -92,60 +92,62 @@ def preempt(
     the nodes at which the search begins. In a large cluster only a share of the nodes is searched,
     as set in the profile, and fewer if they have many pods.
     """
-    misfits = refused.misfits
-    refusal = _not_eligible(pod, snapshot, misfits)
+    failures = refused.failures
+    refusal = _not_eligible(pod, snapshot, failures)
     if refusal:
-        return NoPreemption(refusal, keep=refusal == UNDER_WAY)
-    question = ("preemption", refused.alike)
-    known: NoPreemption | None = snapshot.recall(question)
+        return NoPreemption(refusal, keep=refusal == VICTIMS_TERMINATING)
+    cache_key = ("preemption", refused.equivalence_key)
+    known: NoPreemption | None = snapshot.cached_result(cache_key)
     if known is not None:
         return known
-    names = [name for name, misfit in misfits.items() if misfit.resolvable]
-    reasons: list[tuple[str, ...]] = [(NOT_HELPFUL,)] * (len(misfits) - len(names))
+    names = [name for name, failure in failures.items() if failure.resolvable]
+    reasons: list[tuple[str, ...]] = [(NOT_HELPFUL,)] * (len(failures) - len(names))
     least = snapshot.least_priority
     if least is None or least >= pod.priority:
         reasons += [(NO_VICTIMS,)] * len(names)
         names = []
     wanted = max(profile.candidates_min, len(names) * profile.candidates_percent // 100)
     candidates: list[Candidate] = []
-    harmless = pods = 0
+    non_violating = pods = 0
     start %= max(1, len(names))
     for name in names[start:] + names[:start]:
         node = snapshot.nodes[name]
         pods += len(node.pods)
-        found = _candidate(pod, snapshot, node)
+        found = _select_victims_on_node(pod, snapshot, node)
         if not isinstance(found, Candidate):
             reasons.append(found)
             continue
         candidates.append(found)
-        harmless += not found.violations
-        if (harmless and len(candidates) >= wanted) or pods >= PODS_MAX:
+        non_violating += not found.violations
+        if (non_violating and len(candidates) >= wanted) or pods >= PODS_MAX:
             break
     if candidates:
-        return best_of(candidates)
-    nobody = NoPreemption(count_reasons(reasons, len(misfits)))
-    snapshot.remember(question, nobody)
-    return nobody
+        return pick_best_candidate(candidates)
+    no_preemption = NoPreemption(failed_scheduling_message(reasons, len(failures)))
+    snapshot.cache_result(cache_key, no_preemption)
+    return no_preemption
 
 
-def best_of(candidates: Sequence[Candidate]) -> Preemption:
+def pick_best_candidate(candidates: Sequence[Candidate]) -> Preemption:
     """Return the best of at least one candidate; the first wins a tie."""
     best = reduce(lambda kept, other: other if other.better_than(kept) else kept, candidates)
     return Preemption(best.node_name, best.victims, candidates)
 
 
-def _candidate(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Candidate | tuple[str, ...]:
+def _select_victims_on_node(
+    pod: PodInfo, snapshot: Snapshot, node: NodeState
+) -> Candidate | tuple[str, ...]:
     """Return the victims on this node, or the reasons why preemption would not help."""
     lower = [other for other in node.pods.values() if other.priority < pod.priority]
     if not lower:
         return (NO_VICTIMS,)
     lower.sort(key=_importance)
-    with snapshot.imagine(node) as change:
+    with snapshot.simulate_changes(node) as change:
         for other in lower:
             change(other, -1)
-        misfit = filter_failure_of(pod, snapshot, node)
-        if misfit is not None:
-            return misfit.reasons
+        failure = filter_failure_of(pod, snapshot, node)
+        if failure is not None:
+            return failure.reasons
         violating = snapshot.budgets.violated_by(lower)
         protected = {other.uid for other in violating}
         victims: list[PodInfo] = []
@@ -165,16 +167,20 @@ def _importance(pod: PodInfo) -> tuple[int, str, str]:
     return -pod.priority, pod.started or "~", pod.uid
 
 
-def _not_eligible(pod: PodInfo, snapshot: Snapshot, misfits: Mapping[str, FilterFailure]) -> str:
+def _not_eligible(pod: PodInfo, snapshot: Snapshot, failures: Mapping[str, FilterFailure]) -> str:
     if pod.preemption_policy == "Never":
         return NEVER
     nominated = snapshot.nomination(pod.uid) or pod.nominated_node
     node = snapshot.nodes.get(nominated)
-    hopeless = nominated in misfits and not misfits[nominated].resolvable
-    if node is not None and not hopeless and _anybody_leaves(pod, list(node.pods.values())):
-        return UNDER_WAY
+    is_unresolvable = nominated in failures and not failures[nominated].resolvable
+    if (
+        node is not None
+        and not is_unresolvable
+        and _has_terminating_victim(pod, list(node.pods.values()))
+    ):
+        return VICTIMS_TERMINATING
     return ""
 
 
-def _anybody_leaves(pod: PodInfo, others: Sequence[PodInfo]) -> bool:
+def _has_terminating_victim(pod: PodInfo, others: Sequence[PodInfo]) -> bool:
     return any(o.deleting and o.preempted and o.priority < pod.priority for o in others)

@@ -35,12 +35,12 @@ class QueueTimes:
 class SchedulingFailure:
     """Records that a pod fits no node, and which plugins rejected it.
 
-    ``alike`` is a key for grouping such pods: while the cluster is unchanged, pods with the same
-    key would be rejected too.
+    ``equivalence_key`` is a key for grouping such pods: while the cluster is unchanged, pods with
+    the same key would be rejected too.
     """
 
     pod: PodInfo
-    alike: Hashable
+    equivalence_key: Hashable
     plugins: frozenset[str] = frozenset()
 
 
@@ -50,41 +50,42 @@ class Hint(Protocol):
     The scheduling queue uses it to decide which unschedulable pods to retry.
     """
 
-    def concerns(self, plugins: frozenset[str]) -> bool:
+    def affects_plugins(self, plugins: frozenset[str]) -> bool:
         """Check whether this batch of cluster changes affects any of the given filter plugins.
 
         If it does not, the queue skips all pods that only those plugins rejected.
         """
         ...
 
-    def helps(self, refusal: SchedulingFailure) -> bool:
+    def may_make_schedulable(self, rejection: SchedulingFailure) -> bool:
         """Check whether this batch of cluster changes may make the rejected pod schedulable."""
         ...
 
 
 @define(eq=False)
-class _Group:
+class _UnschedulableGroup:
     """Unschedulable pods that were rejected for the same reasons.
 
-    Only one of them is retried at a time. ``trial`` is that pod's uid, or "" if there is none.
+    Only one of them is retried at a time. ``retried_uid`` is that pod's uid, or "" if there is
+    none.
     """
 
-    refusal: SchedulingFailure
-    members: dict[str, "_Waiting"] = attrs.field(factory=dict)
-    trial: str = ""
+    rejection: SchedulingFailure
+    members: dict[str, "_QueuedPodInfo"] = attrs.field(factory=dict)
+    retried_uid: str = ""
     flush_s: float = 0.0
 
 
 @define(eq=False)
-class _Waiting:
+class _QueuedPodInfo:
     pod: PodInfo
     added_s: float
     attempts: int = 0
     ready_s: float = 0.0
-    place: str = "active"
-    ticket: int = 0
-    news_seen: int = 0
-    group: _Group | None = None
+    sub_queue: str = "active"
+    sequence: int = 0
+    hints_seen: int = 0
+    group: _UnschedulableGroup | None = None
 
 
 class SchedulingQueue:
@@ -92,16 +93,16 @@ class SchedulingQueue:
 
     def __init__(self, times: QueueTimes | None = None) -> None:
         self._times = times or QueueTimes()
-        self._waiting: dict[str, _Waiting] = {}
-        self._trying: dict[str, _Waiting] = {}
+        self._waiting: dict[str, _QueuedPodInfo] = {}
+        self._in_flight: dict[str, _QueuedPodInfo] = {}
         self._active: list[tuple[int, float, int, str]] = []
         self._backoff: list[tuple[float, int, str]] = []
-        self._groups: dict[Hashable, _Group] = {}
-        self._by_plugins: dict[frozenset[str], dict[_Group, None]] = {}
-        self._flushes: list[tuple[float, int, _Group]] = []
-        self._tickets = count(1)
-        self._news: deque[tuple[int, Hint]] = deque()
-        self._news_number = 0
+        self._groups: dict[Hashable, _UnschedulableGroup] = {}
+        self._by_plugins: dict[frozenset[str], dict[_UnschedulableGroup, None]] = {}
+        self._flushes: list[tuple[float, int, _UnschedulableGroup]] = []
+        self._sequence = count(1)
+        self._in_flight_hints: deque[tuple[int, Hint]] = deque()
+        self._hint_sequence = 0
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -111,7 +112,7 @@ class SchedulingQueue:
 
     def counts(self) -> dict[str, int]:
         """Return the number of pods per sub-queue; one being scheduled counts as active."""
-        places = Counter(waiting.place for waiting in self._waiting.values())
+        places = Counter(waiting.sub_queue for waiting in self._waiting.values())
         return {
             "active": places["active"] + places["trying"],
             "backoff": places["backoff"],
@@ -125,98 +126,98 @@ class SchedulingQueue:
             return
         known = self._waiting.get(pod.uid)
         if known is None:
-            self._waiting[pod.uid] = known = _Waiting(pod, now_s)
+            self._waiting[pod.uid] = known = _QueuedPodInfo(pod, now_s)
             self._activate(known)
             return
         # Only a change of what scheduling reads may help; our own status writes must not.
-        changed = (known.pod.needs, known.pod.company, known.pod.devices) != (
-            pod.needs,
-            pod.company,
+        changed = (known.pod.requirements, known.pod.constraints, known.pod.devices) != (
+            pod.requirements,
+            pod.constraints,
             pod.devices,
         )
         known.pod = pod
-        if changed and known.place == "resting":
-            self._leave(known)
-            self._postpone(known)
-        elif changed and known.place == "trying":
+        if changed and known.sub_queue == "resting":
+            self._leave_group(known)
+            self._move_to_backoff(known)
+        elif changed and known.sub_queue == "trying":
             # The attempt in progress uses the old pod, so its result does not apply.
-            known.news_seen = -1
+            known.hints_seen = -1
 
     def remove(self, uid: str) -> None:
         """Remove a pod from whichever sub-queue holds it; do nothing if it is not queued."""
         waiting = self._waiting.pop(uid, None)
-        self._trying.pop(uid, None)
-        self._drop_seen_news()
+        self._in_flight.pop(uid, None)
+        self._drop_seen_hints()
         if waiting is not None:
-            self._leave(waiting)
+            self._leave_group(waiting)
 
     def pop(self, now_s: float) -> PodInfo | None:
         """Return the next pod to schedule, or None; follow up with ``failed`` or ``remove``."""
-        self._promote(now_s)
+        self._flush_due(now_s)
         while self._active:
-            _, _, ticket, uid = heapq.heappop(self._active)
+            _, _, sequence, uid = heapq.heappop(self._active)
             waiting = self._waiting.get(uid)
-            if waiting is None or waiting.ticket != ticket or waiting.place != "active":
+            if waiting is None or waiting.sequence != sequence or waiting.sub_queue != "active":
                 continue
-            waiting.place = "trying"
+            waiting.sub_queue = "trying"
             waiting.attempts += 1
-            waiting.news_seen = self._news_number
-            self._trying[uid] = waiting
+            waiting.hints_seen = self._hint_sequence
+            self._in_flight[uid] = waiting
             return waiting.pod
         return None
 
     def placed(self, uid: str) -> None:
         """Record that a pod was scheduled, and retry the next equivalent unschedulable pod."""
         # It may now wait for minutes, and no cluster change needs to be kept for it.
-        self._trying.pop(uid, None)
+        self._in_flight.pop(uid, None)
         if uid in self._waiting:
-            self._leave(self._waiting[uid])
+            self._leave_group(self._waiting[uid])
 
-    def failed(self, uid: str, now_s: float, refusal: SchedulingFailure | None = None) -> None:
+    def failed(self, uid: str, now_s: float, rejection: SchedulingFailure | None = None) -> None:
         """Put a pod back into the queue after a failed scheduling attempt.
 
-        If ``refusal`` is given, no node fitted, and the pod waits for a cluster change that may
+        If ``rejection`` is given, no node fitted, and the pod waits for a cluster change that may
         help it. Otherwise it is retried after its backoff. Changes during the attempt are
         considered too, or the pod would wait until the periodic retry.
         """
         waiting = self._waiting.get(uid)
         if waiting is None:
             return
-        self._trying.pop(uid, None)
+        self._in_flight.pop(uid, None)
         waiting.added_s = now_s
         waiting.ready_s = now_s + self._backoff_s(waiting.attempts)
-        if refusal is None or self._has_missed_news(waiting, refusal):
-            self._postpone(waiting)
+        if rejection is None or self._has_missed_hint(waiting, rejection):
+            self._move_to_backoff(waiting)
             return
-        group = self._groups.get(refusal.alike)
+        group = self._groups.get(rejection.equivalence_key)
         if group is None:
-            group = self._groups[refusal.alike] = _Group(refusal)
-            heapq.heappush(self._flushes, (self._flush_s(now_s), next(self._tickets), group))
+            group = self._groups[rejection.equivalence_key] = _UnschedulableGroup(rejection)
+            heapq.heappush(self._flushes, (self._flush_s(now_s), next(self._sequence), group))
         if waiting.group is group:
-            group.trial = ""
+            group.retried_uid = ""
         else:
             # It failed for another reason than its group, whose other pods may still fit.
-            self._leave(waiting)
-        self._file(group, refusal)
+            self._leave_group(waiting)
+        self._index_group(group, rejection)
         group.flush_s = self._flush_s(now_s)
         group.members[uid] = waiting
-        waiting.group, waiting.place = group, "resting"
+        waiting.group, waiting.sub_queue = group, "resting"
 
     def wake(self, hint: Hint) -> None:
         """Retry the unschedulable pods that the cluster changes in ``hint`` may help.
 
         Of each group of equivalent pods, only one is retried at first.
         """
-        self._news_number += 1
-        if self._trying:
-            self._news.append((self._news_number, hint))
+        self._hint_sequence += 1
+        if self._in_flight:
+            self._in_flight_hints.append((self._hint_sequence, hint))
         else:
-            self._news.clear()
+            self._in_flight_hints.clear()
         for plugins, groups in list(self._by_plugins.items()):
-            if not hint.concerns(plugins):
+            if not hint.affects_plugins(plugins):
                 continue
             for group in list(groups):
-                if not group.trial and hint.helps(group.refusal):
+                if not group.retried_uid and hint.may_make_schedulable(group.rejection):
                     self._try_next(group)
 
     def next_s(self) -> float | None:
@@ -235,80 +236,88 @@ class SchedulingQueue:
     def _flush_s(self, now_s: float) -> float:
         return now_s + self._times.unschedulable_flush_s
 
-    def _has_missed_news(self, waiting: _Waiting, refusal: SchedulingFailure) -> bool:
-        seen = waiting.news_seen
+    def _has_missed_hint(self, waiting: _QueuedPodInfo, rejection: SchedulingFailure) -> bool:
+        seen = waiting.hints_seen
         missed = seen < 0 or any(
-            hint.helps(refusal) for number, hint in self._news if number > seen
+            hint.may_make_schedulable(rejection)
+            for number, hint in self._in_flight_hints
+            if number > seen
         )
-        self._drop_seen_news()
+        self._drop_seen_hints()
         return missed
 
-    def _drop_seen_news(self) -> None:
+    def _drop_seen_hints(self) -> None:
         """Drop the hints that arrived before every attempt that is still in progress."""
-        oldest = next(iter(self._trying.values()), None)
-        while self._news and (oldest is None or self._news[0][0] <= oldest.news_seen):
-            self._news.popleft()
+        oldest = next(iter(self._in_flight.values()), None)
+        while self._in_flight_hints and (
+            oldest is None or self._in_flight_hints[0][0] <= oldest.hints_seen
+        ):
+            self._in_flight_hints.popleft()
 
-    def _activate(self, waiting: _Waiting) -> None:
-        waiting.ticket = next(self._tickets)
-        waiting.place = "active"
-        entry = (-waiting.pod.priority, waiting.added_s, waiting.ticket, waiting.pod.uid)
+    def _activate(self, waiting: _QueuedPodInfo) -> None:
+        waiting.sequence = next(self._sequence)
+        waiting.sub_queue = "active"
+        entry = (-waiting.pod.priority, waiting.added_s, waiting.sequence, waiting.pod.uid)
         heapq.heappush(self._active, entry)
 
-    def _postpone(self, waiting: _Waiting) -> None:
-        waiting.ticket = next(self._tickets)
-        waiting.place = "backoff"
-        heapq.heappush(self._backoff, (waiting.ready_s, waiting.ticket, waiting.pod.uid))
+    def _move_to_backoff(self, waiting: _QueuedPodInfo) -> None:
+        waiting.sequence = next(self._sequence)
+        waiting.sub_queue = "backoff"
+        heapq.heappush(self._backoff, (waiting.ready_s, waiting.sequence, waiting.pod.uid))
 
-    def _leave(self, waiting: _Waiting) -> None:
+    def _leave_group(self, waiting: _QueuedPodInfo) -> None:
         """Remove a pod from its group; if it was the group's trial, retry the next member."""
         group, waiting.group = waiting.group, None
         if group is None:
             return
-        if group.trial == waiting.pod.uid:
-            group.trial = ""
+        if group.retried_uid == waiting.pod.uid:
+            group.retried_uid = ""
             self._try_next(group)
             return
         del group.members[waiting.pod.uid]
         self._forget_if_empty(group)
 
-    def _try_next(self, group: _Group) -> None:
+    def _try_next(self, group: _UnschedulableGroup) -> None:
         for uid, waiting in group.members.items():
             del group.members[uid]
-            group.trial = uid
-            self._postpone(waiting)
+            group.retried_uid = uid
+            self._move_to_backoff(waiting)
             return
         self._forget_if_empty(group)
 
-    def _forget_if_empty(self, group: _Group) -> None:
-        if not group.members and not group.trial:
-            del self._groups[group.refusal.alike]
-            self._unfile(group)
+    def _forget_if_empty(self, group: _UnschedulableGroup) -> None:
+        if not group.members and not group.retried_uid:
+            del self._groups[group.rejection.equivalence_key]
+            self._unindex_group(group)
 
-    def _file(self, group: _Group, refusal: SchedulingFailure) -> None:
-        if group.refusal.plugins != refusal.plugins:
-            self._unfile(group)
-        group.refusal = refusal
-        self._by_plugins.setdefault(refusal.plugins, {})[group] = None
+    def _index_group(self, group: _UnschedulableGroup, rejection: SchedulingFailure) -> None:
+        if group.rejection.plugins != rejection.plugins:
+            self._unindex_group(group)
+        group.rejection = rejection
+        self._by_plugins.setdefault(rejection.plugins, {})[group] = None
 
-    def _unfile(self, group: _Group) -> None:
-        filed = self._by_plugins.get(group.refusal.plugins, {})
+    def _unindex_group(self, group: _UnschedulableGroup) -> None:
+        filed = self._by_plugins.get(group.rejection.plugins, {})
         filed.pop(group, None)
         if not filed:
-            self._by_plugins.pop(group.refusal.plugins, None)
+            self._by_plugins.pop(group.rejection.plugins, None)
 
-    def _promote(self, now_s: float) -> None:
+    def _flush_due(self, now_s: float) -> None:
         while self._flushes and self._flushes[0][0] <= now_s:
             group = heapq.heappop(self._flushes)[2]
-            if self._groups.get(group.refusal.alike) is not group:
+            if self._groups.get(group.rejection.equivalence_key) is not group:
                 continue
             if group.flush_s <= now_s:
-                if not group.trial:
+                if not group.retried_uid:
                     self._try_next(group)
                 group.flush_s = self._flush_s(now_s)
-            heapq.heappush(self._flushes, (group.flush_s, next(self._tickets), group))
+            heapq.heappush(self._flushes, (group.flush_s, next(self._sequence), group))
         while self._backoff and self._backoff[0][0] <= now_s:
-            _, ticket, uid = heapq.heappop(self._backoff)
+            _, sequence, uid = heapq.heappop(self._backoff)
             waiting = self._waiting.get(uid)
-            if waiting is not None and waiting.ticket == ticket and waiting.place == "backoff":
+            if (
+                waiting is not None
+                and waiting.sequence == sequence
+                and waiting.sub_queue == "backoff"
+            ):
                 self._activate(waiting)

@@ -8,11 +8,18 @@ reads the changed object. Pods that an event cannot help are not retried for it.
 from collections.abc import Iterator
 
 from kube_actors.scheduler.cache import Snapshot
-from kube_actors.scheduler.plugins import AROUND, DEVICE_PLUGIN, VOLUME_PLUGINS, refuse
-from kube_actors.scheduler.pods import InterPodConstraints, PodInfo, Scope
+from kube_actors.scheduler.plugins import (
+    DEVICE_PLUGIN,
+    INTER_POD_PLUGINS,
+    VOLUME_PLUGINS,
+    filter_node,
+)
+from kube_actors.scheduler.pods import InterPodConstraints, PodInfo, PodSelector
 from kube_actors.scheduler.queue import SchedulingFailure
 
-ROOM = frozenset({"NodePorts", "NodeResourcesFit", "NodeVolumeLimits", "VolumeRestrictions"})
+CAPACITY_PLUGINS = frozenset(
+    {"NodePorts", "NodeResourcesFit", "NodeVolumeLimits", "VolumeRestrictions"}
+)
 """Plugins that reject a node because of what its pods already use."""
 
 
@@ -25,30 +32,36 @@ class QueueingHints:
     def __init__(self, snapshot: Snapshot) -> None:
         self._snapshot = snapshot
         self._nodes: dict[str, None] = {}
-        self._room: dict[str, None] = {}
-        self._companies: dict[InterPodConstraints, None] = {}
+        self._freed_nodes: dict[str, None] = {}
+        self._pod_constraints: dict[InterPodConstraints, None] = {}
         self._claims: set[tuple[str, str]] = set()
         self._plugins: set[str] = set()
 
     def __bool__(self) -> bool:
-        return bool(self._nodes or self._room or self._companies or self._claims or self._plugins)
+        return bool(
+            self._nodes
+            or self._freed_nodes
+            or self._pod_constraints
+            or self._claims
+            or self._plugins
+        )
 
     def node(self, name: str) -> None:
         """Note that a node was added or changed."""
         self._nodes[name] = None
 
-    def room(self, name: str) -> None:
+    def capacity_freed(self, name: str) -> None:
         """Note that capacity was freed on a node."""
-        self._room[name] = None
+        self._freed_nodes[name] = None
 
-    def arrived(self, pod: PodInfo) -> None:
+    def pod_placed(self, pod: PodInfo) -> None:
         """Note that a pod was placed."""
-        self._companies[pod.company] = None
+        self._pod_constraints[pod.constraints] = None
 
-    def left(self, pod: PodInfo, node_name: str) -> None:
+    def pod_removed(self, pod: PodInfo, node_name: str) -> None:
         """Note that a pod has left a node, or will never come to it."""
-        self._companies[pod.company] = None
-        self._room[node_name] = None
+        self._pod_constraints[pod.constraints] = None
+        self._freed_nodes[node_name] = None
         # Its claims may be ReadWriteOncePod, which blocks pods on any node.
         self._claims.update((pod.namespace, name) for name in pod.volumes.claims)
 
@@ -60,43 +73,49 @@ class QueueingHints:
         """Record a cluster change that may help the pods that the named filter plugins rejected."""
         self._plugins.update(names)
 
-    def concerns(self, plugins: frozenset[str]) -> bool:
+    def affects_plugins(self, plugins: frozenset[str]) -> bool:
         """Check whether the recorded changes affect any of the given filter plugins.
 
         If they do not, the queue skips all pods that only those plugins rejected.
         """
         return bool(
             self._nodes
-            or (self._room and not ROOM.isdisjoint(plugins))
-            or (self._companies and not AROUND.isdisjoint(plugins))
+            or (self._freed_nodes and not CAPACITY_PLUGINS.isdisjoint(plugins))
+            or (self._pod_constraints and not INTER_POD_PLUGINS.isdisjoint(plugins))
             or (self._claims and not plugins.isdisjoint((*VOLUME_PLUGINS, DEVICE_PLUGIN)))
             or not self._plugins.isdisjoint(plugins)
         )
 
-    def helps(self, refusal: SchedulingFailure) -> bool:
+    def may_make_schedulable(self, rejection: SchedulingFailure) -> bool:
         """Check whether the recorded changes may make this rejected pod schedulable."""
-        if not self._plugins.isdisjoint(refusal.plugins):
+        if not self._plugins.isdisjoint(rejection.plugins):
             return True
-        pod = refusal.pod
+        pod = rejection.pod
         if self._claims and any(
             (pod.namespace, name) in self._claims
             for name in (*pod.volumes.claims, *dict(pod.devices))
         ):
             return True
-        if not AROUND.isdisjoint(refusal.plugins):
-            about, means = pod.company, self._snapshot.means
-            for other in self._companies:
-                if any(means((scope,), other) for scope in _scopes(about, self._snapshot)):
+        if not INTER_POD_PLUGINS.isdisjoint(rejection.plugins):
+            constraints, matches = pod.constraints, self._snapshot.matches
+            for other in self._pod_constraints:
+                if any(matches((scope,), other) for scope in _scopes(constraints, self._snapshot)):
                     return True
-                if any(means((term.scope,), about) for term in other.anti_affinity):
+                if any(matches((term.scope,), constraints) for term in other.anti_affinity):
                     return True
-        nodes, needs = self._snapshot.nodes, pod.needs
-        names = self._nodes if ROOM.isdisjoint(refusal.plugins) else self._nodes | self._room
-        return any(name in nodes and refuse(needs, nodes[name]) is None for name in names)
+        nodes, requirements = self._snapshot.nodes, pod.requirements
+        names = (
+            self._nodes
+            if CAPACITY_PLUGINS.isdisjoint(rejection.plugins)
+            else self._nodes | self._freed_nodes
+        )
+        return any(
+            name in nodes and filter_node(requirements, nodes[name]) is None for name in names
+        )
 
 
-def _scopes(company: InterPodConstraints, snapshot: Snapshot) -> Iterator[Scope]:
+def _scopes(constraints: InterPodConstraints, snapshot: Snapshot) -> Iterator[PodSelector]:
     """Yield the scopes of a pod's required affinity, anti-affinity and spread rules."""
-    yield from (term.scope for term in company.affinity)
-    yield from (term.scope for term in company.anti_affinity)
-    yield from (each.scope for each in snapshot.services.spread(company) if each.hard)
+    yield from (term.scope for term in constraints.affinity)
+    yield from (term.scope for term in constraints.anti_affinity)
+    yield from (each.scope for each in snapshot.services.spread(constraints) if each.hard)

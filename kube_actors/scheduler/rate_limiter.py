@@ -5,7 +5,7 @@ from kube_actors.client import Client, RateLimitedTransport
 from kube_actors.scheduler.configuration import Rate
 
 
-def paced(client: Client, rate: Rate | None, metrics: Metrics) -> Client:
+def rate_limited(client: Client, rate: Rate | None, metrics: Metrics) -> Client:
     """Return a rate-limited client for the same user, with a token bucket of its own.
 
     If ``rate`` is None, the given client is returned unchanged.

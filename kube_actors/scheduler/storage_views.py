@@ -92,9 +92,9 @@ class StorageViews:
 
     def _on_driver(self, old: tuple[str, bool] | None, new: tuple[str, bool] | None) -> None:
         if old is not None:
-            self._storage.measuring.discard(old[0])
+            self._storage.capacity_drivers.discard(old[0])
         if new is not None and new[1]:
-            self._storage.measuring.add(new[0])
+            self._storage.capacity_drivers.add(new[0])
         self._changed()
 
     def _on_capacity(self, old: Capacity | None, new: Capacity | None) -> None:

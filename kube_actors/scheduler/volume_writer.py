@@ -38,21 +38,21 @@ class VolumeWriter:
         self._storage = snapshot.storage
         self._changes: dict[tuple[str, str], anyio.Event] = {}
 
-    def promise(self, pod: PodInfo, chosen: Sequence[VolumeChoice], node_name: str) -> None:
+    def assume_volumes(self, pod: PodInfo, chosen: Sequence[VolumeChoice], node_name: str) -> None:
         """Reserve the chosen volumes in the cache, and pin the other claims to the node."""
         for choice in chosen:
             key = (choice.claim.namespace, choice.claim.name)
             if choice.volume:
-                self._storage.promised[choice.volume] = key
+                self._storage.assumed[choice.volume] = key
             else:
                 self._storage.selected.setdefault(key, {})[pod.uid] = node_name
 
     def withdraw(self, pod: PodInfo, chosen: Sequence[VolumeChoice]) -> None:
-        """Undo ``promise``, once the claims are bound or the pod is rejected."""
+        """Undo ``assume_volumes``, once the claims are bound or the pod is rejected."""
         for choice in chosen:
             key = (choice.claim.namespace, choice.claim.name)
-            if self._storage.promised.get(choice.volume) == key:
-                del self._storage.promised[choice.volume]
+            if self._storage.assumed.get(choice.volume) == key:
+                del self._storage.assumed[choice.volume]
             pods = self._storage.selected.get(key, {})
             if pods.pop(pod.uid, None) and not pods:
                 del self._storage.selected[key]
@@ -69,9 +69,9 @@ class VolumeWriter:
                 for choice in chosen:
                     async with self._slots:
                         if choice.volume:
-                            await self._give(choice.volume, choice.claim)
+                            await self._set_claim_ref(choice.volume, choice.claim)
                         elif choice.claim.selected_node != node_name:
-                            await self._ask_for_one(choice.claim, node_name)
+                            await self._request_provisioning(choice.claim, node_name)
             except (StatusError, ActorError) as error:
                 return str(error) or type(error).__name__
             return await self._wait_until_bound(chosen, node_name)
@@ -92,7 +92,7 @@ class VolumeWriter:
                         return f'the node affinity of PV "{volume.name}" excludes "{node_name}"'
                     continue
                 pending = key
-                if self._shows(choice, claim, node_name):
+                if self._cache_shows_write(choice, claim, node_name):
                     seen.add(claim.name)
                 elif claim.name in seen or anyio.current_time() >= lag_ends_s:
                     # A provisioner removes the annotation to ask for another node.
@@ -104,14 +104,14 @@ class VolumeWriter:
                 await self._changes.setdefault(pending, anyio.Event()).wait()
         return f'node "{node_name}" was deleted'
 
-    def _shows(self, choice: VolumeChoice, claim: Claim, node_name: str) -> bool:
+    def _cache_shows_write(self, choice: VolumeChoice, claim: Claim, node_name: str) -> bool:
         """Check whether the cache shows the write that was made for a choice."""
         if not choice.volume:
             return claim.selected_node == node_name
         volume = self._storage.volumes.get(choice.volume)
         return volume is not None and volume.claimed == (claim.namespace, claim.name, claim.uid)
 
-    async def _give(self, name: str, claim: Claim) -> None:
+    async def _set_claim_ref(self, name: str, claim: Claim) -> None:
         volume = self._storage.volumes.get(name)
         if volume is None or volume.claimed == (claim.namespace, claim.name, claim.uid):
             return
@@ -130,7 +130,7 @@ class VolumeWriter:
         patch = {"metadata": metadata, "spec": {"claimRef": reference}}
         await self._client.patch("persistentvolumes", name, patch)
 
-    async def _ask_for_one(self, claim: Claim, node_name: str) -> None:
+    async def _request_provisioning(self, claim: Claim, node_name: str) -> None:
         metadata = {"uid": claim.uid, "annotations": {SELECTED_NODE: node_name}}
         await self._client.patch(
             "persistentvolumeclaims", claim.name, {"metadata": metadata}, claim.namespace

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from kube_actors.scheduler import Placement, Snapshot, Unschedulable, project_node, project_pod
-from kube_actors.scheduler.cycle import feasible_nodes_wanted, schedule
+from kube_actors.scheduler.cycle import num_feasible_nodes_to_find, schedule
 from kube_actors.scheduler.preemption import NoPreemption, Preemption, preempt
 
 
@@ -253,14 +253,14 @@ def test_init_containers_count_by_their_peak() -> None:
         ],
     }
     projected = project_pod({"metadata": {"name": "a", "namespace": "d"}, "spec": spec})
-    assert projected.needs.requests["cpu"] == 3000
+    assert projected.requirements.requests["cpu"] == 3000
 
 
 @pytest.mark.parametrize(
     ("nodes", "wanted"), [(3, 3), (100, 100), (250, 120), (1000, 420), (5000, 500), (20000, 1000)]
 )
 def test_large_clusters_score_a_share_of_their_nodes(nodes: int, wanted: int) -> None:
-    assert feasible_nodes_wanted(nodes) == wanted
+    assert num_feasible_nodes_to_find(nodes) == wanted
 
 
 def test_preemption_takes_the_least_important_and_as_few_as_possible() -> None:

@@ -75,7 +75,7 @@ def granted(inventory: Inventory, asked: Object) -> list[str] | None:
     found = allocate([project_claim(claim)], inventory, "n", {})
     if found is None:
         return None
-    inventory.promise(("default", str(len(inventory.promised))), found[0])
+    inventory.assume_allocation(("default", str(len(inventory.assumed))), found[0])
     return [f"{each['request']}={each['device']}" for each in found[0]["devices"]["results"]]
 
 

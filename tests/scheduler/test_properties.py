@@ -208,7 +208,7 @@ def test_no_placement_breaks_a_rule_and_no_refusal_is_without_a_reason(
         info = project_pod(pod)
         decision = schedule(info, snapshot, start=seed % len(by_name), random=Random(seed))
         if isinstance(decision, Unschedulable):
-            assert set(decision.misfits) == set(by_name)
+            assert set(decision.failures) == set(by_name)
             assert decision.message.startswith(f"0/{len(by_name)} nodes are available: ")
             assert all(broken_rules(pod, node, placed, world[0]) for node in world[0])
             continue
@@ -282,10 +282,10 @@ class Helps:
 
     plugin: str
 
-    def concerns(self, plugins: frozenset[str]) -> bool:
+    def affects_plugins(self, plugins: frozenset[str]) -> bool:
         return self.plugin in plugins
 
-    def helps(self, refusal: SchedulingFailure) -> bool:
+    def may_make_schedulable(self, refusal: SchedulingFailure) -> bool:
         return self.plugin in refusal.plugins
 
 
@@ -322,15 +322,19 @@ class Queueing(RuleBasedStateMachine):
         if pod is not None:
             assert pod.uid in self.pending
             assert pod.uid not in self.trying
-            assert pod.company.labels["v"] == str(self.pending[pod.uid])
+            assert pod.constraints.labels["v"] == str(self.pending[pod.uid])
             self.trying.append(pod.uid)
 
     @precondition(lambda self: self.trying)
-    @rule(alike=st.sampled_from(["", "one", "other"]))
-    def fail(self, alike: str) -> None:
+    @rule(equivalence_key=st.sampled_from(["", "one", "other"]))
+    def fail(self, equivalence_key: str) -> None:
         uid = self.trying.pop()
-        plugins = frozenset({alike})
-        refusal = SchedulingFailure(self._pod(uid, 0), alike, plugins) if alike else None
+        plugins = frozenset({equivalence_key})
+        refusal = (
+            SchedulingFailure(self._pod(uid, 0), equivalence_key, plugins)
+            if equivalence_key
+            else None
+        )
         self.queue.failed(uid, self.now_s, refusal)
 
     @precondition(lambda self: self.trying)

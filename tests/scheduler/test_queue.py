@@ -16,8 +16,8 @@ def pod(name: str, priority: int = 0, **extra: Any) -> Any:
     )
 
 
-def refuse(queue: SchedulingQueue, name: str, now_s: float, alike: str = "") -> None:
-    queue.failed(name, now_s, SchedulingFailure(pod(name), alike or name))
+def reject(queue: SchedulingQueue, name: str, now_s: float, equivalence_key: str = "") -> None:
+    queue.failed(name, now_s, SchedulingFailure(pod(name), equivalence_key or name))
 
 
 @frozen
@@ -26,11 +26,11 @@ class Helps:
 
     name: str = ""
 
-    def concerns(self, plugins: frozenset[str]) -> bool:
+    def affects_plugins(self, plugins: frozenset[str]) -> bool:
         return True
 
-    def helps(self, refusal: SchedulingFailure) -> bool:
-        return self.name in ("", refusal.pod.name)
+    def may_make_schedulable(self, rejection: SchedulingFailure) -> bool:
+        return self.name in ("", rejection.pod.name)
 
 
 def test_priority_first_then_arrival() -> None:
@@ -46,7 +46,7 @@ def test_a_misfit_waits_for_news_and_news_respects_its_backoff() -> None:
     queue = SchedulingQueue(QueueTimes(initial_backoff_s=1.0, max_backoff_s=10.0))
     queue.add(pod("a"), 0.0)
     assert queue.pop(0.0)
-    refuse(queue, "a", 0.0)
+    reject(queue, "a", 0.0)
     assert queue.pop(100.0) is None
     queue.wake(Helps())
     assert queue.pop(0.9) is None
@@ -73,7 +73,7 @@ def test_news_that_came_while_a_pod_was_tried_is_not_lost() -> None:
     queue.add(pod("a"), 0.0)
     assert queue.pop(0.0)
     queue.wake(Helps())
-    refuse(queue, "a", 0.0)
+    reject(queue, "a", 0.0)
     assert queue.pop(1.0) is not None
 
 
@@ -81,7 +81,7 @@ def test_an_unschedulable_pod_is_tried_again_after_the_flush() -> None:
     queue = SchedulingQueue()
     queue.add(pod("a"), 0.0)
     assert queue.pop(0.0)
-    refuse(queue, "a", 0.0)
+    reject(queue, "a", 0.0)
     assert queue.pop(299.0) is None
     assert queue.next_s() == 300.0
     assert queue.pop(300.0) is not None
@@ -107,7 +107,7 @@ def test_our_own_status_write_does_not_wake_an_unschedulable_pod() -> None:
     queue = SchedulingQueue()
     queue.add(pod("a"), 0.0)
     assert queue.pop(0.0)
-    refuse(queue, "a", 0.0)
+    reject(queue, "a", 0.0)
     queue.add(pod("a"), 5.0)
     assert queue.pop(50.0) is None
     queue.add(pod("a", nodeSelector={"x": "y"}), 51.0)
@@ -119,14 +119,14 @@ def test_news_that_helps_nobody_wakes_nobody() -> None:
     queue.add(pod("a"), 0.0)
     assert queue.pop(0.0)
     queue.wake(Helps("nobody"))
-    refuse(queue, "a", 0.0)
+    reject(queue, "a", 0.0)
     queue.wake(Helps("b"))
     assert queue.pop(100.0) is None
     queue.wake(Helps("a"))
     assert queue.pop(100.0) is not None
 
 
-def alike(count: int) -> SchedulingQueue:
+def equivalence_key(count: int) -> SchedulingQueue:
     """A queue with pods that were all refused alike."""
     queue = SchedulingQueue()
     for name in map(str, range(count)):
@@ -134,23 +134,23 @@ def alike(count: int) -> SchedulingQueue:
     for _ in range(count):
         tried = queue.pop(0.0)
         assert tried
-        refuse(queue, tried.name, 0.0, "alike")
+        reject(queue, tried.name, 0.0, "alike")
     return queue
 
 
 def test_of_pods_that_are_refused_alike_one_is_tried_for_all() -> None:
-    queue = alike(5)
+    queue = equivalence_key(5)
     queue.wake(Helps())
     first = queue.pop(10.0)
     assert first
     assert first.name == "0"
     assert queue.pop(10.0) is None
-    refuse(queue, "0", 10.0, "alike")
+    reject(queue, "0", 10.0, "alike")
     assert queue.pop(100.0) is None
 
 
 def test_once_one_has_found_a_node_the_next_alike_is_tried() -> None:
-    queue = alike(3)
+    queue = equivalence_key(3)
     queue.wake(Helps())
     for name in ("0", "1", "2"):
         tried = queue.pop(10.0)
@@ -162,17 +162,17 @@ def test_once_one_has_found_a_node_the_next_alike_is_tried() -> None:
 
 
 def test_one_that_is_refused_for_another_reason_does_not_answer_for_the_others() -> None:
-    queue = alike(2)
+    queue = equivalence_key(2)
     queue.wake(Helps())
     assert queue.pop(10.0)
-    refuse(queue, "0", 10.0, "not alike")
+    reject(queue, "0", 10.0, "not alike")
     tried = queue.pop(10.0)
     assert tried
     assert tried.name == "1"
 
 
 def test_a_pod_that_goes_while_it_is_tried_for_others_leaves_them_their_turn() -> None:
-    queue = alike(2)
+    queue = equivalence_key(2)
     queue.wake(Helps())
     assert queue.pop(10.0)
     queue.remove("0")
@@ -187,4 +187,4 @@ def test_hints_are_dropped_after_a_successful_attempt() -> None:
     assert queue.pop(0.0)
     queue.wake(Helps())
     queue.remove("a")
-    assert not queue._news
+    assert not queue._in_flight_hints

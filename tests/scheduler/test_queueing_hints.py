@@ -13,11 +13,11 @@ WEB = {"app": "web"}
 def refused(wanted: Any, snapshot: Any) -> SchedulingFailure:
     decision = decide(wanted, snapshot)
     assert isinstance(decision, Unschedulable)
-    return SchedulingFailure(wanted, decision.alike, decision.plugins)
+    return SchedulingFailure(wanted, decision.equivalence_key, decision.plugins)
 
 
-def told(news: QueueingHints, refusal: SchedulingFailure) -> bool:
-    return news.concerns(refusal.plugins) and news.helps(refusal)
+def told(hints: QueueingHints, rejection: SchedulingFailure) -> bool:
+    return hints.affects_plugins(rejection.plugins) and hints.may_make_schedulable(rejection)
 
 
 def test_room_helps_who_fits_into_it_and_nobody_else() -> None:
@@ -27,9 +27,9 @@ def test_room_helps_who_fits_into_it_and_nobody_else() -> None:
     large = refused(pod("large", cpu="3"), snapshot)
     elsewhere = refused(pod("elsewhere", nodeSelector={"disk": "ssd"}), snapshot)
     snapshot.remove_pod(there[0].uid)
-    news = QueueingHints(snapshot)
-    news.left(there[0], "n")
-    assert [told(news, each) for each in (small, large, elsewhere)] == [True, False, False]
+    hints = QueueingHints(snapshot)
+    hints.pod_removed(there[0], "n")
+    assert [told(hints, each) for each in (small, large, elsewhere)] == [True, False, False]
 
 
 def test_a_pod_that_leaves_helps_who_avoided_it() -> None:
@@ -39,9 +39,9 @@ def test_a_pod_that_leaves_helps_who_avoided_it() -> None:
     snapshot = cluster(node("n"), pods=(web, other))
     loner = refused(pod("loner", affinity={"podAntiAffinity": required}), snapshot)
     for leaving, helps in ((other, False), (web, True)):
-        news = QueueingHints(snapshot)
-        news.left(leaving, "n")
-        assert told(news, loner) is helps
+        hints = QueueingHints(snapshot)
+        hints.pod_removed(leaving, "n")
+        assert told(hints, loner) is helps
 
 
 def test_a_pod_that_arrives_helps_who_wants_to_be_near_it() -> None:
@@ -49,11 +49,11 @@ def test_a_pod_that_arrives_helps_who_wants_to_be_near_it() -> None:
     required = {"requiredDuringSchedulingIgnoredDuringExecution": [term]}
     snapshot = cluster(node("n"))
     friend = refused(pod("friend", affinity={"podAffinity": required}), snapshot)
-    news = QueueingHints(snapshot)
-    news.arrived(pod("db", labels={"app": "db"}))
-    assert not told(news, friend)
-    news.arrived(pod("web", labels=WEB))
-    assert told(news, friend)
+    hints = QueueingHints(snapshot)
+    hints.pod_placed(pod("db", labels={"app": "db"}))
+    assert not told(hints, friend)
+    hints.pod_placed(pod("web", labels=WEB))
+    assert told(hints, friend)
 
 
 def test_a_claim_helps_its_own_pod() -> None:
@@ -61,9 +61,9 @@ def test_a_claim_helps_its_own_pod() -> None:
     snapshot = cluster(node("n"))
     waiting = refused(pod("p", volumes=mounted), snapshot)
     for name, helps in (("theirs", False), ("mine", True)):
-        news = QueueingHints(snapshot)
-        news.claim("default", name)
-        assert told(news, waiting) is helps
+        hints = QueueingHints(snapshot)
+        hints.claim("default", name)
+        assert told(hints, waiting) is helps
 
 
 def test_a_claim_that_one_pod_may_have_is_free_on_every_node_once_that_one_has_left() -> None:
@@ -74,9 +74,9 @@ def test_a_claim_that_one_pod_may_have_is_free_on_every_node_once_that_one_has_l
     snapshot.set_pod(holder)
     heir = refused(mounting("heir", "data", cpu="3"), snapshot)
     snapshot.remove_pod(holder.uid)
-    news = QueueingHints(snapshot)
-    news.left(holder, "n1")
-    assert told(news, heir)
+    hints = QueueingHints(snapshot)
+    hints.pod_removed(holder, "n1")
+    assert told(hints, heir)
 
 
 def test_a_new_node_helps_whom_it_takes() -> None:
@@ -84,6 +84,6 @@ def test_a_new_node_helps_whom_it_takes() -> None:
     large = refused(pod("large", cpu="3"), snapshot)
     for name, cpu, helps in (("small", "2", False), ("big", "8", True)):
         snapshot.set_node(node(name, cpu=cpu))
-        news = QueueingHints(snapshot)
-        news.node(name)
-        assert told(news, large) is helps
+        hints = QueueingHints(snapshot)
+        hints.node(name)
+        assert told(hints, large) is helps

@@ -110,8 +110,8 @@ def test_a_claim_that_waits_for_its_pod_gets_the_smallest_volume_that_is_large_e
     chosen = choose_volumes(wanted, snapshot, snapshot.nodes["n2"])
     assert not isinstance(chosen, FilterFailure)
     assert [choice.volume for choice in chosen] == ["right"]
-    snapshot.storage.promised["right"] = ("default", "other")
-    snapshot.storage.promised["large"] = ("default", "other")
+    snapshot.storage.assumed["right"] = ("default", "other")
+    snapshot.storage.assumed["large"] = ("default", "other")
     snapshot.changed()
     said = refusal(wanted, snapshot)
     assert "2 node(s) didn't find available persistent volumes to bind" in said
@@ -175,7 +175,7 @@ def test_a_node_is_compared_with_its_own_capacities_only(monkeypatch: pytest.Mon
     storage = snapshot.storage
     add_class(snapshot, "c", "driver", volumeBindingMode="WaitForFirstConsumer")
     add_claim(snapshot, "data", storageClassName="c")
-    storage.measuring.add("driver")
+    storage.capacity_drivers.add("driver")
     claim = storage.claims["default", "data"]
     own = [room(name, "1Gi", matchLabels={ZONE: "a", HOSTNAME: name}) for name in names]
     for each in own:
@@ -184,7 +184,9 @@ def test_a_node_is_compared_with_its_own_capacities_only(monkeypatch: pytest.Mon
     monkeypatch.setattr(LabelSelector, "matches", lambda *a: compared.append(a) or matches(*a))
 
     def roomy() -> list[str]:
-        return [name for name in names if storage.has_room(claim, snapshot.nodes[name].info.labels)]
+        return [
+            name for name in names if storage.has_capacity(claim, snapshot.nodes[name].info.labels)
+        ]
 
     assert roomy() == names
     assert len(compared) == len(names)

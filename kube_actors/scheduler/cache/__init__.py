@@ -8,7 +8,7 @@ It tracks volumes and disruption budgets too.
 """
 
 from kube_actors.scheduler.cache.budgets import project_budget
-from kube_actors.scheduler.cache.domains import Span, Tally
+from kube_actors.scheduler.cache.domains import DomainCounter, TopologySpec
 from kube_actors.scheduler.cache.equivalence import FilterFailure, NodeResult, NodeResults
 from kube_actors.scheduler.cache.node import NodeInfo, NodeState, project_node
 from kube_actors.scheduler.cache.services import project_service
@@ -32,9 +32,9 @@ __all__ = [
     "NodeState",
     "CountQuery",
     "Snapshot",
-    "Span",
+    "TopologySpec",
     "Storage",
-    "Tally",
+    "DomainCounter",
     "project_budget",
     "project_capacity",
     "project_driver",

@@ -62,7 +62,9 @@ class Budgets:
         for pod in pods:
             over = False
             for name, budget in self._known.get(pod.namespace, {}).items():
-                if pod.name in budget.disrupted or not budget.selector.matches(pod.company.labels):
+                if pod.name in budget.disrupted or not budget.selector.matches(
+                    pod.constraints.labels
+                ):
                     continue
                 key = (pod.namespace, name)
                 spent[key] = spent.get(key, 0) + 1

@@ -1,8 +1,8 @@
 """Tracks which topology domain (such as a zone) each node is in, and counts pods per domain.
 
-A ``Region`` maps nodes to domains, and any number of pod counters (``Tally``) share it. Both are
-updated incrementally, so no query scans all nodes or all pods. Nodes are identified by their slot,
-which is their index in the scheduler cache.
+``TopologyDomains`` maps nodes to domains, and any number of pod counters (``DomainCounter``) share
+it. Both are updated incrementally, so no query scans all nodes or all pods. Nodes are identified by
+their slot, which is their index in the scheduler cache.
 """
 
 from collections.abc import Iterator
@@ -15,35 +15,37 @@ from kube_actors.scheduler.pods import NodeRequirements
 
 
 @frozen(cache_hash=True)
-class Span:
+class TopologySpec:
     """Defines how nodes are grouped into topology domains, and which nodes take part.
 
     Nodes with the same value for the label ``key`` form one domain. A node takes part only if:
 
-    - it also has every label that is listed in ``beside``,
-    - it matches the node selector and node affinity in ``needs`` (unless that is None), and
+    - it also has every label that is listed in ``other_keys``,
+    - it matches the node selector and node affinity in ``requirements`` (unless that is None), and
     - the tolerations in ``tolerated`` cover its taints (unless that is None).
     """
 
     key: str
-    beside: tuple[str, ...] = ()
-    needs: NodeRequirements | None = None
+    other_keys: tuple[str, ...] = ()
+    requirements: NodeRequirements | None = None
     tolerated: tuple[Toleration, ...] | None = None
 
     def domain_of(self, node: NodeInfo) -> str | None:
         """Return the node's domain, or None if the node is not eligible."""
         labels = node.labels
-        if self.key not in labels or any(key not in labels for key in self.beside):
+        if self.key not in labels or any(key not in labels for key in self.other_keys):
             return None
-        needs = self.needs
-        if needs and not allows(needs.node_selector, needs.required_terms, labels, node.name):
+        requirements = self.requirements
+        if requirements and not allows(
+            requirements.node_selector, requirements.required_terms, labels, node.name
+        ):
             return None
         if self.tolerated is not None and repelled(self.tolerated, node.taints):
             return None
         return labels[self.key]
 
 
-class Region:
+class TopologyDomains:
     """Records which topology domain (such as a zone) each node is in, for one topology key.
 
     Nodes are identified by their index in the cache (slot), and domains by a number. ``domains``
@@ -51,11 +53,11 @@ class Region:
     ``len`` counts the domains. Numbers are reused, so that lists indexed by domain stay short.
     """
 
-    def __init__(self, span: Span) -> None:
-        self.span = span
+    def __init__(self, spec: TopologySpec) -> None:
+        self.spec = spec
         self.domains: list[int] = []
         self.members: list[dict[int, None]] = [{}]
-        self.tallies: dict[Tally, None] = {}
+        self.counters: dict[DomainCounter, None] = {}
         self._numbers: dict[str, int] = {}
         self._names: list[str | None] = [None]
         self._free: list[int] = []
@@ -90,8 +92,8 @@ class Region:
                 self.members.append({})
                 self._names.append(domain)
             self._numbers[domain] = number
-            for tally in self.tallies:
-                tally.open(number)
+            for counter in self.counters:
+                counter.open(number)
         self.members[number][slot] = None
         return number
 
@@ -102,61 +104,63 @@ class Region:
             assert name is not None
             del self._numbers[name]
             self._free.append(number)
-            for tally in self.tallies:
-                tally.close(number)
+            for counter in self.counters:
+                counter.close(number)
 
 
-class Tally:
+class DomainCounter:
     """Counts pods in each topology domain, for one affinity or spread rule.
 
     ``counts`` is indexed by the domain's number, and ``pods`` is the total.
     """
 
-    __slots__ = ("_levels", "counts", "pods", "region")
+    __slots__ = ("_domains_by_count", "counts", "pods", "topology")
 
-    def __init__(self, region: Region) -> None:
-        self.region = region
-        self.counts = [0] * len(region.members)
+    def __init__(self, topology: TopologyDomains) -> None:
+        self.topology = topology
+        self.counts = [0] * len(topology.members)
         self.pods = 0
         # Domains indexed by pod count, so that finding the minimum needs no scan.
-        empty = [number for number, members in enumerate(region.members) if members]
-        self._levels: dict[int, dict[int, None]] = {0: dict.fromkeys(empty)}
-        region.tallies[self] = None
+        empty = [number for number, members in enumerate(topology.members) if members]
+        self._domains_by_count: dict[int, dict[int, None]] = {0: dict.fromkeys(empty)}
+        topology.counters[self] = None
 
     @property
     def least(self) -> int:
         """The smallest pod count of any domain; 0 without domains."""
-        return min((level for level, domains in self._levels.items() if domains), default=0)
+        return min(
+            (level for level, domains in self._domains_by_count.items() if domains), default=0
+        )
 
     def below(self, most: int) -> Iterator[int]:
         """Yield the index of every node whose domain has no more than ``most`` pods.
 
         The nodes of the emptiest domains come first.
         """
-        for level in sorted(self._levels):
+        for level in sorted(self._domains_by_count):
             if level <= most:
-                for number in self._levels[level]:
-                    yield from self.region.members[number]
+                for number in self._domains_by_count[level]:
+                    yield from self.topology.members[number]
 
     def open(self, number: int) -> None:
         """Start counting pods for a new topology domain, identified by ``number``."""
         if number == len(self.counts):
             self.counts.append(0)
-        self._levels.setdefault(0, {})[number] = None
+        self._domains_by_count.setdefault(0, {})[number] = None
 
     def close(self, number: int) -> None:
         """Stop counting pods for a topology domain that has become empty."""
-        del self._levels[0][number]
+        del self._domains_by_count[0][number]
 
     def add(self, slot: int, change: int) -> None:
         """Add ``change`` to the pod count of the topology domain of the node at index ``slot``."""
-        domain = self.region.domains[slot]
+        domain = self.topology.domains[slot]
         if not domain:
             return
         before = self.counts[domain]
         self.counts[domain] = after = before + change
         self.pods += change
-        levels = self._levels
+        levels = self._domains_by_count
         if after not in levels:
             levels[after] = {}
         levels[after][domain] = None

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from kube_actors._base.frozen import frozen
 from kube_actors.scheduler.pods import NodeRequirements
 
-KEPT_MAX = 64
+ENTRIES_MAX = 64
 
 
 @frozen
@@ -30,14 +30,14 @@ class NodeResult(NamedTuple):
     """One node's filter result and scores.
 
     ``points`` is the weighted sum of the scores that need no normalization across nodes.
-    ``preferred`` is the weight of the matching preferred node affinity terms, ``shunned`` the
-    number of untolerated PreferNoSchedule taints.
+    ``preferred`` is the weight of the matching preferred node affinity terms,
+    ``intolerable_taints`` the number of untolerated PreferNoSchedule taints.
     """
 
-    misfit: FilterFailure | None
+    failure: FilterFailure | None
     points: int = 0
     preferred: int = 0
-    shunned: int = 0
+    intolerable_taints: int = 0
 
 
 class NodeResults:
@@ -45,26 +45,28 @@ class NodeResults:
 
     The lists are indexed by the node's position in the cache (its slot). ``fits`` marks the
     feasible nodes. ``unevaluated`` holds the nodes that have changed or were never evaluated.
-    ``shunned`` counts the nodes with untolerated PreferNoSchedule taints.
+    ``intolerable_taints`` counts the nodes with untolerated PreferNoSchedule taints.
     """
 
-    __slots__ = ("by_slot", "fits", "points", "shunned", "unevaluated")
+    __slots__ = ("by_slot", "fits", "intolerable_taints", "points", "unevaluated")
 
     def __init__(self, slots: Iterable[int], size: int) -> None:
         self.by_slot: list[NodeResult | None] = [None] * size
         self.fits = [False] * size
         self.points = [0] * size
-        self.shunned = 0
+        self.intolerable_taints = 0
         self.unevaluated = dict.fromkeys(slots)
 
-    def put(self, slot: int, answer: NodeResult) -> None:
+    def put(self, slot: int, result: NodeResult) -> None:
         """Store a node's result."""
         self.unevaluated.pop(slot, None)
         before = self.by_slot[slot]
-        self.shunned += (answer.shunned > 0) - (before is not None and before.shunned > 0)
-        self.by_slot[slot] = answer
-        self.fits[slot] = answer.misfit is None
-        self.points[slot] = answer.points
+        self.intolerable_taints += (result.intolerable_taints > 0) - (
+            before is not None and before.intolerable_taints > 0
+        )
+        self.by_slot[slot] = result
+        self.fits[slot] = result.failure is None
+        self.points[slot] = result.points
 
     def grow(self, more: int) -> None:
         """Make room in the result lists for additional nodes; ``more`` is their number."""
@@ -80,29 +82,29 @@ class EquivalenceCache:
     """
 
     def __init__(self) -> None:
-        self._kept: OrderedDict[tuple[str, NodeRequirements], NodeResults] = OrderedDict()
+        self._entries: OrderedDict[tuple[str, NodeRequirements], NodeResults] = OrderedDict()
         self._slots = 0
 
-    def of(self, profile: str, needs: NodeRequirements) -> NodeResults:
+    def of(self, profile: str, requirements: NodeRequirements) -> NodeResults:
         """Return the per-node results for a profile and a pod's requirements, creating them if new.
 
         The caller reads the entry and fills in what is missing, before the cluster snapshot
         changes.
         """
-        key = (profile, needs)
-        known = self._kept.get(key)
+        key = (profile, requirements)
+        known = self._entries.get(key)
         if known is not None:
-            self._kept.move_to_end(key)
+            self._entries.move_to_end(key)
             return known
-        known = self._kept[key] = NodeResults(range(self._slots), self._slots)
-        if len(self._kept) > KEPT_MAX:
-            self._kept.popitem(last=False)
+        known = self._entries[key] = NodeResults(range(self._slots), self._slots)
+        if len(self._entries) > ENTRIES_MAX:
+            self._entries.popitem(last=False)
         return known
 
-    def touch(self, slot: int) -> None:
+    def invalidate(self, slot: int) -> None:
         """Invalidate the cached results of a node that has changed."""
         more = slot + 1 - self._slots
-        for known in self._kept.values():
+        for known in self._entries.values():
             if more > 0:
                 known.grow(more)
             known.unevaluated[slot] = None

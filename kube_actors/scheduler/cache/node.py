@@ -52,17 +52,17 @@ class NodeState:
 
     ``requested`` is the exact total. ``cpu`` and ``memory`` are totals for scoring: they count 100m
     and 200 MiB for pods without requests, so that those are spread too, as kube-scheduler's
-    ``NonZeroRequested`` does. ``slot`` is the node's index in every per-node list. ``mounting``
-    holds the pods that have volume claims or inline disks.
+    ``NonZeroRequested`` does. ``slot`` is the node's index in every per-node list.
+    ``pods_with_volumes`` holds the pods that have volume claims or inline disks.
     """
 
-    __slots__ = ("cpu", "info", "memory", "mounting", "pods", "ports", "requested", "slot")
+    __slots__ = ("cpu", "info", "memory", "pods", "pods_with_volumes", "ports", "requested", "slot")
 
     def __init__(self, info: NodeInfo, slot: int) -> None:
         self.info = info
         self.slot = slot
         self.pods: dict[str, PodInfo] = {}
-        self.mounting: dict[str, PodInfo] = {}
+        self.pods_with_volumes: dict[str, PodInfo] = {}
         self.requested: dict[str, int] = {}
         self.ports: dict[HostPort, int] = {}
         self.cpu = 0
@@ -76,17 +76,17 @@ class NodeState:
             del self.pods[pod.uid]
         if pod.volumes is not NO_VOLUMES:
             if sign > 0:
-                self.mounting[pod.uid] = pod
+                self.pods_with_volumes[pod.uid] = pod
             else:
-                del self.mounting[pod.uid]
-        needs, requested = pod.needs, self.requested
-        for name, value in needs.requests.items():
+                del self.pods_with_volumes[pod.uid]
+        requirements, requested = pod.requirements, self.requested
+        for name, value in requirements.requests.items():
             requested[name] = requested.get(name, 0) + sign * value
-        for port in needs.host_ports:
+        for port in requirements.host_ports:
             left = self.ports.get(port, 0) + sign
             if left:
                 self.ports[port] = left
             else:
                 self.ports.pop(port, None)
-        self.cpu += sign * needs.cpu
-        self.memory += sign * needs.memory
+        self.cpu += sign * requirements.cpu
+        self.memory += sign * requirements.memory

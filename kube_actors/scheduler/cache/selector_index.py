@@ -1,20 +1,20 @@
 """Index keys for matching pods with affinity and spread rules, without comparing every pair.
 
 A pod is indexed under each of its labels. A rule is indexed under the values of one label that its
-selector requires. A pod and a rule are compared only if they share a key (here called a shelf), and
-they share at most one.
+selector requires. A pod and a rule are compared only if they share a key, and they share at most
+one.
 """
 
 from collections.abc import Iterator
 
-from kube_actors.scheduler.pods import InterPodConstraints, Scope
+from kube_actors.scheduler.pods import InterPodConstraints, PodSelector
 
-Shelf = tuple[str, ...]
+IndexKey = tuple[str, ...]
 
 _OWNER = ""
 
 
-def index_keys_of_pod(pod: InterPodConstraints) -> Iterator[Shelf]:
+def index_keys_of_pod(pod: InterPodConstraints) -> Iterator[IndexKey]:
     """Yield every index key under which a rule that selects this pod may be stored."""
     namespace = pod.namespace
     yield ()
@@ -24,7 +24,7 @@ def index_keys_of_pod(pod: InterPodConstraints) -> Iterator[Shelf]:
         yield (namespace, *label)
 
 
-def index_keys_of_scope(scope: Scope) -> tuple[Shelf, ...]:
+def index_keys_of_scope(scope: PodSelector) -> tuple[IndexKey, ...]:
     """Return the keys under which to index an affinity or spread rule, given what it selects.
 
     A rule that selects nothing has no keys.

@@ -6,7 +6,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.selectors import from_labels
 from kube_actors.scheduler.cache.buckets import remove_member
-from kube_actors.scheduler.pods import InterPodConstraints, Scope, SpreadConstraint
+from kube_actors.scheduler.pods import InterPodConstraints, PodSelector, SpreadConstraint
 
 
 @frozen
@@ -28,15 +28,15 @@ class Services:
     """All Services, indexed by namespace and the first label of their selector."""
 
     def __init__(self) -> None:
-        self._asking: dict[tuple[str, str, str], dict[str, Service]] = {}
+        self._by_first_label: dict[tuple[str, str, str], dict[str, Service]] = {}
 
     def change(self, old: Service | None, new: Service | None) -> None:
         """Add (``old`` is None), update or remove (``new`` is None) a Service."""
         if old is not None and old.selector:
             key = (old.namespace, *old.selector[0])
-            remove_member(self._asking, key, old.name)
+            remove_member(self._by_first_label, key, old.name)
         if new is not None and new.selector:
-            self._asking.setdefault((new.namespace, *new.selector[0]), {})[new.name] = new
+            self._by_first_label.setdefault((new.namespace, *new.selector[0]), {})[new.name] = new
 
     def spread(self, pod: InterPodConstraints) -> tuple[SpreadConstraint, ...]:
         """Return the topology spread constraints that apply to a pod.
@@ -49,7 +49,7 @@ class Services:
         siblings = self.siblings(pod)
         return tuple(attrs.evolve(each, scope=siblings) for each in pod.spread) if siblings else ()
 
-    def siblings(self, pod: InterPodConstraints) -> Scope | None:
+    def siblings(self, pod: InterPodConstraints) -> PodSelector | None:
         """Return a selector for the pods among which this pod is spread by default.
 
         These are the pods of the same controller or, if it has none, the pods that all of its
@@ -59,7 +59,7 @@ class Services:
             return pod.siblings
         labels, shared = pod.labels.items(), dict[str, str]()
         for label in labels:
-            for service in self._asking.get((pod.namespace, *label), {}).values():
+            for service in self._by_first_label.get((pod.namespace, *label), {}).values():
                 if all(each in labels for each in service.selector):
                     shared.update(service.selector)
-        return Scope(from_labels(shared), (pod.namespace,)) if shared else None
+        return PodSelector(from_labels(shared), (pod.namespace,)) if shared else None

@@ -20,7 +20,7 @@ from kube_actors.scheduler.cache.services import Services
 from kube_actors.scheduler.cache.storage import Storage
 from kube_actors.scheduler.cache.topology_counts import TopologyCounts
 from kube_actors.scheduler.devices import Inventory
-from kube_actors.scheduler.pods import InterPodConstraints, PodInfo, Scope
+from kube_actors.scheduler.pods import InterPodConstraints, PodInfo, PodSelector
 
 
 class CustomRules(Protocol):
@@ -38,29 +38,29 @@ class Snapshot:
 
     ``slots`` is the list of nodes, with None where one was removed; a node's index in it is called
     its slot. ``order`` lists the slots by a hash of the node name, so that any range of it is a
-    fair sample of zones and node types. ``version`` increases with every change. ``image_holders``
-    counts the nodes that have each image.
+    fair sample of zones and node types. ``version`` increases with every change.
+    ``image_node_counts`` counts the nodes that have each image.
     """
 
     def __init__(self) -> None:
         self.nodes: dict[str, NodeState] = {}
         self.slots: list[NodeState | None] = []
         self.order: list[int] = []
-        self.answers = EquivalenceCache()
+        self.equivalence_cache = EquivalenceCache()
         self.version = 0
         self._namespaces: dict[str, Mapping[str, str]] = {}
-        self.census = TopologyCounts(self._namespaces)
+        self.topology_counts = TopologyCounts(self._namespaces)
         self._ranks: list[tuple[int, str]] = []
         self._free_slots: list[int] = []
-        self._where: dict[str, str] = {}
+        self._node_by_pod: dict[str, str] = {}
         self._assumed: dict[str, str] = {}
-        self._stray: dict[str, dict[str, PodInfo]] = {}
+        self._pods_of_unknown_nodes: dict[str, dict[str, PodInfo]] = {}
         self._nominated: dict[str, str] = {}
-        self._nominees: dict[str, dict[str, PodInfo]] = {}
+        self._nominated_by_node: dict[str, dict[str, PodInfo]] = {}
         self._priorities: dict[int, int] = {}
         self._memo: dict[object, Any] = {}
         self._memo_version = 0
-        self.image_holders: dict[str, int] = {}
+        self.image_node_counts: dict[str, int] = {}
         self.budgets = Budgets()
         self.services = Services()
         self.storage = Storage()
@@ -76,11 +76,11 @@ class Snapshot:
             self._namespaces[name] = labels
         if before != labels:
             self.version += 1
-            self.census.forget_scopes()
+            self.topology_counts.forget_scopes()
 
-    def means(self, scopes: Iterable[Scope], pod: InterPodConstraints) -> bool:
+    def matches(self, scopes: Iterable[PodSelector], pod: InterPodConstraints) -> bool:
         """Check whether a pod matches every one of the given label and namespace selectors."""
-        return all(scope.means(pod, self._namespaces) for scope in scopes)
+        return all(scope.matches(pod, self._namespaces) for scope in scopes)
 
     def set_budget(self, old: Budget | None, new: Budget | None) -> None:
         """Add (``old`` is None), update or remove (``new`` is None) a disruption budget."""
@@ -105,10 +105,10 @@ class Snapshot:
             self._count_images(state.info, -1)
         self._count_images(info, 1)
         state.info = info
-        self.census.set_node(state.slot, info, state.pods.values())
-        self._touch(state)
+        self.topology_counts.set_node(state.slot, info, state.pods.values())
+        self._invalidate(state)
         # A pod's watch event may arrive before its node's.
-        for pod in self._stray.pop(info.name, {}).values():
+        for pod in self._pods_of_unknown_nodes.pop(info.name, {}).values():
             self._count(pod, state, 1)
 
     def remove_node(self, name: str) -> None:
@@ -117,12 +117,12 @@ class Snapshot:
         if state is None:
             return
         if state.pods:
-            self._stray[name] = dict(state.pods)
+            self._pods_of_unknown_nodes[name] = dict(state.pods)
         for pod in list(state.pods.values()):
             self._count(pod, state, -1)
-        self.census.set_node(state.slot, None)
+        self.topology_counts.set_node(state.slot, None)
         self._count_images(state.info, -1)
-        self._touch(state)
+        self._invalidate(state)
         del self.nodes[name]
         self.slots[state.slot] = None
         self._free_slots.append(state.slot)
@@ -140,19 +140,19 @@ class Snapshot:
             return
         self._assumed.pop(pod.uid, None)
         self._unnominate(pod.uid)
-        self._place(pod, pod.node_name)
+        self._add_to_node(pod, pod.node_name)
 
     def assume(self, pod: PodInfo, node_name: str) -> None:
         """Count a pod on a node before its binding is confirmed."""
         self._assumed[pod.uid] = node_name
-        self._place(pod, node_name)
+        self._add_to_node(pod, node_name)
 
     def forget(self, uid: str) -> None:
         """Undo ``assume`` after a pod's binding failed. A pod that is confirmed as bound is
         kept.
         """
         if self._assumed.pop(uid, None) is not None:
-            self._displace(uid)
+            self._remove_from_node(uid)
 
     def is_assumed(self, uid: str) -> bool:
         """Check whether a pod's binding is decided but not yet confirmed."""
@@ -163,47 +163,47 @@ class Snapshot:
         self._unnominate(pod.uid)
         if node_name:
             self._nominated[pod.uid] = node_name
-            self._nominees.setdefault(node_name, {})[pod.uid] = pod
+            self._nominated_by_node.setdefault(node_name, {})[pod.uid] = pod
             self.version += 1
 
     def _unnominate(self, uid: str) -> None:
         if name := self._nominated.pop(uid, ""):
-            remove_member(self._nominees, name, uid)
+            remove_member(self._nominated_by_node, name, uid)
             self.version += 1
 
     def nomination(self, uid: str) -> str:
         """Return a pod's nominated node, or ""."""
         return self._nominated.get(uid, "")
 
-    def nominated_beside(self, pod: PodInfo, node_name: str) -> Iterator[PodInfo]:
+    def nominated_pods_ahead_of(self, pod: PodInfo, node_name: str) -> Iterator[PodInfo]:
         """Yield the other pods that have a claim on a node's capacity ahead of ``pod``.
 
         These are the pods nominated to the node that have at least its priority.
         """
-        for uid, other in self._nominees.get(node_name, {}).items():
-            if other.priority >= pod.priority and uid != pod.uid and uid not in self._where:
+        for uid, other in self._nominated_by_node.get(node_name, {}).items():
+            if other.priority >= pod.priority and uid != pod.uid and uid not in self._node_by_pod:
                 yield other
 
-    def kept_from(self, pod: PodInfo) -> set[int]:
+    def slots_reserved_ahead_of(self, pod: PodInfo) -> set[int]:
         """Return the indexes of the nodes on which capacity is reserved ahead of ``pod``.
 
         These are the nodes to which another pod of at least its priority is nominated.
         """
         return {
             self.nodes[name].slot
-            for name in self._nominees
-            if name in self.nodes and any(self.nominated_beside(pod, name))
+            for name in self._nominated_by_node
+            if name in self.nodes and any(self.nominated_pods_ahead_of(pod, name))
         }
 
     def remove_pod(self, uid: str) -> None:
         """Forget a pod, its assumption and its nomination."""
         self._assumed.pop(uid, None)
         self._unnominate(uid)
-        self._displace(uid)
+        self._remove_from_node(uid)
 
     def node_of(self, uid: str) -> str:
         """Return the node that a pod is assumed on or bound to, or ""."""
-        return self._where.get(uid, "")
+        return self._node_by_pod.get(uid, "")
 
     @property
     def least_priority(self) -> int | None:
@@ -214,21 +214,19 @@ class Snapshot:
         """Invalidate cached results after a change to ``storage``, ``devices`` or ``services``."""
         self.version += 1
 
-    def remember(self, question: object, answer: object) -> None:
-        """Cache the result ``answer`` under the key ``question``, until the cluster state
-        changes.
-        """
-        self._memo[question] = answer
+    def cache_result(self, key: object, result: object) -> None:
+        """Cache ``result`` under ``key``, until the cluster state changes."""
+        self._memo[key] = result
 
-    def recall(self, question: object) -> Any:
+    def cached_result(self, key: object) -> Any:
         """Return a cached result, or None if there is none or the snapshot has changed."""
         if self._memo_version != self.version:
             self._memo_version = self.version
             self._memo.clear()
-        return self._memo.get(question)
+        return self._memo.get(key)
 
     @contextmanager
-    def imagine(self, node: NodeState) -> Iterator[Callable[[PodInfo, int], None]]:
+    def simulate_changes(self, node: NodeState) -> Iterator[Callable[[PodInfo, int], None]]:
         """Try out changes to a node's pods, and undo them when the ``with`` block ends.
 
         Yields a function that takes a pod and 1 to add it, or -1 to remove it. Cached results are
@@ -238,7 +236,7 @@ class Snapshot:
 
         def change(pod: PodInfo, by: int) -> None:
             node.count(pod, by)
-            self.census.count(pod, node.slot, by)
+            self.topology_counts.count(pod, node.slot, by)
             self.storage.count(pod, by)
             changes.append((pod, by))
 
@@ -247,59 +245,59 @@ class Snapshot:
         finally:
             for pod, by in reversed(changes):
                 node.count(pod, -by)
-                self.census.count(pod, node.slot, -by)
+                self.topology_counts.count(pod, node.slot, -by)
                 self.storage.count(pod, -by)
 
-    def _displace(self, uid: str) -> None:
-        name = self._where.pop(uid, None)
+    def _remove_from_node(self, uid: str) -> None:
+        name = self._node_by_pod.pop(uid, None)
         if name is None:
             return
         state = self.nodes.get(name)
         if state is not None:
             self._count(state.pods[uid], state, -1)
         else:
-            remove_member(self._stray, name, uid)
+            remove_member(self._pods_of_unknown_nodes, name, uid)
 
-    def _place(self, pod: PodInfo, node_name: str) -> None:
-        before = self._where.get(pod.uid)
+    def _add_to_node(self, pod: PodInfo, node_name: str) -> None:
+        before = self._node_by_pod.get(pod.uid)
         state = self.nodes.get(node_name)
         if before == node_name and state is not None:
             known = state.pods[pod.uid]
-            if _counts_alike(known, pod):
+            if _same_for_scheduling(known, pod):
                 # Only the binding was confirmed or the status changed: nothing to recount.
                 state.pods[pod.uid] = pod
                 return
-        self._displace(pod.uid)
-        self._where[pod.uid] = node_name
+        self._remove_from_node(pod.uid)
+        self._node_by_pod[pod.uid] = node_name
         if state is not None:
             self._count(pod, state, 1)
         else:
-            self._stray.setdefault(node_name, {})[pod.uid] = pod
+            self._pods_of_unknown_nodes.setdefault(node_name, {})[pod.uid] = pod
 
     def _count(self, pod: PodInfo, state: NodeState, change: int) -> None:
         state.count(pod, change)
-        self.census.count(pod, state.slot, change)
+        self.topology_counts.count(pod, state.slot, change)
         self.storage.count(pod, change)
         left = self._priorities.get(pod.priority, 0) + change
         if left:
             self._priorities[pod.priority] = left
         else:
             del self._priorities[pod.priority]
-        self._touch(state)
+        self._invalidate(state)
 
     def _count_images(self, info: NodeInfo, change: int) -> None:
         for name in info.images:
-            self.image_holders[name] = self.image_holders.get(name, 0) + change
+            self.image_node_counts[name] = self.image_node_counts.get(name, 0) + change
 
-    def _touch(self, state: NodeState) -> None:
+    def _invalidate(self, state: NodeState) -> None:
         self.version += 1
-        self.answers.touch(state.slot)
+        self.equivalence_cache.invalidate(state.slot)
 
 
-def _counts_alike(one: PodInfo, other: PodInfo) -> bool:
+def _same_for_scheduling(one: PodInfo, other: PodInfo) -> bool:
     return (
-        one.needs == other.needs
-        and one.company == other.company
+        one.requirements == other.requirements
+        and one.constraints == other.constraints
         and one.deleting == other.deleting
         and one.priority == other.priority
     )

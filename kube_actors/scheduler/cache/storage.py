@@ -40,7 +40,7 @@ class Capacity:
     size: int
 
     @property
-    def place(self) -> tuple[tuple[str, Texts], Texts]:
+    def index_key(self) -> tuple[tuple[str, Texts], Texts]:
         """The two-level key under which this capacity is indexed, to find it by a node's labels.
 
         The first level is the storage class and the label keys for which the node selector allows
@@ -71,62 +71,65 @@ def project_driver(csi_driver: Object) -> tuple[str, bool]:
 class Storage:
     """The scheduler's cache of PVCs, PersistentVolumes, StorageClasses and CSI objects.
 
-    ``users`` counts, for each PVC, the bound or assumed pods that mount it. ``promised`` maps each
-    volume that the scheduler has chosen to its PVC, until the API shows the binding. ``measuring``
-    holds the CSI drivers that publish their storage capacity. ``selected`` has, for each PVC that
-    awaits provisioning, the node of the assumed pods that mount it, by pod UID.
+    ``claim_ref_counts`` counts, for each PVC, the bound or assumed pods that mount it. ``assumed``
+    maps each volume that the scheduler has chosen to its PVC, until the API shows the binding.
+    ``capacity_drivers`` holds the CSI drivers that publish their storage capacity. ``selected``
+    has, for each PVC that awaits provisioning, the node of the assumed pods that mount it, by pod
+    UID.
     """
 
     def __init__(self) -> None:
-        self.promised: dict[str, Key] = {}
+        self.assumed: dict[str, Key] = {}
         self.selected: dict[Key, dict[str, str]] = {}
         self.claims: dict[Key, Claim] = {}
         self.volumes: dict[str, Volume] = {}
         self.classes: dict[str, StorageClass] = {}
         self.limits: dict[str, dict[str, int]] = {}
-        self.measuring: set[str] = set()
-        self.users: dict[Key, int] = {}
-        self._kept: dict[str, dict[str, Volume]] = {}
+        self.capacity_drivers: set[str] = set()
+        self.claim_ref_counts: dict[Key, int] = {}
+        self._volumes_by_reservation: dict[str, dict[str, Volume]] = {}
         # By class and the labels that a node must have, and then by the values of these.
-        self._room: dict[tuple[str, Texts], dict[Texts, dict[Key, Capacity]]] = {}
+        self._capacities: dict[tuple[str, Texts], dict[Texts, dict[Key, Capacity]]] = {}
 
     def set_capacity(self, old: Capacity | None, new: Capacity | None) -> None:
         """Add (``old`` is None), update or remove (``new`` is None) a CSIStorageCapacity."""
         if old is not None:
-            kind, values = old.place
-            remove_member(self._room[kind], values, old.key)
-            if not self._room[kind]:
-                del self._room[kind]
+            kind, values = old.index_key
+            remove_member(self._capacities[kind], values, old.key)
+            if not self._capacities[kind]:
+                del self._capacities[kind]
         if new is not None:
-            kind, values = new.place
-            self._room.setdefault(kind, {}).setdefault(values, {})[new.key] = new
+            kind, values = new.index_key
+            self._capacities.setdefault(kind, {}).setdefault(values, {})[new.key] = new
 
     def set_volume(self, name: str, new: Volume | None) -> None:
         """Add, update or (with None) remove a volume."""
         if (old := self.volumes.pop(name, None)) is not None:
-            remove_member(self._kept, old.kept_for, name)
+            remove_member(self._volumes_by_reservation, old.kept_for, name)
         if new is not None:
-            self.volumes[name] = self._kept.setdefault(new.kept_for, {})[name] = new
+            self.volumes[name] = self._volumes_by_reservation.setdefault(new.kept_for, {})[name] = (
+                new
+            )
         if new is None or new.claimed:
-            self.promised.pop(name, None)
+            self.assumed.pop(name, None)
 
     def count(self, pod: PodInfo, change: int) -> None:
         """Update how many pods use each of this pod's PVCs, by ``change`` (1 or -1)."""
         for name in pod.volumes.claims:
             key = (pod.namespace, name)
-            left = self.users.get(key, 0) + change
+            left = self.claim_ref_counts.get(key, 0) + change
             if left:
-                self.users[key] = left
+                self.claim_ref_counts[key] = left
             else:
-                self.users.pop(key, None)
+                self.claim_ref_counts.pop(key, None)
 
-    def has_room(self, claim: Claim, labels: Mapping[str, str]) -> bool:
+    def has_capacity(self, claim: Claim, labels: Mapping[str, str]) -> bool:
         """Check whether a claim's provisioner has capacity for a node with these labels."""
-        if self.classes[claim.storage_class].provisioner not in self.measuring:
+        if self.classes[claim.storage_class].provisioner not in self.capacity_drivers:
             return True
         return any(
             each.size >= claim.size and each.nodes.matches(labels)
-            for (storage_class, keys), places in self._room.items()
+            for (storage_class, keys), places in self._capacities.items()
             if storage_class == claim.storage_class
             for each in places.get(tuple(labels.get(key, "") for key in keys), {}).values()
         )
@@ -140,10 +143,10 @@ class Storage:
         """Return the volume that a claim is bound to, if it exists."""
         return self.volumes.get(claim.volume) if claim.volume else None
 
-    def free_for(self, claim: Claim) -> Iterator[Volume]:
+    def available_volumes(self, claim: Claim) -> Iterator[Volume]:
         """Yield the available volumes that match a claim."""
         key = (claim.namespace, claim.name)
         for kept_for in ("/".join(key), ""):
-            for volume in self._kept.get(kept_for, {}).values():
-                if self.promised.get(volume.name, key) == key and volume.suits(claim):
+            for volume in self._volumes_by_reservation.get(kept_for, {}).values():
+                if self.assumed.get(volume.name, key) == key and volume.suits(claim):
                     yield volume

@@ -10,12 +10,22 @@ from collections.abc import Iterable, Iterator
 
 from kube_actors._base.frozen import define, frozen
 from kube_actors.scheduler.cache.buckets import remove_member
-from kube_actors.scheduler.cache.domains import Region, Span, Tally
+from kube_actors.scheduler.cache.domains import DomainCounter, TopologyDomains, TopologySpec
 from kube_actors.scheduler.cache.node import NodeInfo
-from kube_actors.scheduler.cache.selector_index import Shelf, index_keys_of_pod, index_keys_of_scope
-from kube_actors.scheduler.pods import InterPodConstraints, Namespaces, PodInfo, PodTerm, Scope
+from kube_actors.scheduler.cache.selector_index import (
+    IndexKey,
+    index_keys_of_pod,
+    index_keys_of_scope,
+)
+from kube_actors.scheduler.pods import (
+    InterPodConstraints,
+    Namespaces,
+    PodInfo,
+    PodSelector,
+    PodTerm,
+)
 
-TALLIES_MAX = 1024
+COUNTERS_MAX = 1024
 
 
 @frozen(cache_hash=True)
@@ -23,41 +33,41 @@ class CountQuery:
     """Describes which pods to count per topology domain.
 
     A pod is counted if it matches every selector in ``scopes``. Terminating pods are counted only
-    if ``leaving`` is true. ``span`` defines how nodes are grouped into domains.
+    if ``terminating`` is true. ``spec`` defines how nodes are grouped into domains.
     """
 
-    scopes: tuple[Scope, ...]
-    span: Span
-    leaving: bool = True
+    scopes: tuple[PodSelector, ...]
+    spec: TopologySpec
+    terminating: bool = True
 
 
-class _Group:
+class _PodGroup:
     """A group of pods that affinity and spread rules treat alike, so that it is matched only once.
 
-    They have the same template, and either all or none are terminating. ``places`` counts them per
-    node index.
+    They have the same template, and either all or none are terminating. ``pods_by_slot`` counts
+    them per node index.
     """
 
-    __slots__ = ("company", "leaving", "places", "tallies")
+    __slots__ = ("constraints", "counters", "pods_by_slot", "terminating")
 
-    def __init__(self, company: InterPodConstraints, leaving: bool) -> None:
-        self.company = company
-        self.leaving = leaving
-        self.places: dict[int, int] = {}
-        self.tallies: dict[Tally, None] = {}
+    def __init__(self, constraints: InterPodConstraints, terminating: bool) -> None:
+        self.constraints = constraints
+        self.terminating = terminating
+        self.pods_by_slot: dict[int, int] = {}
+        self.counters: dict[DomainCounter, None] = {}
 
 
 @define(eq=False)
-class Carried:
+class ExistingPodTerm:
     """An affinity or anti-affinity term that pods already on nodes have, and where those pods are.
 
-    ``tally`` counts the pods with this term in each topology domain. ``required`` is "near" for
+    ``counter`` counts the pods with this term in each topology domain. ``required`` is "near" for
     required affinity, "apart" for required anti-affinity, and "" for a preferred term.
     """
 
     term: PodTerm
     required: str
-    tally: Tally
+    counter: DomainCounter
     groups: int = 0
 
 
@@ -71,13 +81,13 @@ class TopologyCounts:
     def __init__(self, namespaces: Namespaces) -> None:
         self._namespaces = namespaces
         self._nodes: dict[int, NodeInfo] = {}
-        self._regions: dict[Span, Region] = {}
-        self._groups: dict[tuple[InterPodConstraints, bool], _Group] = {}
-        self._shelved: dict[Shelf, dict[_Group, None]] = {}
-        self._tallies: OrderedDict[CountQuery, Tally] = OrderedDict()
-        self._queries_by_index: dict[Shelf, dict[CountQuery, None]] = {}
-        self._carried: dict[tuple[str, PodTerm], Carried] = {}
-        self._speaking: dict[Shelf, dict[Carried, None]] = {}
+        self._topologies: dict[TopologySpec, TopologyDomains] = {}
+        self._groups: dict[tuple[InterPodConstraints, bool], _PodGroup] = {}
+        self._groups_by_index: dict[IndexKey, dict[_PodGroup, None]] = {}
+        self._counters: OrderedDict[CountQuery, DomainCounter] = OrderedDict()
+        self._queries_by_index: dict[IndexKey, dict[CountQuery, None]] = {}
+        self._existing_terms: dict[tuple[str, PodTerm], ExistingPodTerm] = {}
+        self._terms_by_index: dict[IndexKey, dict[ExistingPodTerm, None]] = {}
 
     def set_node(self, slot: int, info: NodeInfo | None, pods: Iterable[PodInfo] = ()) -> None:
         """Add, update or (with None) remove a node; ``pods`` are those counted on it."""
@@ -86,136 +96,136 @@ class TopologyCounts:
         else:
             self._nodes[slot] = info
         moved = []
-        for region in self._regions.values():
-            domain = None if info is None else region.span.domain_of(info)
-            if not region.has(slot, domain):
-                moved.append((region, domain))
+        for topology in self._topologies.values():
+            domain = None if info is None else topology.spec.domain_of(info)
+            if not topology.has(slot, domain):
+                moved.append((topology, domain))
         if not moved:
             return
         counted = list(pods)
         for pod in counted:
             self.count(pod, slot, -1)
-        for region, domain in moved:
-            region.place(slot, domain)
+        for topology, domain in moved:
+            topology.place(slot, domain)
         for pod in counted:
             self.count(pod, slot, 1)
 
     def count(self, pod: PodInfo, slot: int, change: int) -> None:
         """Update the per-domain counts for a pod added to (1) or removed from (-1) a node."""
-        key = (pod.company, pod.deleting)
+        key = (pod.constraints, pod.deleting)
         group = self._groups.get(key)
         if group is None:
             group = self._groups[key] = self._new_group(*key)
-        left = group.places.get(slot, 0) + change
+        left = group.pods_by_slot.get(slot, 0) + change
         if left:
-            group.places[slot] = left
+            group.pods_by_slot[slot] = left
         else:
-            del group.places[slot]
-        for tally in group.tallies:
-            tally.add(slot, change)
-        if not group.places:
+            del group.pods_by_slot[slot]
+        for counter in group.counters:
+            counter.add(slot, change)
+        if not group.pods_by_slot:
             del self._groups[key]
             self._forget_group(group)
 
-    def tally(self, question: CountQuery) -> Tally:
-        """Return the number of pods in each topology domain that match the query ``question``.
+    def counter(self, query: CountQuery) -> DomainCounter:
+        """Return the number of pods in each topology domain that match ``query``.
 
         The result is cached, and is updated as pods change until it is evicted from that LRU cache.
         """
-        known = self._tallies.get(question)
+        known = self._counters.get(query)
         if known is not None:
-            self._tallies.move_to_end(question)
+            self._counters.move_to_end(query)
             return known
-        tally = Tally(self._region(question.span))
-        for shelf in index_keys_of_scope(question.scopes[0]):
-            self._queries_by_index.setdefault(shelf, {})[question] = None
-            for group in self._shelved.get(shelf, ()):
-                if self._means(question, group):
-                    group.tallies[tally] = None
-                    for slot, pods in group.places.items():
-                        tally.add(slot, pods)
-        self._tallies[question] = tally
-        if len(self._tallies) > TALLIES_MAX:
-            self._forget_question(*self._tallies.popitem(last=False))
-        return tally
+        counter = DomainCounter(self._topology(query.spec))
+        for index_key in index_keys_of_scope(query.scopes[0]):
+            self._queries_by_index.setdefault(index_key, {})[query] = None
+            for group in self._groups_by_index.get(index_key, ()):
+                if self._matches(query, group):
+                    group.counters[counter] = None
+                    for slot, pods in group.pods_by_slot.items():
+                        counter.add(slot, pods)
+        self._counters[query] = counter
+        if len(self._counters) > COUNTERS_MAX:
+            self._forget_query(*self._counters.popitem(last=False))
+        return counter
 
-    def terms_selecting(self, pod: InterPodConstraints) -> Iterator[Carried]:
+    def terms_selecting(self, pod: InterPodConstraints) -> Iterator[ExistingPodTerm]:
         """Yield the (anti-)affinity terms of pods already on nodes that select this pod."""
-        if self._speaking:
-            for shelf in index_keys_of_pod(pod):
-                for carried in self._speaking.get(shelf, ()):
-                    if carried.term.scope.means(pod, self._namespaces):
-                        yield carried
+        if self._terms_by_index:
+            for index_key in index_keys_of_pod(pod):
+                for existing in self._terms_by_index.get(index_key, ()):
+                    if existing.term.scope.matches(pod, self._namespaces):
+                        yield existing
 
     def forget_scopes(self) -> None:
         """Drop the cached pod counts, because changed namespace labels affect what rules select."""
-        while self._tallies:
-            self._forget_question(*self._tallies.popitem())
+        while self._counters:
+            self._forget_query(*self._counters.popitem())
 
-    def _region(self, span: Span) -> Region:
-        region = self._regions.get(span)
-        if region is None:
-            region = self._regions[span] = Region(span)
+    def _topology(self, spec: TopologySpec) -> TopologyDomains:
+        topology = self._topologies.get(spec)
+        if topology is None:
+            topology = self._topologies[spec] = TopologyDomains(spec)
             for slot, info in self._nodes.items():
-                region.place(slot, span.domain_of(info))
-        return region
+                topology.place(slot, spec.domain_of(info))
+        return topology
 
-    def _means(self, question: CountQuery, group: _Group) -> bool:
-        if group.leaving and not question.leaving:
+    def _matches(self, query: CountQuery, group: _PodGroup) -> bool:
+        if group.terminating and not query.terminating:
             return False
-        return all(scope.means(group.company, self._namespaces) for scope in question.scopes)
+        return all(scope.matches(group.constraints, self._namespaces) for scope in query.scopes)
 
-    def _new_group(self, company: InterPodConstraints, leaving: bool) -> _Group:
-        group = _Group(company, leaving)
-        for shelf in index_keys_of_pod(company):
-            self._shelved.setdefault(shelf, {})[group] = None
-            for question in self._queries_by_index.get(shelf, ()):
-                if self._means(question, group):
-                    group.tallies[self._tallies[question]] = None
-        for key in _terms(company):
-            carried = self._carried.get(key)
-            if carried is None:
+    def _new_group(self, constraints: InterPodConstraints, terminating: bool) -> _PodGroup:
+        group = _PodGroup(constraints, terminating)
+        for index_key in index_keys_of_pod(constraints):
+            self._groups_by_index.setdefault(index_key, {})[group] = None
+            for query in self._queries_by_index.get(index_key, ()):
+                if self._matches(query, group):
+                    group.counters[self._counters[query]] = None
+        for key in _terms(constraints):
+            existing = self._existing_terms.get(key)
+            if existing is None:
                 required, term = key
-                tally = Tally(self._region(Span(term.topology_key)))
-                carried = self._carried[key] = Carried(term, required, tally)
-                for shelf in index_keys_of_scope(term.scope):
-                    self._speaking.setdefault(shelf, {})[carried] = None
-            carried.groups += 1
-            group.tallies[carried.tally] = None
+                counter = DomainCounter(self._topology(TopologySpec(term.topology_key)))
+                existing = self._existing_terms[key] = ExistingPodTerm(term, required, counter)
+                for index_key in index_keys_of_scope(term.scope):
+                    self._terms_by_index.setdefault(index_key, {})[existing] = None
+            existing.groups += 1
+            group.counters[existing.counter] = None
         return group
 
-    def _forget_group(self, group: _Group) -> None:
-        for shelf in index_keys_of_pod(group.company):
-            remove_member(self._shelved, shelf, group)
-        for key in _terms(group.company):
-            carried = self._carried[key]
-            carried.groups -= 1
-            if not carried.groups:
-                del self._carried[key]
-                for shelf in index_keys_of_scope(carried.term.scope):
-                    remove_member(self._speaking, shelf, carried)
-                self._release(carried.tally)
+    def _forget_group(self, group: _PodGroup) -> None:
+        for index_key in index_keys_of_pod(group.constraints):
+            remove_member(self._groups_by_index, index_key, group)
+        for key in _terms(group.constraints):
+            existing = self._existing_terms[key]
+            existing.groups -= 1
+            if not existing.groups:
+                del self._existing_terms[key]
+                for index_key in index_keys_of_scope(existing.term.scope):
+                    remove_member(self._terms_by_index, index_key, existing)
+                self._release(existing.counter)
 
-    def _forget_question(self, question: CountQuery, tally: Tally) -> None:
-        for shelf in index_keys_of_scope(question.scopes[0]):
-            remove_member(self._queries_by_index, shelf, question)
-            for group in self._shelved.get(shelf, ()):
-                group.tallies.pop(tally, None)
-        self._release(tally)
+    def _forget_query(self, query: CountQuery, counter: DomainCounter) -> None:
+        for index_key in index_keys_of_scope(query.scopes[0]):
+            remove_member(self._queries_by_index, index_key, query)
+            for group in self._groups_by_index.get(index_key, ()):
+                group.counters.pop(counter, None)
+        self._release(counter)
 
-    def _release(self, tally: Tally) -> None:
-        region = tally.region
-        del region.tallies[tally]
-        if not region.tallies:
-            del self._regions[region.span]
+    def _release(self, counter: DomainCounter) -> None:
+        topology = counter.topology
+        del topology.counters[counter]
+        if not topology.counters:
+            del self._topologies[topology.spec]
 
 
-def _terms(company: InterPodConstraints) -> dict[tuple[str, PodTerm], None]:
+def _terms(constraints: InterPodConstraints) -> dict[tuple[str, PodTerm], None]:
     """Return a pod's distinct affinity and anti-affinity terms, each with its kind."""
     return dict.fromkeys(
         [
-            *(("apart", term) for term in company.anti_affinity),
-            *(("near", term) for term in company.affinity),
-            *(("", term) for term in company.preferred),
+            *(("apart", term) for term in constraints.anti_affinity),
+            *(("near", term) for term in constraints.affinity),
+            *(("", term) for term in constraints.preferred),
         ]
     )

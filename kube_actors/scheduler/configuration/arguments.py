@@ -149,7 +149,7 @@ def _spread(given: _PodTopologySpread) -> Settings:
 def _pod_affinity(given: _InterPodAffinity) -> Settings:
     return {
         "hard_pod_affinity_weight": given.hard_pod_affinity_weight,
-        "heeds_others": not given.ignore_preferred_terms_of_existing_pods,
+        "scores_existing_pod_terms": not given.ignore_preferred_terms_of_existing_pods,
     }
 
 

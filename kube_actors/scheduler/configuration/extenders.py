@@ -60,10 +60,12 @@ def extender_of(given: GivenExtender, path: str) -> Extender:
         preempt_verb=given.preempt_verb,
         weight=given.weight,
         timeout_s=seconds(given.http_timeout, f"{path}.httpTimeout") or 5.0,
-        names_only=given.node_cache_capable,
+        node_cache_capable=given.node_cache_capable,
         ignorable=given.ignorable,
         resources=frozenset(each.name for each in given.managed_resources),
-        counts_alone=frozenset(m.name for m in given.managed_resources if m.ignored_by_scheduler),
+        ignored_by_scheduler=frozenset(
+            m.name for m in given.managed_resources if m.ignored_by_scheduler
+        ),
         tls=_tls(given, f"{path}.tlsConfig"),
     )
 

@@ -19,7 +19,7 @@ STEPS_MAX = 20_000
 """Maximum number of devices that one search may examine."""
 _COST_MAX = 10_000
 """CEL cost limit for evaluating one expression on one device."""
-_VERDICTS_MAX = 256
+_SELECTOR_RESULTS_MAX = 256
 
 
 class Unallocatable(Exception):
@@ -56,18 +56,18 @@ def allocate(
     ]
     if len(requests) > REQUESTS_MAX:
         raise Unallocatable(f"a pod's claims may have at most {REQUESTS_MAX} requests in total")
-    grants = _Search(inventory, *inventory.reachable(node, labels)).serve(requests, [])
+    grants = _Search(inventory, *inventory.reachable(node, labels)).allocate_requests(requests, [])
     if grants is None:
         return None
     return [_result(claim, [g for g in grants if g.claim is claim], inventory) for claim in claims]
 
 
 class _Search:
-    def __init__(self, inventory: Inventory, devices: list[Device], whole: bool) -> None:
-        self._inventory, self._devices, self._whole = inventory, devices, whole
+    def __init__(self, inventory: Inventory, devices: list[Device], is_complete: bool) -> None:
+        self._inventory, self._devices, self._is_complete = inventory, devices, is_complete
         self._steps = 0
 
-    def serve(
+    def allocate_requests(
         self, requests: list[tuple[DeviceClaim, Object]], grants: list[_Grant]
     ) -> list[_Grant] | None:
         if len(grants) == len(requests):
@@ -75,22 +75,25 @@ class _Search:
         claim, request = requests[len(grants)]
         for choice in request.get("firstAvailable") or (request["exactly"],):
             name = f"{request['name']}/{choice['name']}" if "name" in choice else request["name"]
-            for grant in self._ways(claim, name, choice, grants):
+            for grant in self._candidate_grants(claim, name, choice, grants):
                 self._steps += len(self._devices) + len(grants)
-                if (found := self.serve(requests, [*grants, grant])) is not None:
+                if (found := self.allocate_requests(requests, [*grants, grant])) is not None:
                     return found
                 if self._steps > STEPS_MAX:
                     raise Unallocatable("timed out trying to allocate devices")
         return None
 
-    def _ways(
+    def _candidate_grants(
         self, claim: DeviceClaim, name: str, choice: Object, grants: list[_Grant]
     ) -> Iterator[_Grant]:
         """Yield every set of devices that could satisfy ``choice``, given the earlier
         ``grants``.
         """
-        suited, own = self._suited(name, choice), [g for g in grants if g.claim is claim]
-        count = choice.get("count", len(suited) if self._whole else 0)
+        matching, own = (
+            self._matching_devices(name, choice),
+            [g for g in grants if g.claim is claim],
+        )
+        count = choice.get("count", len(matching) if self._is_complete else 0)
         if not 0 < count <= RESULTS_MAX - sum(len(each.devices) for each in own):
             return
         # An adminAccess request neither blocks other claims' devices nor is blocked by them.
@@ -100,47 +103,49 @@ class _Search:
         bound = {
             index: each["matchAttribute"]
             for index, each in enumerate(claim.devices_spec.get("constraints") or ())
-            if _is_about(each, name)
+            if _applies_to(each, name)
         }
-        alike: dict[tuple[Any, ...], list[Device]] = {}
-        for device in suited:
+        by_attributes: dict[tuple[Any, ...], list[Device]] = {}
+        for device in matching:
             if device.id not in given and (admin or device.id not in self._inventory.taken):
                 given.add(device.id)
-                alike.setdefault(tuple(map(device.attribute, bound.values())), []).append(device)
+                by_attributes.setdefault(tuple(map(device.attribute, bound.values())), []).append(
+                    device
+                )
         settled = {index: value for each in own for index, value in each.shared.items()}
-        for values, devices in alike.items():
+        for values, devices in by_attributes.items():
             shared = dict(zip(bound, values, strict=True))
             if all(value and settled.get(at, value) == value for at, value in shared.items()):
                 for some in combinations(devices, count):
                     yield _Grant(claim, name, choice, some, shared)
 
-    def _suited(self, name: str, choice: Object) -> list[Device]:
+    def _matching_devices(self, name: str, choice: Object) -> list[Device]:
         kind = self._inventory.classes.get(choice["deviceClassName"])
         if kind is None:
             raise Unallocatable(
                 f"request {name}: device class {choice['deviceClassName']} does not exist"
             )
-        suited = self._devices
+        matching = self._devices
         for selector in (*kind.get("selectors", ()), *choice.get("selectors", ())):
-            suited = [each for each in suited if _selects(selector["cel"]["expression"], each)]
-        return suited
+            matching = [each for each in matching if _selects(selector["cel"]["expression"], each)]
+        return matching
 
 
 def _selects(text: str, device: Device) -> bool:
-    if text not in device.verdicts:
+    if text not in device.selector_results:
         expression = device_selector(text)
         if expression.program is None:
             raise Unallocatable(expression.error)
         value, _, error = expression.program.evaluate({"device": device.value}, _COST_MAX)
         if not isinstance(value, bool):
             raise Unallocatable(f"CEL runtime error: {error or 'the result is not a bool'}")
-        if len(device.verdicts) >= _VERDICTS_MAX:
-            device.verdicts.clear()
-        device.verdicts[text] = value
-    return device.verdicts[text]
+        if len(device.selector_results) >= _SELECTOR_RESULTS_MAX:
+            device.selector_results.clear()
+        device.selector_results[text] = value
+    return device.selector_results[text]
 
 
-def _is_about(rule: Object, request: str) -> bool:
+def _applies_to(rule: Object, request: str) -> bool:
     """Check whether a constraint or configuration applies to a request.
 
     One that names no request applies to all; naming a request includes its subrequests.
@@ -151,7 +156,7 @@ def _is_about(rule: Object, request: str) -> bool:
 
 def _result(claim: DeviceClaim, grants: list[_Grant], inventory: Inventory) -> Object:
     results, config = [], []
-    place: dict[str, list[Object]] = {}
+    node_selector_term: dict[str, list[Object]] = {}
     for grant in grants:
         kept: Object = {
             key: grant.choice[key] for key in ("adminAccess", "tolerations") if key in grant.choice
@@ -159,18 +164,22 @@ def _result(claim: DeviceClaim, grants: list[_Grant], inventory: Inventory) -> O
         for device in grant.devices:
             named: Object = dict(zip(("driver", "pool", "device"), device.id, strict=True))
             results.append({"request": grant.request, **named, **kept})
-            for key, wanted in device.place.items():
-                known = place.setdefault(key, [])
+            for key, wanted in device.node_selector_term.items():
+                known = node_selector_term.setdefault(key, [])
                 known += [each for each in wanted if each not in known]
         of_class = inventory.classes[grant.choice["deviceClassName"]].get("config", ())
         config += [{"source": "FromClass", "requests": [grant.request], **c} for c in of_class]
     config += [
         {"source": "FromClaim", **each}
         for each in claim.devices_spec.get("config", ())
-        if any(_is_about(each, grant.request) for grant in grants)
+        if any(_applies_to(each, grant.request) for grant in grants)
     ]
     devices = {key: some for key, some in (("results", results), ("config", config)) if some}
     return {
         "devices": devices,
-        **({"nodeSelector": {"nodeSelectorTerms": [place]}} if place else {}),
+        **(
+            {"nodeSelector": {"nodeSelectorTerms": [node_selector_term]}}
+            if node_selector_term
+            else {}
+        ),
     }

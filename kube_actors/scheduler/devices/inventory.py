@@ -1,7 +1,7 @@
 """DRA device inventory: devices indexed by node and pool, and which of them are allocated.
 
 As with an assumed pod, a device counts as taken from the decision on; the allocation stays in
-``promised`` until it is written.
+``assumed`` until it is written.
 """
 
 from collections import Counter
@@ -20,7 +20,7 @@ class Inventory:
     def __init__(self) -> None:
         self.classes: dict[str, Object] = {}
         self.claims: dict[Key, DeviceClaim] = {}
-        self.promised: dict[Key, Object] = {}
+        self.assumed: dict[Key, Object] = {}
         self.taken: Counter[DeviceId] = Counter()
         self._by_node: dict[str, list[Slice]] = {}
         self._by_pool: dict[tuple[str, str], list[Slice]] = {}
@@ -56,14 +56,14 @@ class Inventory:
             self.claims[key] = new
             self._count(new.allocation, 1)
 
-    def promise(self, key: Key, allocation: Object) -> None:
+    def assume_allocation(self, key: Key, allocation: Object) -> None:
         """Mark the devices of a ResourceClaim's allocation as taken, before it is written."""
-        self.promised[key] = allocation
+        self.assumed[key] = allocation
         self._count(allocation, 1)
 
     def withdraw(self, key: Key) -> None:
         """Drop an assumed allocation once its write has succeeded or failed for good."""
-        self._count(self.promised.pop(key, None), -1)
+        self._count(self.assumed.pop(key, None), -1)
 
     def _count(self, allocation: Object | None, change: int) -> None:
         for each in allocation["devices"].get("results", ()) if allocation else ():

@@ -17,14 +17,14 @@ DeviceId = tuple[str, str, str]
 class Device:
     """A device that a ResourceSlice offers for dynamic resource allocation.
 
-    ``place`` is the node selector term for the nodes that can use it, empty for all nodes.
-    ``value`` is the device as CEL selectors see it, and ``verdicts`` caches their results.
+    ``node_selector_term`` selects the nodes that can use it, and is empty for all nodes.
+    ``value`` is the device as CEL selectors see it, and ``selector_results`` caches their results.
     """
 
     id: DeviceId
-    place: Object
+    node_selector_term: Object
     value: dict[str, Any] = field(repr=False)
-    verdicts: dict[str, bool] = field(factory=dict, repr=False)
+    selector_results: dict[str, bool] = field(factory=dict, repr=False)
 
     def attribute(self, name: str) -> Any:
         """Return the attribute ``domain/name`` with its type (so 1 differs from true), or None."""
@@ -55,12 +55,16 @@ def project_slice(obj: Object) -> Slice:
     """Read a ResourceSlice."""
     spec, pool = obj["spec"], obj["spec"]["pool"]
     driver, node = spec["driver"], spec.get("nodeName", "")
-    place = spec["nodeSelector"]["nodeSelectorTerms"][0] if "nodeSelector" in spec else {}
-    term = node_term(place) if "nodeSelector" in spec else None
+    node_selector_term = (
+        spec["nodeSelector"]["nodeSelectorTerms"][0] if "nodeSelector" in spec else {}
+    )
+    term = node_term(node_selector_term) if "nodeSelector" in spec else None
     if node:
-        place = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
+        node_selector_term = {
+            "matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]
+        }
     devices = tuple(
-        Device((driver, pool["name"], each["name"]), place, device_value(driver, each))
+        Device((driver, pool["name"], each["name"]), node_selector_term, device_value(driver, each))
         for each in spec.get("devices") or ()
     )
     size = (pool["generation"], pool["resourceSliceCount"])

@@ -18,12 +18,16 @@ from kube_actors.scheduler.plugins.dynamic_resources import (
     DEVICE_PLUGIN,
     DeviceChoice,
     choose_devices,
+    pre_filter_devices,
     rules_of_devices,
-    unclaimed,
 )
 from kube_actors.scheduler.plugins.extender import Extender
-from kube_actors.scheduler.plugins.inter_pod import AROUND, inter_pod_rules, inter_pod_scores
-from kube_actors.scheduler.plugins.node import UNNAMED, ask, refuse
+from kube_actors.scheduler.plugins.inter_pod import (
+    INTER_POD_PLUGINS,
+    inter_pod_rules,
+    inter_pod_scores,
+)
+from kube_actors.scheduler.plugins.node import NOT_NAMED_BY_AFFINITY, filter_and_score, filter_node
 from kube_actors.scheduler.plugins.profile import (
     DEFAULT_PROFILE,
     WEIGHTS,
@@ -31,27 +35,27 @@ from kube_actors.scheduler.plugins.profile import (
     Scoring,
     Strategy,
 )
-from kube_actors.scheduler.plugins.rule import EachNode, Rule
+from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
 from kube_actors.scheduler.plugins.volumes import (
     VOLUME_PLUGINS,
     VolumeChoice,
     choose_volumes,
-    obstacle,
+    pre_filter_volumes,
     rules_of_volumes,
 )
 
 __all__ = [
-    "AROUND",
+    "INTER_POD_PLUGINS",
     "CustomPlugins",
     "EXTENSION_POINTS",
-    "EachNode",
+    "PerNodeFilter",
     "NodeView",
     "ObjectSource",
     "PluginFailed",
     "SchedulerPlugin",
     "DEFAULT_PROFILE",
     "DEVICE_PLUGIN",
-    "UNNAMED",
+    "NOT_NAMED_BY_AFFINITY",
     "VOLUME_PLUGINS",
     "WEIGHTS",
     "DeviceChoice",
@@ -62,14 +66,14 @@ __all__ = [
     "Scoring",
     "Strategy",
     "VolumeChoice",
-    "ask",
+    "filter_and_score",
     "choose_devices",
     "choose_volumes",
     "inter_pod_rules",
     "inter_pod_scores",
-    "obstacle",
-    "refuse",
+    "pre_filter_volumes",
+    "filter_node",
     "rules_of_devices",
     "rules_of_volumes",
-    "unclaimed",
+    "pre_filter_devices",
 ]

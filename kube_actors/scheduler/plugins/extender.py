@@ -12,9 +12,9 @@ class Extender:
 
     Each verb is a path below ``url``; an empty one is not called. If ``ignorable`` is true, its
     failures are skipped. If ``resources`` is set, it is called only for pods that request one of
-    them. ``counts_alone`` lists the resources that the scheduler leaves to it to check
-    (``ignoredByScheduler``). If ``names_only`` is true, it is sent node names instead of Node
-    objects (``nodeCacheCapable``).
+    them. ``ignored_by_scheduler`` lists the resources that the scheduler leaves to it to check
+    (``ignoredByScheduler``). If ``node_cache_capable`` is true, it is sent node names instead of
+    Node objects (``nodeCacheCapable``).
     """
 
     url: str
@@ -24,13 +24,13 @@ class Extender:
     preempt_verb: str = ""
     weight: int = 1
     timeout_s: float = 5.0
-    names_only: bool = False
+    node_cache_capable: bool = False
     ignorable: bool = False
     resources: frozenset[str] = frozenset()
-    counts_alone: frozenset[str] = frozenset()
+    ignored_by_scheduler: frozenset[str] = frozenset()
     tls: ssl.SSLContext | None = None
 
-    def cares_for(self, pod: Object) -> bool:
+    def is_interested(self, pod: Object) -> bool:
         """Check whether the extender is called for this pod."""
         requests = (each["resources"].get("requests", ()) for each in containers_of(pod["spec"]))
         return not self.resources or not all(map(self.resources.isdisjoint, requests))

@@ -70,8 +70,8 @@ class Profile:
         added_affinity: A NodeAffinity applied to all its pods in addition to their own.
         ignored: Extended resources that nodes need not have, by name or by group (the part before
             the slash).
-        heeds_others: If false, the preferences of placed pods count only for a pod that has
-            preferred terms itself.
+        scores_existing_pod_terms: If false, the preferences of placed pods count only for a pod
+            that has preferred terms itself.
         candidates_min: Minimum number of candidate nodes that preemption looks for.
         candidates_percent: The same, as a percentage of the nodes where preemption could help.
         custom: The user's own plugins that are enabled in this profile.
@@ -86,7 +86,7 @@ class Profile:
     preempts: bool = True
     added_affinity: Mapping[str, Any] = attrs.field(factory=dict)
     ignored: frozenset[str] = frozenset()
-    heeds_others: bool = True
+    scores_existing_pod_terms: bool = True
     candidates_min: int = 100
     candidates_percent: int = 10
     custom: tuple[SchedulerPlugin, ...] = ()

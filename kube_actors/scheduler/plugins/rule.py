@@ -10,13 +10,13 @@ from kube_actors.scheduler.cache import FilterFailure, NodeState
 class Rule(Protocol):
     """A node filter for one pod, valid until the snapshot changes."""
 
-    def keep(self, slots: list[int]) -> list[int]:
+    def feasible_slots(self, slots: list[int]) -> list[int]:
         """Return the nodes that pass this filter, in order. Nodes are given by their cache
         index.
         """
         ...
 
-    def refuse(self, slot: int) -> FilterFailure | None:
+    def filter_node(self, slot: int) -> FilterFailure | None:
         """Return why the rule rejects a node, or None if it allows it."""
         ...
 
@@ -29,7 +29,7 @@ class Rule(Protocol):
 
 
 @frozen
-class EachNode:
+class PerNodeFilter:
     """A node filter that calls the function ``check`` for one node at a time.
 
     ``nodes`` is the scheduler cache's list of nodes; a ``slot`` is an index into it.
@@ -38,13 +38,13 @@ class EachNode:
     nodes: Sequence[NodeState | None]
     check: Callable[[NodeState], FilterFailure | None]
 
-    def keep(self, slots: list[int]) -> list[int]:
+    def feasible_slots(self, slots: list[int]) -> list[int]:
         """Return the nodes that pass this filter, in order. Nodes are given by their cache
         index.
         """
-        return [slot for slot in slots if self.refuse(slot) is None]
+        return [slot for slot in slots if self.filter_node(slot) is None]
 
-    def refuse(self, slot: int) -> FilterFailure | None:
+    def filter_node(self, slot: int) -> FilterFailure | None:
         """Return why the node at cache index ``slot`` fails this filter, or None if it passes."""
         node = self.nodes[slot]
         assert node is not None

@@ -8,8 +8,8 @@ computed for one pod can be reused for equivalent pods.
 from kube_actors.scheduler.pods.affinity import (
     InterPodConstraints,
     Namespaces,
+    PodSelector,
     PodTerm,
-    Scope,
     SpreadConstraint,
 )
 from kube_actors.scheduler.pods.pod import PodInfo, project_pod
@@ -24,7 +24,7 @@ __all__ = [
     "NodeRequirements",
     "PodInfo",
     "PodTerm",
-    "Scope",
+    "PodSelector",
     "SpreadConstraint",
     "amounts",
     "project_pod",

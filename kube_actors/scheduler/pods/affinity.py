@@ -25,13 +25,13 @@ from kube_actors.api.selectors import (
 Namespaces = Mapping[str, Mapping[str, str]]
 
 NAMESPACE_NAME = "kubernetes.io/metadata.name"
-KEEPERS = ("ReplicaSet", "ReplicationController", "StatefulSet")
+CONTROLLER_KINDS = ("ReplicaSet", "ReplicationController", "StatefulSet")
 HARD = "requiredDuringSchedulingIgnoredDuringExecution"
 SOFT = "preferredDuringSchedulingIgnoredDuringExecution"
 
 
 @frozen(cache_hash=True)
-class Scope:
+class PodSelector:
     """The set of pods that an affinity or topology spread rule refers to.
 
     A pod belongs to it if its labels match ``selector``, and its namespace is in ``namespaces`` or
@@ -44,7 +44,7 @@ class Scope:
     namespace_selector: LabelSelector | None = None
     owner: str = ""
 
-    def means(self, pod: "InterPodConstraints", namespaces: Namespaces) -> bool:
+    def matches(self, pod: "InterPodConstraints", namespaces: Namespaces) -> bool:
         """Check whether a pod is in this set. ``namespaces`` has the labels of each namespace."""
         if self.owner and self.owner != pod.owner:
             return False
@@ -66,7 +66,7 @@ class PodTerm:
     anti-affinity.
     """
 
-    scope: Scope
+    scope: PodSelector
     topology_key: str
     weight: int = 0
 
@@ -78,7 +78,7 @@ class SpreadConstraint:
     max_skew: int
     topology_key: str
     hard: bool
-    scope: Scope
+    scope: PodSelector
     min_domains: int = 1
     honor_affinity: bool = True
     honor_taints: bool = False
@@ -89,7 +89,7 @@ class InterPodConstraints:
     """What the inter-pod plugins read of a pod: its labels, affinity terms and spread constraints.
 
     Attributes:
-        said: The JSON of all fields that were read, by which instances are compared.
+        spec_json: The JSON of all fields that were read, by which instances are compared.
         owner: The uid of its ReplicaSet, ReplicationController or StatefulSet, or "".
         preferred: The preferred affinity terms and, with negative weights, anti-affinity terms.
         siblings: Selects the pods of the same owner; None if it has no owner.
@@ -105,7 +105,7 @@ class InterPodConstraints:
     anti_affinity: tuple[PodTerm, ...] = attrs.field(eq=False, repr=False)
     preferred: tuple[PodTerm, ...] = attrs.field(eq=False, repr=False)
     spread: tuple[SpreadConstraint, ...] = attrs.field(eq=False, repr=False)
-    siblings: Scope | None = attrs.field(eq=False, repr=False)
+    siblings: PodSelector | None = attrs.field(eq=False, repr=False)
     by_default: bool = attrs.field(eq=False, repr=False)
 
 
@@ -122,7 +122,7 @@ def constraints_of(
     owners = [
         reference["uid"]
         for reference in metadata.get("ownerReferences") or ()
-        if reference.get("controller") and reference.get("kind") in KEEPERS
+        if reference.get("controller") and reference.get("kind") in CONTROLLER_KINDS
     ]
     spec_fields = (
         metadata.get("namespace", "default"),
@@ -133,35 +133,44 @@ def constraints_of(
         spec.get("topologySpreadConstraints") or (),
         default_spread,
     )
-    return _company(kept_json(spec_fields))
+    return _parse_constraints(kept_json(spec_fields))
 
 
 @remembered(8192)
-def _company(spec_json: bytes) -> InterPodConstraints:
-    namespace, labels, owner, near, far, spread, default_spread = orjson.loads(spec_json)
-    liked = [_pod_term(t, namespace, labels) for t in near.get(SOFT) or ()]
-    disliked = [_pod_term(t, namespace, labels) for t in far.get(SOFT) or ()]
+def _parse_constraints(spec_json: bytes) -> InterPodConstraints:
+    namespace, labels, owner, pod_affinity, pod_anti_affinity, spread, default_spread = (
+        orjson.loads(spec_json)
+    )
+    preferred_affinity = [_pod_term(t, namespace, labels) for t in pod_affinity.get(SOFT) or ()]
+    preferred_anti_affinity = [
+        _pod_term(t, namespace, labels) for t in pod_anti_affinity.get(SOFT) or ()
+    ]
     return InterPodConstraints(
         spec_json,
         sys.intern(namespace),
         labels,
         sys.intern(owner),
-        affinity=tuple(_pod_term(t, namespace, labels) for t in near.get(HARD) or ()),
-        anti_affinity=tuple(_pod_term(t, namespace, labels) for t in far.get(HARD) or ()),
-        preferred=(*liked, *(attrs.evolve(t, weight=-t.weight) for t in disliked)),
+        affinity=tuple(_pod_term(t, namespace, labels) for t in pod_affinity.get(HARD) or ()),
+        anti_affinity=tuple(
+            _pod_term(t, namespace, labels) for t in pod_anti_affinity.get(HARD) or ()
+        ),
+        preferred=(
+            *preferred_affinity,
+            *(attrs.evolve(t, weight=-t.weight) for t in preferred_anti_affinity),
+        ),
         spread=tuple(
             SpreadConstraint(
                 c["maxSkew"],
                 c["topologyKey"],
                 c.get("whenUnsatisfiable", "DoNotSchedule") == "DoNotSchedule",
-                Scope(_spread_among(c, labels), (namespace,)),
+                PodSelector(_spread_selector(c, labels), (namespace,)),
                 c.get("minDomains") or 1,
                 c.get("nodeAffinityPolicy", "Honor") == "Honor",
                 c.get("nodeTaintsPolicy", "Ignore") == "Honor",
             )
             for c in spread or default_spread
         ),
-        siblings=Scope(EVERYTHING, (namespace,), owner=owner) if owner else None,
+        siblings=PodSelector(EVERYTHING, (namespace,), owner=owner) if owner else None,
         by_default=bool(default_spread and not spread),
     )
 
@@ -169,11 +178,11 @@ def _company(spec_json: bytes) -> InterPodConstraints:
 def _pod_term(entry: Any, namespace: str, labels: Mapping[str, str]) -> PodTerm:
     term = entry.get("podAffinityTerm", entry)
     chosen = term.get("namespaceSelector")
-    selector = _narrowed(
+    selector = _with_label_keys(
         term.get("labelSelector"), labels, term.get("matchLabelKeys"), term.get("mismatchLabelKeys")
     )
     own = () if chosen is not None else (namespace,)
-    scope = Scope(
+    scope = PodSelector(
         selector,
         tuple(term.get("namespaces") or own),
         None if chosen is None else from_label_selector(chosen),
@@ -181,13 +190,15 @@ def _pod_term(entry: Any, namespace: str, labels: Mapping[str, str]) -> PodTerm:
     return PodTerm(scope, term["topologyKey"], entry.get("weight", 0))
 
 
-def _spread_among(constraint: Object, labels: Mapping[str, str]) -> LabelSelector:
+def _spread_selector(constraint: Object, labels: Mapping[str, str]) -> LabelSelector:
     """Build a constraint's selector; an empty one matches no pod (``countPodsMatchSelector``)."""
-    selector = _narrowed(constraint.get("labelSelector"), labels, constraint.get("matchLabelKeys"))
+    selector = _with_label_keys(
+        constraint.get("labelSelector"), labels, constraint.get("matchLabelKeys")
+    )
     return NOTHING if selector.empty else selector
 
 
-def _narrowed(
+def _with_label_keys(
     selector: Any, labels: Mapping[str, str], same: Any, other: Any = ()
 ) -> LabelSelector:
     """Add the pod's own values of ``matchLabelKeys`` and ``mismatchLabelKeys`` to a selector.

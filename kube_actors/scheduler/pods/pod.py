@@ -10,7 +10,7 @@ from typing import Any
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, allocated_spec, device_claims_of
 from kube_actors.scheduler.pods.affinity import InterPodConstraints, constraints_of
-from kube_actors.scheduler.pods.requirements import NodeRequirements, needs_of
+from kube_actors.scheduler.pods.requirements import NodeRequirements, requirements_of
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, PodVolumes, volumes_of
 
 TERMINAL = ("Succeeded", "Failed")
@@ -20,7 +20,7 @@ TERMINAL = ("Succeeded", "Failed")
 class PodInfo:
     """The fields of a pod that scheduling reads.
 
-    ``needs`` is what it requires of a node, and ``company`` has its labels and inter-pod
+    ``requirements`` is what it requires of a node, and ``constraints`` has its labels and inter-pod
     constraints. ``started`` is the ``status.startTime`` string. ``preempted`` is true if a
     scheduler marked the pod for eviction. ``devices`` has, for each ResourceClaim, its name and
     whether it is created for this pod.
@@ -31,8 +31,8 @@ class PodInfo:
     node_name: str
     scheduler_name: str
     priority: int
-    needs: NodeRequirements
-    company: InterPodConstraints
+    requirements: NodeRequirements
+    constraints: InterPodConstraints
     gates: tuple[str, ...] = ()
     phase: str = "Pending"
     deleting: bool = False
@@ -47,7 +47,7 @@ class PodInfo:
     @property
     def namespace(self) -> str:
         """The pod's namespace."""
-        return self.company.namespace
+        return self.constraints.namespace
 
     @property
     def key(self) -> str:
@@ -69,7 +69,7 @@ def _preempted(status: Object) -> bool:
     )
 
 
-def _never_resized(status: Object) -> bool:
+def _is_resize_infeasible(status: Object) -> bool:
     """Check whether a resize is Infeasible; otherwise new requests count immediately."""
     return any(c.get("reason") == "Infeasible" for c in status.get("conditions") or ())
 
@@ -89,8 +89,10 @@ def project_pod(
         node_name=sys.intern(spec.get("nodeName") or ""),
         scheduler_name=sys.intern(spec.get("schedulerName") or "default-scheduler"),
         priority=spec.get("priority") or 0,
-        needs=needs_of(allocated_spec(pod) if _never_resized(status) else spec, ignored),
-        company=constraints_of(pod, default_spread),
+        requirements=requirements_of(
+            allocated_spec(pod) if _is_resize_infeasible(status) else spec, ignored
+        ),
+        constraints=constraints_of(pod, default_spread),
         gates=tuple(g["name"] for g in spec.get("schedulingGates") or ()),
         phase=sys.intern(status.get("phase") or "Pending"),
         deleting="deletionTimestamp" in metadata,

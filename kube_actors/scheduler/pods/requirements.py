@@ -24,7 +24,7 @@ from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import NAME_FIELD, NodeTerm, Operator, node_term, required_terms
 from kube_actors.scheduler.pods.quantities import Amounts
 
-_ASSUMED = {"cpu": "100m", "memory": "200Mi"}
+_NON_ZERO_DEFAULTS = {"cpu": "100m", "memory": "200Mi"}
 
 
 @frozen
@@ -51,7 +51,7 @@ class NodeRequirements:
     images: tuple[str, ...] = attrs.field(eq=False, repr=False)
 
 
-def needs_of(spec: Object, ignored: Set[str] = frozenset()) -> NodeRequirements:
+def requirements_of(spec: Object, ignored: Set[str] = frozenset()) -> NodeRequirements:
     """Return the ``NodeRequirements`` of a pod spec; equal inputs return the same cached object.
 
     ``ignored`` are extended resources, or groups of them, that are not checked.
@@ -67,7 +67,7 @@ def needs_of(spec: Object, ignored: Set[str] = frozenset()) -> NodeRequirements:
         "resources": spec.get("resources"),
         "ignored": sorted(ignored),
     }
-    return _needs(kept_json(spec_fields))
+    return _parse_requirements(kept_json(spec_fields))
 
 
 def _container(container: Object) -> Object:
@@ -79,22 +79,25 @@ def _container(container: Object) -> Object:
     }
 
 
-def _assuming(container: Object) -> Object:
+def _with_non_zero_requests(container: Object) -> Object:
     requests = (container["resources"] or {}).get("requests") or {}
-    return {**container, "resources": {"requests": _ASSUMED | requests}}
+    return {**container, "resources": {"requests": _NON_ZERO_DEFAULTS | requests}}
 
 
 @remembered(8192)
-def _needs(spec_json: bytes) -> NodeRequirements:
+def _parse_requirements(spec_json: bytes) -> NodeRequirements:
     spec = orjson.loads(spec_json)
     requests = in_units(pod_requests(spec))
-    assumed = {key: list(map(_assuming, spec[key])) for key in ("containers", "initContainers")}
+    assumed = {
+        key: list(map(_with_non_zero_requests, spec[key]))
+        for key in ("containers", "initContainers")
+    }
     scored = in_units(pod_requests(spec | assumed))
     preferred = ((spec["affinity"] or {}).get("nodeAffinity") or {}).get(
         "preferredDuringSchedulingIgnoredDuringExecution"
     )
     required, ignored = required_terms(spec), set(spec["ignored"])
-    checked = {name: value for name, value in requests.items() if not _is_among(name, ignored)}
+    checked = {name: value for name, value in requests.items() if not _is_ignored(name, ignored)}
     return NodeRequirements(
         spec_json,
         requests,
@@ -106,18 +109,18 @@ def _needs(spec_json: bytes) -> NodeRequirements:
         node_selector=spec["nodeSelector"] or {},
         required_terms=required,
         preferred_terms=tuple(node_term(t["preference"], t["weight"]) for t in preferred or ()),
-        names=_named(required),
+        names=_pinned_node_names(required),
         images=tuple(c["image"] or "" for c in (*spec["initContainers"], *spec["containers"])),
     )
 
 
-def _is_among(resource: str, ignored: Set[str]) -> bool:
+def _is_ignored(resource: str, ignored: Set[str]) -> bool:
     group, slash, _ = resource.partition("/")
     extended = bool(slash) and not group.endswith("kubernetes.io")
     return extended and (resource in ignored or group in ignored)
 
 
-def _named(terms: tuple[NodeTerm, ...] | None) -> tuple[str, ...] | None:
+def _pinned_node_names(terms: tuple[NodeTerm, ...] | None) -> tuple[str, ...] | None:
     """Return the node names that the terms pin a pod to (as for DaemonSet pods), or None."""
     if not terms:
         return None

@@ -2,7 +2,7 @@
 
 ``inter_pod_rules`` returns the filters for one pod on the current snapshot, and
 ``inter_pod_scores`` scores the feasible nodes. Both read the topology counts in
-``snapshot.census``.
+``snapshot.topology_counts``.
 """
 
 from kube_actors.scheduler.cache import Snapshot
@@ -11,9 +11,9 @@ from kube_actors.scheduler.plugins.profile import Profile
 from kube_actors.scheduler.plugins.rule import Rule
 from kube_actors.scheduler.pods import PodInfo
 
-__all__ = ["AROUND", "inter_pod_rules", "inter_pod_scores"]
+__all__ = ["INTER_POD_PLUGINS", "inter_pod_rules", "inter_pod_scores"]
 
-AROUND = frozenset({"InterPodAffinity", "PodTopologySpread"})
+INTER_POD_PLUGINS = frozenset({"InterPodAffinity", "PodTopologySpread"})
 """Plugins that reject a node because of the pods in its topology domain."""
 
 

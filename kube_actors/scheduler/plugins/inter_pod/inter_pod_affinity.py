@@ -3,16 +3,22 @@
 from collections.abc import Iterator
 
 from kube_actors._base.frozen import frozen
-from kube_actors.scheduler.cache import CountQuery, FilterFailure, Snapshot, Span, Tally
+from kube_actors.scheduler.cache import (
+    CountQuery,
+    DomainCounter,
+    FilterFailure,
+    Snapshot,
+    TopologySpec,
+)
 from kube_actors.scheduler.plugins.profile import Profile
 from kube_actors.scheduler.plugins.rule import Rule
 from kube_actors.scheduler.pods import PodInfo
 
-ALONE = FilterFailure("InterPodAffinity", ("node(s) didn't match pod affinity rules",))
-AVOIDED = FilterFailure(
+AFFINITY_MISMATCH = FilterFailure("InterPodAffinity", ("node(s) didn't match pod affinity rules",))
+ANTI_AFFINITY_MISMATCH = FilterFailure(
     "InterPodAffinity", ("node(s) didn't match pod anti-affinity rules",), resolvable=True
 )
-REPELLED = FilterFailure(
+EXISTING_ANTI_AFFINITY_MISMATCH = FilterFailure(
     "InterPodAffinity",
     ("node(s) didn't satisfy existing pods anti-affinity rules",),
     resolvable=True,
@@ -27,19 +33,19 @@ class AffinityFilter:
     topology domain.
     """
 
-    tally: Tally
+    counter: DomainCounter
     first: bool
 
-    def keep(self, slots: list[int]) -> list[int]:
+    def feasible_slots(self, slots: list[int]) -> list[int]:
         """Filter the node indexes in ``slots`` to those that satisfy the pod affinity term."""
-        domains, counts = self.tally.region.domains, self.tally.counts
+        domains, counts = self.counter.topology.domains, self.counter.counts
         if self.first:
             return [slot for slot in slots if domains[slot]]
         return [slot for slot in slots if counts[domains[slot]]]
 
-    def refuse(self, slot: int) -> FilterFailure | None:
+    def filter_node(self, slot: int) -> FilterFailure | None:
         """Return the failure if the node does not satisfy the affinity term."""
-        return None if self.keep([slot]) else ALONE
+        return None if self.feasible_slots([slot]) else AFFINITY_MISMATCH
 
     def allowed(self, nodes: int) -> None:
         """Return None, meaning that this filter offers no shortlist of nodes to check.
@@ -52,30 +58,30 @@ class AffinityFilter:
 class AntiAffinityFilter:
     """The filter for a required anti-affinity term: it rejects nodes near a conflicting pod.
 
-    ``tally`` counts the conflicting pods per topology domain, and ``misfit`` is the failure to
+    ``counter`` counts the conflicting pods per topology domain, and ``failure`` is the failure to
     report.
     """
 
-    tally: Tally
-    misfit: FilterFailure
+    counter: DomainCounter
+    failure: FilterFailure
 
-    def keep(self, slots: list[int]) -> list[int]:
+    def feasible_slots(self, slots: list[int]) -> list[int]:
         """Filter the node indexes in ``slots`` to those with no conflicting pod in their domain."""
-        domains, counts = self.tally.region.domains, self.tally.counts
+        domains, counts = self.counter.topology.domains, self.counter.counts
         return [slot for slot in slots if not counts[domains[slot]]]
 
-    def refuse(self, slot: int) -> FilterFailure | None:
+    def filter_node(self, slot: int) -> FilterFailure | None:
         """Return the filter failure if the node's topology domain has a conflicting pod, else
         None.
         """
-        return None if self.keep([slot]) else self.misfit
+        return None if self.feasible_slots([slot]) else self.failure
 
     def allowed(self, nodes: int) -> Iterator[int] | None:
         """Return the nodes that pass this filter, if they can be listed without a scan, else None.
 
         They can if every node is a topology domain of its own. ``nodes`` is the number of nodes.
         """
-        return self.tally.below(0) if len(self.tally.region) == nodes else None
+        return self.counter.below(0) if len(self.counter.topology) == nodes else None
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
@@ -83,21 +89,26 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
 
     They cover the pod's own terms first, then the anti-affinity of the pods already on nodes.
     """
-    company, census = pod.company, snapshot.census
+    constraints, topology_counts = pod.constraints, snapshot.topology_counts
     found: list[Rule] = []
-    if company.affinity:
+    if constraints.affinity:
         # A pod counts only if it matches all terms.
-        scopes = tuple(term.scope for term in company.affinity)
-        near = [census.tally(CountQuery(scopes, Span(t.topology_key))) for t in company.affinity]
-        first = not any(tally.pods for tally in near) and snapshot.means(scopes, company)
-        found += [AffinityFilter(tally, first) for tally in near]
-    for term in company.anti_affinity:
-        tally = census.tally(CountQuery((term.scope,), Span(term.topology_key)))
-        if tally.pods:
-            found.append(AntiAffinityFilter(tally, AVOIDED))
-    for carried in census.terms_selecting(company):
-        if carried.required == "apart":
-            found.append(AntiAffinityFilter(carried.tally, REPELLED))
+        scopes = tuple(term.scope for term in constraints.affinity)
+        near = [
+            topology_counts.counter(CountQuery(scopes, TopologySpec(t.topology_key)))
+            for t in constraints.affinity
+        ]
+        first = not any(counter.pods for counter in near) and snapshot.matches(scopes, constraints)
+        found += [AffinityFilter(counter, first) for counter in near]
+    for term in constraints.anti_affinity:
+        counter = topology_counts.counter(
+            CountQuery((term.scope,), TopologySpec(term.topology_key))
+        )
+        if counter.pods:
+            found.append(AntiAffinityFilter(counter, ANTI_AFFINITY_MISMATCH))
+    for existing in topology_counts.terms_selecting(constraints):
+        if existing.required == "apart":
+            found.append(AntiAffinityFilter(existing.counter, EXISTING_ANTI_AFFINITY_MISMATCH))
     return found
 
 
@@ -109,23 +120,30 @@ def scores(
     Both the pod's own terms and those of the pods already on nodes count. Returns None if no term
     distinguishes the nodes.
     """
-    if not (profile.heeds_others or pod.company.preferred):
+    if not (profile.scores_existing_pod_terms or pod.constraints.preferred):
         return None
-    wishes = [
-        (snapshot.census.tally(CountQuery((term.scope,), Span(term.topology_key))), term.weight)
-        for term in pod.company.preferred
+    weighted_counters = [
+        (
+            snapshot.topology_counts.counter(
+                CountQuery((term.scope,), TopologySpec(term.topology_key))
+            ),
+            term.weight,
+        )
+        for term in pod.constraints.preferred
     ]
-    for carried in snapshot.census.terms_selecting(pod.company):
-        if carried.required == "near":
-            wishes.append((carried.tally, profile.hard_pod_affinity_weight))
-        elif carried.required == "":
-            wishes.append((carried.tally, carried.term.weight))
-    wishes = [(tally, weight) for tally, weight in wishes if tally.pods and weight]
-    if not wishes:
+    for existing in snapshot.topology_counts.terms_selecting(pod.constraints):
+        if existing.required == "near":
+            weighted_counters.append((existing.counter, profile.hard_pod_affinity_weight))
+        elif existing.required == "":
+            weighted_counters.append((existing.counter, existing.term.weight))
+    weighted_counters = [
+        (counter, weight) for counter, weight in weighted_counters if counter.pods and weight
+    ]
+    if not weighted_counters:
         return None
     totals = [0] * len(slots)
-    for tally, weight in wishes:
-        domains, counts = tally.region.domains, tally.counts
+    for counter, weight in weighted_counters:
+        domains, counts = counter.topology.domains, counter.counts
         totals = [
             total + weight * counts[domains[slot]]
             for total, slot in zip(totals, slots, strict=True)

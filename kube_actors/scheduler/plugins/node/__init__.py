@@ -5,7 +5,7 @@ Results are cached for all pods with the same requirements until the node change
 must read nothing else.
 """
 
-from kube_actors.scheduler.plugins.node.affinity import UNNAMED
-from kube_actors.scheduler.plugins.node.runner import ask, refuse
+from kube_actors.scheduler.plugins.node.affinity import NOT_NAMED_BY_AFFINITY
+from kube_actors.scheduler.plugins.node.runner import filter_and_score, filter_node
 
-__all__ = ["UNNAMED", "ask", "refuse"]
+__all__ = ["NOT_NAMED_BY_AFFINITY", "filter_and_score", "filter_node"]

@@ -6,20 +6,22 @@ from kube_actors.scheduler.pods import NodeRequirements
 
 UNMATCHED = FilterFailure("NodeAffinity", ("node(s) didn't match Pod's node affinity/selector",))
 # kube-scheduler does not look at nodes that the terms do not name, and words it differently.
-UNNAMED = FilterFailure("NodeAffinity", ("node(s) didn't satisfy plugin(s) [NodeAffinity]",))
+NOT_NAMED_BY_AFFINITY = FilterFailure(
+    "NodeAffinity", ("node(s) didn't satisfy plugin(s) [NodeAffinity]",)
+)
 
 
-def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
+def filter_node(requirements: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Reject a node that the selector or the required terms exclude."""
-    if not needs.node_selector and needs.required_terms is None:
+    if not requirements.node_selector and requirements.required_terms is None:
         return None
     info = node.info
-    if allows(needs.node_selector, needs.required_terms, info.labels, info.name):
+    if allows(requirements.node_selector, requirements.required_terms, info.labels, info.name):
         return None
     return UNMATCHED
 
 
-def preferred(needs: NodeRequirements, node: NodeState) -> int:
+def preferred(requirements: NodeRequirements, node: NodeState) -> int:
     """Sum the weights of the preferred terms that match."""
     info = node.info
-    return sum(t.weight for t in needs.preferred_terms if t.matches(info.labels, info.name))
+    return sum(t.weight for t in requirements.preferred_terms if t.matches(info.labels, info.name))

@@ -4,12 +4,12 @@ from kube_actors.scheduler.cache import NodeState
 from kube_actors.scheduler.pods import NodeRequirements
 
 
-def score(needs: NodeRequirements, node: NodeState) -> int:
+def score(requirements: NodeRequirements, node: NodeState) -> int:
     """Score 100 minus half the gap between CPU and memory use; 0 if the pod requests neither.
 
     With two resources that equals kube-scheduler's 100 minus the standard deviation.
     """
-    cpu, memory = needs.requests.get("cpu", 0), needs.requests.get("memory", 0)
+    cpu, memory = requirements.requests.get("cpu", 0), requirements.requests.get("memory", 0)
     if not cpu and not memory:
         return 0
     allocatable, requested = node.info.allocatable, node.requested

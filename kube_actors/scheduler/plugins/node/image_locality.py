@@ -19,7 +19,9 @@ def full_name(image: str) -> str:
     return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
 
 
-def score(needs: NodeRequirements, node: NodeState, holders: Mapping[str, int], nodes: int) -> int:
+def score(
+    requirements: NodeRequirements, node: NodeState, holders: Mapping[str, int], nodes: int
+) -> int:
     """Score a node from 0 to 100 by the size of the pod's images that it already has.
 
     ``holders`` maps each image to the number of nodes that have it, and ``nodes`` is the total
@@ -29,8 +31,8 @@ def score(needs: NodeRequirements, node: NodeState, holders: Mapping[str, int], 
     if not images:
         return 0
     there = 0
-    for name in map(full_name, needs.images):
+    for name in map(full_name, requirements.images):
         there += images.get(name, 0) * holders.get(name, 0) // nodes
-    most = MOST_BYTES * len(needs.images)
+    most = MOST_BYTES * len(requirements.images)
     there = min(max(there, LEAST_BYTES), most)
     return 100 * (there - LEAST_BYTES) // (most - LEAST_BYTES)

@@ -4,14 +4,14 @@ from kube_actors.api import ports_collide
 from kube_actors.scheduler.cache import FilterFailure, NodeState
 from kube_actors.scheduler.pods import NodeRequirements
 
-TAKEN = FilterFailure(
+PORT_CONFLICT = FilterFailure(
     "NodePorts", ("node(s) didn't have free ports for the requested pod ports",), resolvable=True
 )
 
 
-def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
+def filter_node(requirements: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Reject a node on which one of the pod's host ports is in use."""
-    for wanted in needs.host_ports:
+    for wanted in requirements.host_ports:
         if any(ports_collide(wanted, taken) for taken in node.ports):
-            return TAKEN
+            return PORT_CONFLICT
     return None

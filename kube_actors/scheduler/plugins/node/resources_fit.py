@@ -10,7 +10,7 @@ from kube_actors.scheduler.pods import NodeRequirements
 TOO_MANY_PODS = "Too many pods"
 
 
-def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
+def filter_node(requirements: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Reject a node with insufficient resources, listing each of them.
 
     Preemption could help unless a request exceeds the node's whole allocatable amount.
@@ -19,45 +19,45 @@ def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
     short = []
     if len(node.pods) + 1 > allocatable.get("pods", 0):
         short.append(TOO_MANY_PODS)
-    for name, value in needs.checked.items():
+    for name, value in requirements.checked.items():
         if value and value > allocatable.get(name, 0) - requested.get(name, 0):
             short.append(f"Insufficient {name}")
     if not short:
         return None
-    hopeless = any(v > allocatable.get(n, 0) for n, v in needs.checked.items())
-    return FilterFailure("NodeResourcesFit", tuple(short), resolvable=not hopeless)
+    is_unresolvable = any(v > allocatable.get(n, 0) for n, v in requirements.checked.items())
+    return FilterFailure("NodeResourcesFit", tuple(short), resolvable=not is_unresolvable)
 
 
-def score(needs: NodeRequirements, node: NodeState, scoring: Scoring) -> int:
+def score(requirements: NodeRequirements, node: NodeState, scoring: Scoring) -> int:
     """Score from 0 to 100 how full the node would be with the pod, by the configured strategy."""
-    rate = _RATES[scoring.strategy]
+    scorer = _SCORERS[scoring.strategy]
     total = weights = 0
     for name, weight in scoring.resources:
         capacity = node.info.allocatable.get(name, 0)
         if not capacity:
             continue
         if name == "cpu":
-            used = node.cpu + needs.cpu
+            used = node.cpu + requirements.cpu
         elif name == "memory":
-            used = node.memory + needs.memory
-        elif name in needs.requests:
-            used = node.requested.get(name, 0) + needs.requests[name]
+            used = node.memory + requirements.memory
+        elif name in requirements.requests:
+            used = node.requested.get(name, 0) + requirements.requests[name]
         else:
             continue
-        total += weight * rate(used, capacity, scoring)
+        total += weight * scorer(used, capacity, scoring)
         weights += weight
     return total // weights if weights else 0
 
 
-def _least(used: int, capacity: int, scoring: Scoring) -> int:
+def _least_allocated(used: int, capacity: int, scoring: Scoring) -> int:
     return (capacity - used) * 100 // capacity if used <= capacity else 0
 
 
-def _most(used: int, capacity: int, scoring: Scoring) -> int:
+def _most_allocated(used: int, capacity: int, scoring: Scoring) -> int:
     return min(used, capacity) * 100 // capacity
 
 
-def _ratio(used: int, capacity: int, scoring: Scoring) -> int:
+def _requested_to_capacity_ratio(used: int, capacity: int, scoring: Scoring) -> int:
     percent = min(100, used * 100 // capacity)
     shape = scoring.shape
     if percent <= shape[0][0]:
@@ -68,8 +68,8 @@ def _ratio(used: int, capacity: int, scoring: Scoring) -> int:
     return shape[-1][1] * 10
 
 
-_RATES: dict[Strategy, Callable[[int, int, Scoring], int]] = {
-    Strategy.LEAST_ALLOCATED: _least,
-    Strategy.MOST_ALLOCATED: _most,
-    Strategy.REQUESTED_TO_CAPACITY_RATIO: _ratio,
+_SCORERS: dict[Strategy, Callable[[int, int, Scoring], int]] = {
+    Strategy.LEAST_ALLOCATED: _least_allocated,
+    Strategy.MOST_ALLOCATED: _most_allocated,
+    Strategy.REQUESTED_TO_CAPACITY_RATIO: _requested_to_capacity_ratio,
 }

@@ -16,33 +16,35 @@ from kube_actors.scheduler.plugins.profile import Profile
 from kube_actors.scheduler.pods import NodeRequirements
 
 FILTERS: tuple[Callable[[NodeRequirements, NodeState], FilterFailure | None], ...] = (
-    unschedulable.refuse,
-    taint_toleration.refuse,
-    affinity.refuse,
-    ports.refuse,
-    resources_fit.refuse,
+    unschedulable.filter_node,
+    taint_toleration.filter_node,
+    affinity.filter_node,
+    ports.filter_node,
+    resources_fit.filter_node,
 )
 
 
-def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
+def filter_node(requirements: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Return the first filter failure, or None if the node passes all filters."""
     for check in FILTERS:
-        misfit = check(needs, node)
-        if misfit is not None:
-            return misfit
+        failure = check(requirements, node)
+        if failure is not None:
+            return failure
     return None
 
 
-def ask(
-    needs: NodeRequirements, node: NodeState, profile: Profile, snapshot: Snapshot
+def filter_and_score(
+    requirements: NodeRequirements, node: NodeState, profile: Profile, snapshot: Snapshot
 ) -> NodeResult:
     """Filter a node and, if it passes, score it."""
-    misfit = refuse(needs, node)
-    if misfit is not None:
-        return NodeResult(misfit)
-    fit = resources_fit.score(needs, node, profile.scoring)
-    balance = balanced_allocation.score(needs, node)
-    images = image_locality.score(needs, node, snapshot.image_holders, len(snapshot.nodes))
+    failure = filter_node(requirements, node)
+    if failure is not None:
+        return NodeResult(failure)
+    fit = resources_fit.score(requirements, node, profile.scoring)
+    balance = balanced_allocation.score(requirements, node)
+    images = image_locality.score(
+        requirements, node, snapshot.image_node_counts, len(snapshot.nodes)
+    )
     points = (
         profile.weight("NodeResourcesFit") * fit
         + profile.weight("NodeResourcesBalancedAllocation") * balance
@@ -51,6 +53,6 @@ def ask(
     return NodeResult(
         None,
         points,
-        affinity.preferred(needs, node) if needs.preferred_terms else 0,
-        taint_toleration.shunned(needs, node) if node.info.taints else 0,
+        affinity.preferred(requirements, node) if requirements.preferred_terms else 0,
+        taint_toleration.intolerable_taints(requirements, node) if node.info.taints else 0,
     )

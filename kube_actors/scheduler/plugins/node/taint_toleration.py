@@ -7,17 +7,17 @@ from kube_actors.scheduler.pods import NodeRequirements
 TAINTED = FilterFailure("TaintToleration", ("node(s) had untolerated taint(s)",))
 
 
-def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
+def filter_node(requirements: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Reject a node with a taint that the pod does not tolerate."""
     taints = node.info.taints
-    return TAINTED if taints and repelled(needs.tolerations, taints) else None
+    return TAINTED if taints and repelled(requirements.tolerations, taints) else None
 
 
-def shunned(needs: NodeRequirements, node: NodeState) -> int:
+def intolerable_taints(requirements: NodeRequirements, node: NodeState) -> int:
     """Count the PreferNoSchedule taints that the pod does not tolerate."""
     return sum(
         1
         for taint in node.info.taints
         if taint.effect == "PreferNoSchedule"
-        and not any(each.tolerates(taint) for each in needs.tolerations)
+        and not any(each.tolerates(taint) for each in requirements.tolerations)
     )

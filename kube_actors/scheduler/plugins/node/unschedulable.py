@@ -8,8 +8,8 @@ _TAINT = (Taint(UNSCHEDULABLE, "", "NoSchedule"),)
 CORDONED = FilterFailure("NodeUnschedulable", ("node(s) were unschedulable",))
 
 
-def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
+def filter_node(requirements: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Reject a cordoned node, unless the pod tolerates the unschedulable taint."""
-    if node.info.unschedulable and repelled(needs.tolerations, _TAINT):
+    if node.info.unschedulable and repelled(requirements.tolerations, _TAINT):
         return CORDONED
     return None

@@ -1,8 +1,8 @@
 """Volume plugins: VolumeRestrictions, NodeVolumeLimits, VolumeBinding and VolumeZone.
 
-``obstacle`` finds failures that rule out every node, ``rules_of_volumes`` returns the per-node
-filters, and ``choose_volumes`` returns the volume bindings to write before the pod is bound. Pods
-without claims or disks skip these plugins.
+``pre_filter_volumes`` finds failures that rule out every node, ``rules_of_volumes`` returns the
+per-node filters, and ``choose_volumes`` returns the volume bindings to write before the pod is
+bound. Pods without claims or disks skip these plugins.
 """
 
 from kube_actors.scheduler.cache import Snapshot
@@ -16,13 +16,19 @@ from kube_actors.scheduler.plugins.volumes import (
 from kube_actors.scheduler.plugins.volumes.binding import (
     VolumeChoice,
     choose_volumes,
-    obstacle,
+    pre_filter_volumes,
 )
 from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo
 
 VOLUME_PLUGINS = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone")
 
-__all__ = ["VOLUME_PLUGINS", "VolumeChoice", "choose_volumes", "obstacle", "rules_of_volumes"]
+__all__ = [
+    "VOLUME_PLUGINS",
+    "VolumeChoice",
+    "choose_volumes",
+    "pre_filter_volumes",
+    "rules_of_volumes",
+]
 
 
 def rules_of_volumes(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:

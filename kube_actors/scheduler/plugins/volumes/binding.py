@@ -10,15 +10,15 @@ from collections.abc import Iterable
 from kube_actors._base.frozen import frozen
 from kube_actors.api.storage import NO_PROVISIONER, Claim, smallest
 from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot, Storage
-from kube_actors.scheduler.plugins.rule import EachNode, Rule
+from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
 from kube_actors.scheduler.pods import PodInfo
 
-UNREACHED = FilterFailure("VolumeBinding", ("node(s) had volume node affinity conflict",))
-UNFOUND = FilterFailure(
+NODE_CONFLICT = FilterFailure("VolumeBinding", ("node(s) had volume node affinity conflict",))
+BIND_CONFLICT = FilterFailure(
     "VolumeBinding", ("node(s) didn't find available persistent volumes to bind",)
 )
-FULL = FilterFailure("VolumeBinding", ("node(s) did not have enough free storage",))
-VANISHED = FilterFailure(
+NOT_ENOUGH_SPACE = FilterFailure("VolumeBinding", ("node(s) did not have enough free storage",))
+PV_NOT_FOUND = FilterFailure(
     "VolumeBinding", ("node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)",)
 )
 UNBOUND = "pod has unbound immediate PersistentVolumeClaims"
@@ -32,7 +32,7 @@ class VolumeChoice:
     volume: str
 
 
-def obstacle(pod: PodInfo, snapshot: Snapshot) -> FilterFailure | None:
+def pre_filter_volumes(pod: PodInfo, snapshot: Snapshot) -> FilterFailure | None:
     """Return the failure if the pod's claims rule out every node."""
     storage, volumes = snapshot.storage, pod.volumes
     for name in volumes.claims:
@@ -58,7 +58,10 @@ def obstacle(pod: PodInfo, snapshot: Snapshot) -> FilterFailure | None:
             )
         if text:
             return FilterFailure("VolumeBinding", (text,))
-    if any(not claim.bound and not _waits(claim, storage) for claim in _claims(pod, storage)):
+    if any(
+        not claim.bound and not _waits_for_first_consumer(claim, storage)
+        for claim in _claims(pod, storage)
+    ):
         return FilterFailure("VolumeBinding", (UNBOUND,))
     return None
 
@@ -66,7 +69,7 @@ def obstacle(pod: PodInfo, snapshot: Snapshot) -> FilterFailure | None:
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
     """Build the filter that rejects nodes on which the pod's claims cannot get their volumes.
 
-    The caller must have checked with ``obstacle`` that the claims exist and are usable.
+    The caller must have checked with ``pre_filter_volumes`` that the claims exist and are usable.
     """
     if not pod.volumes.claims:
         return []
@@ -75,7 +78,7 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
         found = choose_volumes(pod, snapshot, node)
         return found if isinstance(found, FilterFailure) else None
 
-    return [EachNode(snapshot.slots, check)]
+    return [PerNodeFilter(snapshot.slots, check)]
 
 
 def choose_volumes(
@@ -88,24 +91,24 @@ def choose_volumes(
         if claim.bound:
             volume = storage.volume_of(claim)
             if volume is None:
-                return VANISHED
+                return PV_NOT_FOUND
             if not volume.reaches(info.labels, info.name):
-                return UNREACHED
+                return NODE_CONFLICT
             continue
         selected = storage.selected_node(claim)
         if selected and selected != info.name:
-            return UNFOUND
+            return BIND_CONFLICT
         taken = [choice.volume for choice in chosen]
         volume = smallest(
             volume
-            for volume in (() if selected else storage.free_for(claim))
+            for volume in (() if selected else storage.available_volumes(claim))
             if volume.name not in taken and volume.reaches(info.labels, info.name)
         )
-        if volume is None and not _can_make(claim, node, storage):
-            return UNFOUND
+        if volume is None and not _can_provision(claim, node, storage):
+            return BIND_CONFLICT
         # A volume that is already being provisioned has used its capacity.
-        if volume is None and not (selected or storage.has_room(claim, info.labels)):
-            return FULL
+        if volume is None and not (selected or storage.has_capacity(claim, info.labels)):
+            return NOT_ENOUGH_SPACE
         chosen.append(VolumeChoice(claim, volume.name if volume else ""))
     return tuple(chosen)
 
@@ -115,12 +118,12 @@ def _claims(pod: PodInfo, storage: Storage) -> Iterable[Claim]:
     return [storage.claims[key] for key in keys if key in storage.claims]
 
 
-def _waits(claim: Claim, storage: Storage) -> bool:
+def _waits_for_first_consumer(claim: Claim, storage: Storage) -> bool:
     found = storage.classes.get(claim.storage_class)
     return found is not None and found.waits and not claim.volume
 
 
-def _can_make(claim: Claim, node: NodeState, storage: Storage) -> bool:
+def _can_provision(claim: Claim, node: NodeState, storage: Storage) -> bool:
     found = storage.classes.get(claim.storage_class)
     if found is None or found.provisioner == NO_PROVISIONER:
         return False

@@ -3,10 +3,12 @@
 from collections import Counter
 
 from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot, Storage
-from kube_actors.scheduler.plugins.rule import EachNode, Rule
+from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
 from kube_actors.scheduler.pods import PodInfo
 
-FULL = FilterFailure("NodeVolumeLimits", ("node(s) exceed max volume count",), resolvable=True)
+MAX_VOLUME_COUNT_EXCEEDED = FilterFailure(
+    "NodeVolumeLimits", ("node(s) exceed max volume count",), resolvable=True
+)
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
@@ -19,14 +21,14 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
         if not limits:
             return None
         there: dict[tuple[str, str], None] = {}
-        for other in node.mounting.values():
+        for other in node.pods_with_volumes.values():
             there |= _attached(other, storage)
         # A volume that several pods of a node mount is attached once.
         counts = Counter(driver for driver, _ in there | wanted)
         over = any(counts[driver] > limits.get(driver, counts[driver]) for driver, _ in wanted)
-        return FULL if over and not wanted.keys() <= there.keys() else None
+        return MAX_VOLUME_COUNT_EXCEEDED if over and not wanted.keys() <= there.keys() else None
 
-    return [EachNode(snapshot.slots, check)] if wanted else []
+    return [PerNodeFilter(snapshot.slots, check)] if wanted else []
 
 
 def _attached(pod: PodInfo, storage: Storage) -> dict[tuple[str, str], None]:

@@ -1,11 +1,13 @@
 """VolumeRestrictions: some disks and claims are for one pod, or one node, at a time."""
 
 from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
-from kube_actors.scheduler.plugins.rule import EachNode, Rule
+from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
 from kube_actors.scheduler.pods import PodInfo
 
-TAKEN = FilterFailure("VolumeRestrictions", ("node(s) had no available disk",), resolvable=True)
-ONE_POD = FilterFailure(
+DISK_CONFLICT = FilterFailure(
+    "VolumeRestrictions", ("node(s) had no available disk",), resolvable=True
+)
+READ_WRITE_ONCE_POD_CONFLICT = FilterFailure(
     "VolumeRestrictions",
     (
         "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access"
@@ -24,19 +26,23 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
     if alone:
         # Check on every call: preemption simulates removing the other pod.
         found.append(
-            EachNode(
+            PerNodeFilter(
                 snapshot.slots,
-                lambda _: ONE_POD if any(key in storage.users for key in alone) else None,
+                lambda _: (
+                    READ_WRITE_ONCE_POD_CONFLICT
+                    if any(key in storage.claim_ref_counts for key in alone)
+                    else None
+                ),
             )
         )
     disks = pod.volumes.disks
 
     def check(node: NodeState) -> FilterFailure | None:
-        for other in node.mounting.values():
+        for other in node.pods_with_volumes.values():
             if any(disk.conflicts(theirs) for disk in disks for theirs in other.volumes.disks):
-                return TAKEN
+                return DISK_CONFLICT
         return None
 
     if disks:
-        found.append(EachNode(snapshot.slots, check))
+        found.append(PerNodeFilter(snapshot.slots, check))
     return found

@@ -1,10 +1,10 @@
 """VolumeZone: a volume whose labels name zones or regions is mounted by nodes in them only."""
 
 from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
-from kube_actors.scheduler.plugins.rule import EachNode, Rule
+from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
 from kube_actors.scheduler.pods import PodInfo
 
-ELSEWHERE = FilterFailure("VolumeZone", ("node(s) had no available volume zone",))
+ZONE_CONFLICT = FilterFailure("VolumeZone", ("node(s) had no available volume zone",))
 # The old names of the labels, and those that nodes have today.
 LABELS = {
     "failure-domain.beta.kubernetes.io/zone": "topology.kubernetes.io/zone",
@@ -33,7 +33,7 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
             return None
         for key, allowed in places:
             if labels.get(key, labels.get(LABELS[key])) not in allowed:
-                return ELSEWHERE
+                return ZONE_CONFLICT
         return None
 
-    return [EachNode(snapshot.slots, check)] if places else []
+    return [PerNodeFilter(snapshot.slots, check)] if places else []

@@ -352,7 +352,7 @@ def reuses_allocated_pod_cidrs(patch: Patch) -> None:
 )
 def skips_device_reservation(patch: Patch) -> None:
     """A device counts as taken only once that has been written."""
-    patch.setattr(inventory.Inventory, "promise", lambda *_: None)
+    patch.setattr(inventory.Inventory, "assume_allocation", lambda *_: None)
 
 
 mutant(
