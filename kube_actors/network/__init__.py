@@ -14,7 +14,7 @@ from kube_actors.network.cluster_network import ClusterNetwork, family_of, socke
 from kube_actors.network.node import HostPort, NodeNetwork
 from kube_actors.network.packet_counts import count_connections, start_counting, stop_counting
 from kube_actors.network.tools import NoNetwork, describe_host_network
-from kube_actors.network.veth_link import tether
+from kube_actors.network.veth_link import link_to_host
 
 if TYPE_CHECKING:
     from kube_actors.network.interception import Interceptor, PacketRule, forward_delayed
@@ -39,7 +39,7 @@ __all__ = [
     "NoNetwork",
     "NodeNetwork",
     "table",
-    "tether",
+    "link_to_host",
 ]
 
 export_moved_names(globals())

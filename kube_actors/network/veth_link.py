@@ -17,7 +17,7 @@ _SOURCES = IPv4Network("241.0.0.0/8")
 _LOCALNET = "/proc/sys/net/ipv4/conf/{}/route_localnet"
 
 
-async def tether(pid: int, address: str, block: str) -> None:
+async def link_to_host(pid: int, address: str, block: str) -> None:
     """Link a pod's network namespace to the host, and route the CIDR ``block`` over that link.
 
     ``pid`` is a process of the pod, and ``address`` is the pod's IP. The process's namespace is

@@ -15,12 +15,12 @@ class Addresses:
         self._actor = actor
         self._proxy = proxy
         self._cidr = pod_cidr
-        self._given: dict[str, int] = {}
+        self._offsets_by_pod: dict[str, int] = {}
 
     async def assign(self, uid: str, namespace: str, name: str) -> str:
         """Return the pod's IP address. Raises NoAddress, or the error of a failed proxy call."""
         if self._proxy is None:
-            return self._own(uid)
+            return self._allocate_from_cidr(uid)
         request = AssignAddress(uid, namespace, name)
         answer = await self._actor.call(self._proxy, request, timeout_s=CALL_S)
         assert isinstance(answer, AddressAssigned)
@@ -29,25 +29,25 @@ class Addresses:
     def adopt(self, uid: str, ip: str) -> None:
         """Record the IP address of a pod that is already running."""
         if self._proxy is None:
-            self._given[uid] = int(ip_network(ip).network_address) - self._first()
+            self._offsets_by_pod[uid] = int(ip_network(ip).network_address) - self._first()
 
     def release(self, uid: str) -> None:
         """Release the pod's IP address, without waiting for the proxy to reply."""
         if self._proxy is None:
-            self._given.pop(uid, None)
+            self._offsets_by_pod.pop(uid, None)
         else:
             self._actor.tell(self._proxy, ReleaseAddress(uid))
 
-    def _own(self, uid: str) -> str:
-        if uid not in self._given:
+    def _allocate_from_cidr(self, uid: str) -> str:
+        if uid not in self._offsets_by_pod:
             network = ip_network(self._cidr)
-            taken = set(self._given.values())
+            taken = set(self._offsets_by_pod.values())
             last = network.num_addresses - 1
             free = next((n for n in range(2, last) if n not in taken), None)
             if free is None:
                 raise NoAddress(self._cidr)
-            self._given[uid] = free
-        return str(ip_network(self._cidr).network_address + self._given[uid])
+            self._offsets_by_pod[uid] = free
+        return str(ip_network(self._cidr).network_address + self._offsets_by_pod[uid])
 
     def _first(self) -> int:
         return int(ip_network(self._cidr).network_address)

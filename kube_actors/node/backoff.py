@@ -24,25 +24,25 @@ class Backoff:
     updated_at: float
 
 
-def grow(backoff: Backoff | None, policy: BackoffPolicy, now: float) -> Backoff:
+def next_backoff(backoff: Backoff | None, policy: BackoffPolicy, now: float) -> Backoff:
     """Return the backoff state after an attempt that starts at time ``now``.
 
     Its delay applies if that attempt fails: the base delay at first, then twice the previous one,
     up to the maximum.
     """
-    if backoff is None or is_forgotten(backoff, policy, now):
+    if backoff is None or has_expired(backoff, policy, now):
         return Backoff(policy.base_s, now)
     return Backoff(min(backoff.delay_s * 2, policy.max_s), now)
 
 
-def is_forgotten(backoff: Backoff, policy: BackoffPolicy, now: float) -> bool:
+def has_expired(backoff: Backoff, policy: BackoffPolicy, now: float) -> bool:
     """Check whether the backoff has expired: no update for over twice the maximum delay."""
     return now - backoff.updated_at > 2 * policy.max_s
 
 
 def retry_at(backoff: Backoff | None, policy: BackoffPolicy, failed_at: float, now: float) -> float:
     """Return the earliest retry time after a failure at ``failed_at`` (unix seconds)."""
-    if backoff is None or is_forgotten(backoff, policy, now):
+    if backoff is None or has_expired(backoff, policy, now):
         return failed_at
     return failed_at + backoff.delay_s
 

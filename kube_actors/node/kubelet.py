@@ -17,7 +17,7 @@ from kube_actors.node.addresses import Addresses
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.evictor import Evictor
 from kube_actors.node.lifecycle import fails_at_reboot, node_info_of, shutdown_eviction
-from kube_actors.node.metrics import MEANINGS, update_node_metrics
+from kube_actors.node.metrics import HELP_TEXTS, update_node_metrics
 from kube_actors.node.node_reporter import NodeReporter
 from kube_actors.node.pods import (
     Allocator,
@@ -68,7 +68,7 @@ class Kubelet:
         self._runtime = config.runtime
         self._tasks = tasks = actor.tasks
         self._clock = actor.clock
-        self._metrics = Metrics(MEANINGS)
+        self._metrics = Metrics(HELP_TEXTS)
         self._client = Client(
             actor,
             config.apiservers,
@@ -82,7 +82,7 @@ class Kubelet:
         self._pods: dict[str, PodEntry] = {}
         self._queue = PodQueue(self._pods, config.runtime, actor, tasks)
         self._addresses = Addresses(actor, config.proxy, config.pod_cidr)
-        self._troubles: set[str] = set()
+        self._unhealthy_conditions: set[str] = set()
         self._had_volumes: bool | None = None
         self._fills_volumes = config.runtime.uses_files or hasattr(config.runtime, "provide")
         self._context = context = NodeContext(
@@ -94,15 +94,15 @@ class Kubelet:
             self._queue,
             self._events,
             PodWorkerMetrics(self._metrics),
-            self._troubles,
+            self._unhealthy_conditions,
             faults or PodFaults(),
         )
         context.faults.attach(self._queue)
         self._allocator = Allocator(context)
         self._reporter = NodeReporter(
-            config, self._client, actor.clock, self._troubles, self._node_seen
+            config, self._client, actor.clock, self._unhealthy_conditions, self._on_node_update
         )
-        self._view: Informer[Record] = Informer(
+        self._pod_informer: Informer[Record] = Informer(
             self._client,
             "pods",
             field_selector=f"spec.nodeName={config.node_name}",
@@ -121,41 +121,41 @@ class Kubelet:
     @cached_property
     def _server(self) -> LogServer:
         return LogServer(
-            self._actor, self._runtime, self._pods, self._tasks, self._measured, self._usage
+            self._actor, self._runtime, self._pods, self._tasks, self._collect_metrics, self._usage
         )
 
-    def _measured(self) -> MetricsText:
-        self._context.numbers.show()
+    def _collect_metrics(self) -> MetricsText:
+        self._context.metrics.register_histograms()
         update_node_metrics(self._metrics, self._config.node_name, self._runtime, self._pods)
         return self._metrics.message()
 
     async def run(self) -> None:
         """Register the node, then sync its pods and serve requests."""
-        self._runtime.attach(self._queue.look, self._clock.now)
+        self._runtime.attach(self._queue.enqueue, self._clock.now)
         self._tasks.start_soon(self._runtime.run)
         if self._runtime.uses_files and isinstance(self._runtime, ImageLister):
             self._tasks.start_soon(self._reporter.follow_images, self._runtime)
-        with OnDemandHandler(self._actor, self._answer):
+        with OnDemandHandler(self._actor, self._handle_message):
             await self._register()
-            self._view.subscribe(self._seen)
-            await self._view.run(self._synced, self._actor.resting)
+            self._pod_informer.subscribe(self._on_pod_event)
+            await self._pod_informer.run(self._on_informer_synced, self._actor.resting)
 
     async def _register(self) -> None:
         await self._reporter.register()
         name = self._config.node_name
         about = {"kind": "Node", "apiVersion": "v1", "name": name, "uid": name}
-        self._events.tell(about, "Normal", "Starting", "Starting kubelet.")
-        self._plan_report()
+        self._events.record_for_object(about, "Normal", "Starting", "Starting kubelet.")
+        self._schedule_report()
 
-    def _synced(self) -> None:
-        self._tasks.start_soon(self._begin)
+    def _on_informer_synced(self) -> None:
+        self._tasks.start_soon(self._start_syncing)
 
-    async def _begin(self) -> None:
+    async def _start_syncing(self) -> None:
         """Start syncing pods, once the informer has listed this node's pods."""
-        await self._clear_orphans()
+        await self._clean_up_orphaned_pods()
         if self._had_volumes and not self._runtime.uses_files:
             self._worker.attachments.restore()
-        self._queue.open(self._step)
+        self._queue.open(self._sync_pod)
         if self._on_start is not None:
             self._on_start()
         if self._runtime.uses_files and (root := self._runtime.root_dir):
@@ -164,17 +164,17 @@ class Kubelet:
 
                 monitor = PortMonitor(self._context, self._runtime, self._worker.services)
                 self._tasks.start_soon(monitor.run)
-            await self._evictor.watch_machine(root)
+            await self._evictor.monitor_disk_and_pids(root)
 
-    def _step(self, entry: PodEntry) -> Awaitable[None]:
-        return self._worker.step(entry)
+    def _sync_pod(self, entry: PodEntry) -> Awaitable[None]:
+        return self._worker.sync_pod(entry)
 
     def close(self) -> None:
         """Stop receiving events from the runtime, which outlives this kubelet."""
         self._queue.close()
         self._context.faults.attach(None)
 
-    def _answer(self, delivery: Delivery) -> None:
+    def _handle_message(self, delivery: Delivery) -> None:
         if isinstance(delivery.message, ShutDown):
             self._tasks.start_soon(self._shut_down, delivery)
         elif isinstance(delivery.message, StopContainers):
@@ -187,74 +187,74 @@ class Kubelet:
         delivery.reply(request)
 
     async def _shut_down(self, delivery: Delivery) -> None:
-        self._troubles.add("Ready")
+        self._unhealthy_conditions.add("Ready")
         # Report NotReady first, or replacement pods would be scheduled to this node.
         await self._reporter.report()
         await self._evictor.shut_down()
         delivery.reply(ShutDown())
 
-    def _plan_report(self) -> None:
+    def _schedule_report(self) -> None:
         self._queue.at(self._reporter.due_at, self._start_report)
 
     def _start_report(self) -> None:
         self._tasks.start_soon(self._report)
 
     async def _report(self) -> None:
-        self._evictor.relieve()
-        self._reporter.note_revision(self._view.resource_version)
+        self._evictor.check_memory_pressure()
+        self._reporter.note_revision(self._pod_informer.resource_version)
         await self._reporter.report()
-        self._plan_report()
+        self._schedule_report()
 
-    def _node_seen(self, node: Object) -> None:
-        self._allocator.offer = node_info_of(node)
+    def _on_node_update(self, node: Object) -> None:
+        self._allocator.node_info = node_info_of(node)
         if self._had_volumes is None:
             self._had_volumes = bool((node.get("status") or {}).get("volumesInUse"))
 
-    def _seen(self, old: Record | None, new: Record | None) -> None:
+    def _on_pod_event(self, old: Record | None, new: Record | None) -> None:
         """Handle a pod add, update or delete event from the informer."""
         if new is None or (old is not None and old.uid != new.uid):
             gone = self._pods.get(old.uid) if old is not None else None
             if gone is not None:
                 gone.gone = True
                 self._allocator.release(gone)
-                self._queue.look(gone.uid)
+                self._queue.enqueue(gone.uid)
         if new is None:
             return
         entry = self._pods.get(new.uid)
-        news = True
+        needs_sync = True
         if entry is None:
-            self._accept(new)
+            self._add_pod(new)
         else:
             if restored_between(entry.record.resource_version, new.resource_version):
                 self._undo_deletion(entry, new.object())
-            news = entry.seen(new)
+            needs_sync = entry.apply_update(new)
             if (
                 self._fills_volumes
                 and old is not None
                 and _downward_metadata(old) != _downward_metadata(new)
             ):
                 self._worker.files_changed(new.uid)
-        if news:
-            self._queue.look(new.uid)
+        if needs_sync:
+            self._queue.enqueue(new.uid)
 
     def _undo_deletion(self, entry: PodEntry, restored: Object) -> None:
         """End a pod's termination if a restore of the store has taken its deletion back."""
         was_deleted = entry.gone or entry.record.object()["metadata"].get("deletionTimestamp")
         if was_deleted and not restored["metadata"].get("deletionTimestamp"):
             self._allocator.release(entry)
-            entry.gone = entry.over = False
-            entry.share, entry.ending_since, entry.finish_at = None, None, 0.0
+            entry.gone = entry.finished = False
+            entry.allocation, entry.terminating_since, entry.finish_at = None, None, 0.0
             self._allocator.accept(entry, restored)
 
-    def _accept(self, record: Record) -> None:
+    def _add_pod(self, record: Record) -> None:
         pod = record.object()
         entry = PodEntry(
             record.uid, record.namespace, record.name, record, accepted_at=self._clock.now()
         )
-        self._place(entry, pod)
+        self._adopt_or_admit(entry, pod)
         self._pods[record.uid] = entry
 
-    def _place(self, entry: PodEntry, pod: Object) -> None:
+    def _adopt_or_admit(self, entry: PodEntry, pod: Object) -> None:
         """Adopt a pod that is already running, or run admission for a new one."""
         status = pod.get("status") or {}
         sandbox = self._runtime.sandbox(entry.uid)
@@ -269,10 +269,10 @@ class Kubelet:
             if sandbox.ip != self._config.node_ip:
                 self._addresses.adopt(entry.uid, sandbox.ip)
             self._worker.remount(entry, pod)
-        elif entry.over or pod["metadata"].get("deletionTimestamp"):
+        elif entry.finished or pod["metadata"].get("deletionTimestamp"):
             entry.ip = status.get("podIP") or ""
 
-    async def _clear_orphans(self) -> None:
+    async def _clean_up_orphaned_pods(self) -> None:
         """Remove the sandboxes and logs of pods that no longer exist in the API."""
         for sandbox in list(self._runtime.sandboxes()):
             if sandbox.pod_uid not in self._pods:

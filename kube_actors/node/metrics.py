@@ -5,18 +5,18 @@ from collections.abc import Mapping
 
 from kube_actors.actor import Metrics, read_help_texts
 from kube_actors.client import REQUEST_MEANINGS
-from kube_actors.node.pods import POD_MEANINGS, PodEntry
+from kube_actors.node.pods import POD_HELP_TEXTS, PodEntry
 from kube_actors.node.runtimes import ContainerRuntime, ContainerState, SandboxState
 
 _CPU, _MEMORY = "container_cpu_usage_seconds_total", "container_memory_working_set_bytes"
 _CONTAINERS = "kubelet_running_containers"
-_SEEN = read_help_texts(f"""\
+_NODE_HELP_TEXTS = read_help_texts(f"""\
 {_CPU} Total CPU time used by a container, in seconds.
 {_MEMORY} Resident memory of a container's processes, in bytes.
 kubelet_node_name Always 1; the label holds the node's name.
 {_CONTAINERS} Number of containers, by state.
 kubelet_running_pods Number of pods whose sandbox is ready.""")
-MEANINGS = {**_SEEN, **POD_MEANINGS, **REQUEST_MEANINGS}
+HELP_TEXTS = {**_NODE_HELP_TEXTS, **POD_HELP_TEXTS, **REQUEST_MEANINGS}
 
 
 def update_node_metrics(

@@ -21,10 +21,10 @@ from kube_actors.node.registration import (
     is_outdated,
     listed_images,
     new_node,
+    next_heartbeat_at,
     node_lease,
     node_status,
     outage_of,
-    slot_after,
 )
 from kube_actors.node.runtimes import ExternalRuntime, ImageLister
 
@@ -38,9 +38,9 @@ _NOT_FOUND, _CONFLICT = 404, 409
 class NodeReporter:
     """Registers a Node and sends its heartbeats: Lease renewals and status updates.
 
-    The kubelet calls ``report`` at the Unix time ``due_at``. ``troubles`` is the kubelet's set of
-    unhealthy condition types; a change to it triggers a status update. The callback ``seen`` gets
-    the Node object whenever that changes.
+    The kubelet calls ``report`` at the Unix time ``due_at``. ``unhealthy_conditions`` is the
+    kubelet's set of unhealthy condition types; a change to it triggers a status update. The
+    callback ``on_node_change`` gets the Node object whenever that changes.
     """
 
     def __init__(
@@ -48,12 +48,15 @@ class NodeReporter:
         config: KubeletConfig,
         client: Client,
         clock: Clock,
-        troubles: set[str],
-        seen: Callable[[Object], None],
+        unhealthy_conditions: set[str],
+        on_node_change: Callable[[Object], None],
     ) -> None:
-        self._troubles = troubles
-        self._seen, self._version = seen, ""
-        self._is_distant, self._is_down = isinstance(config.runtime, ExternalRuntime), False
+        self._unhealthy_conditions = unhealthy_conditions
+        self._on_node_change, self._version = on_node_change, ""
+        self._has_external_runtime, self._is_down = (
+            isinstance(config.runtime, ExternalRuntime),
+            False,
+        )
         self._config = config
         # An API server that is cut off must not hold a heartbeat until the lease has expired.
         attempt_s = min(10.0, max(config.lease_renew_s / 2, config.lease_duration_s / 8))
@@ -81,7 +84,7 @@ class NodeReporter:
     async def report(self) -> bool:
         """Renew the Lease and, if due, the Node status; set ``due_at``; return False on failure."""
         config = self._config
-        if self._is_distant:
+        if self._has_external_runtime:
             self._note_outage(outage_of(config))
         try:
             now = self._clock.now()
@@ -93,14 +96,14 @@ class NodeReporter:
             if self._has_lost_pods():
                 self.due_at = self._clock.now() + min(1.0, config.lease_renew_s)
                 return False
-            await self._renew()
+            await self._renew_lease()
         except (StatusError, ActorError) as error:
             if isinstance(error, StatusError) and error.code == _NOT_FOUND:
                 was_unknown, self._uid = not self._uid, ""
                 if self._registered:
                     if was_unknown:  # The first 404 may have been for the Lease.
                         self._warn_of_missing_node()
-                    self.due_at = slot_after(
+                    self.due_at = next_heartbeat_at(
                         self._clock.now(), config.lease_renew_s, config.node_name
                     )
                     return False
@@ -109,7 +112,7 @@ class NodeReporter:
             self.due_at = self._clock.now() + delay
             return False
         self._failures = 0
-        self.due_at = slot_after(self._clock.now(), config.lease_renew_s, config.node_name)
+        self.due_at = next_heartbeat_at(self._clock.now(), config.lease_renew_s, config.node_name)
         return True
 
     async def is_known(self) -> bool:
@@ -168,20 +171,20 @@ class NodeReporter:
         """
         lazy = self._config.lazy_leases
         if lazy and lazy.nodes_unchanged_since(self._read_s):
-            return is_outdated(self._config, self._status, self._troubles)
+            return is_outdated(self._config, self._status, self._unhealthy_conditions)
         # A cached read is enough, as in Kubernetes: this runs on every heartbeat.
         node = await self._client.get("nodes", self._config.node_name, resource_version="0")
         self._uid = node["metadata"]["uid"]  # The Lease of a replaced Node would be collected.
-        self._show(node)
+        self._notify_if_changed(node)
         status = node.get("status") or {}
         if lazy and lazy.is_active():
             self._status, self._read_s = status, anyio.current_time()
-        return is_outdated(self._config, status, self._troubles)
+        return is_outdated(self._config, status, self._unhealthy_conditions)
 
-    def _show(self, node: Object) -> None:
+    def _notify_if_changed(self, node: Object) -> None:
         if node["metadata"]["resourceVersion"] != self._version:
             self._version = node["metadata"]["resourceVersion"]
-            self._seen(node)
+            self._on_node_change(node)
 
     async def _report_node(self, now: float) -> None:
         node = None
@@ -197,20 +200,22 @@ class NodeReporter:
             node = await self._client.update(adopted) if adopted is not None else node
         elif (node.get("status") or {}).get("conditions"):
             self._uid, self._registered = node["metadata"]["uid"], True
-            self._show(node)
+            self._notify_if_changed(node)
             return
         self._uid, self._registered = node["metadata"]["uid"], True
         images = self._images
         self._note_outage(outage_of(self._config))  # It may have begun during the read above.
-        status = node_status(self._config, node.get("status") or {}, now, self._troubles)
+        status = node_status(
+            self._config, node.get("status") or {}, now, self._unhealthy_conditions
+        )
         if images:
             status["images"] = [*images]
         elif self._config.runtime.uses_files:
             status.pop("images", None)
-        self._show(await self._client.update_status({**node, "status": status}))
+        self._notify_if_changed(await self._client.update_status({**node, "status": status}))
         self._reported_images = images
 
-    async def _renew(self) -> None:
+    async def _renew_lease(self) -> None:
         now = self._clock.now()
         lazy, key = self._config.lazy_leases, (LEASE_NAMESPACE, self._config.node_name)
         # A Node that has changed may be a new one, which needs a new Lease.

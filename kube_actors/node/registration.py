@@ -23,7 +23,7 @@ _OS_IMAGE = "kube_actors"
 HEARTBEAT_SLOTS = 40
 _IMAGES_MAX, _NAMES_MAX = 50, 5
 """The maximum number of images in a Node's status (``nodeStatusMaxImages``), and of names each."""
-_TROUBLES = {
+_UNHEALTHY_CONDITIONS = {
     "MemoryPressure": (
         "True",
         "KubeletHasInsufficientMemory",
@@ -97,36 +97,43 @@ def adopted_node(config: KubeletConfig, node: Object) -> Object | None:
     return {**node, "metadata": {**meta, "labels": labels}, "spec": {**cidr, **spec}}
 
 
-def _conditions(config: KubeletConfig, troubles: Container[str]) -> Iterator[tuple[str, ...]]:
+def _conditions(
+    config: KubeletConfig, unhealthy_conditions: Container[str]
+) -> Iterator[tuple[str, ...]]:
     """Yield the type, status, reason and message of each condition that the kubelet owns."""
     for kind, *healthy in HEALTHY_CONDITIONS:
         if kind == "Ready" and (outage := outage_of(config)):
             yield kind, "False", "KubeletNotReady", outage
         else:
-            yield kind, *(_TROUBLES[kind] if kind in troubles else healthy)
+            yield kind, *(_UNHEALTHY_CONDITIONS[kind] if kind in unhealthy_conditions else healthy)
 
 
-def is_outdated(config: KubeletConfig, status: Object, troubles: Container[str]) -> bool:
+def is_outdated(
+    config: KubeletConfig, status: Object, unhealthy_conditions: Container[str]
+) -> bool:
     """Check whether a Node's stored status has wrong conditions, or a resource that was added."""
     stored = {
         (entry.get("type"), entry.get("status"), entry.get("reason"), entry.get("message"))
         for entry in status.get("conditions") or ()
     }
-    is_current = stored.issuperset(_conditions(config, troubles))
+    is_current = stored.issuperset(_conditions(config, unhealthy_conditions))
     return not is_current or status.get("capacity") != status.get("allocatable")
 
 
 def node_status(
-    config: KubeletConfig, old: Mapping[str, Any], now: float, troubles: Container[str] = ()
+    config: KubeletConfig,
+    old: Mapping[str, Any],
+    now: float,
+    unhealthy_conditions: Container[str] = (),
 ) -> dict[str, Any]:
     """Return the Node's full status, keeping resources that others added to the ``old`` one.
 
-    ``troubles`` names the conditions to report as unhealthy.
+    ``unhealthy_conditions`` names the conditions to report as unhealthy.
     """
     before = {entry["type"]: entry for entry in old.get("conditions") or ()}
     stamp = format_timestamp(now)
     conditions = []
-    for kind, status, reason, message in _conditions(config, troubles):
+    for kind, status, reason, message in _conditions(config, unhealthy_conditions):
         known = before.get(kind) or {}
         since = known.get("lastTransitionTime") if known.get("status") == status else None
         conditions.append(
@@ -197,7 +204,7 @@ def node_lease(config: KubeletConfig, node_uid: str, now: float, version: str = 
     }
 
 
-def slot_after(now: float, period_s: float, name: str) -> float:
+def next_heartbeat_at(now: float, period_s: float, name: str) -> float:
     """Return the next heartbeat time; a hash of the node's name picks its slot in the period.
 
     Nodes in the same slot send heartbeats together, so their writes are batched into one store

@@ -66,13 +66,13 @@ def pod_resolv_conf(
     elif inside and cluster_dns:
         own = (f"{pod['metadata']['namespace']}.svc", "svc")
         searches = [*(f"{each}.{cluster_domain}" for each in own), cluster_domain]
-        found = ResolvConf(cluster_dns, _once((*searches, *machine.searches)), ("ndots:5",))
+        found = ResolvConf(cluster_dns, _deduplicated((*searches, *machine.searches)), ("ndots:5",))
     else:
-        found = evolve(machine, warnings=(_missing(policy),) if inside else ())
-    return _fitting(_merged(found, spec.get("dnsConfig") or {}))
+        found = evolve(machine, warnings=(_missing_dns_warning(policy),) if inside else ())
+    return _within_limits(_merged(found, spec.get("dnsConfig") or {}))
 
 
-def _missing(policy: str) -> tuple[str, str]:
+def _missing_dns_warning(policy: str) -> tuple[str, str]:
     return (
         "MissingClusterDNS",
         f'this node has no cluster DNS, so a pod with dnsPolicy "{policy}" uses the node\'s name '
@@ -88,13 +88,13 @@ def _merged(found: ResolvConf, config: Any) -> ResolvConf:
         options[option["name"]] = f"{option['name']}:{value}" if value else option["name"]
     return evolve(
         found,
-        servers=_once((*found.servers, *(config.get("nameservers") or ()))),
-        searches=_once((*found.searches, *(config.get("searches") or ()))),
+        servers=_deduplicated((*found.servers, *(config.get("nameservers") or ()))),
+        searches=_deduplicated((*found.searches, *(config.get("searches") or ()))),
         options=tuple(options.values()),
     )
 
 
-def _fitting(found: ResolvConf) -> ResolvConf:
+def _within_limits(found: ResolvConf) -> ResolvConf:
     servers, searches = found.servers[:SERVERS_MAX], found.searches[:SEARCHES_MAX]
     while len(" ".join(searches)) > SEARCH_CHARACTERS_MAX:
         searches = searches[:-1]
@@ -109,5 +109,5 @@ def _fitting(found: ResolvConf) -> ResolvConf:
     return evolve(found, servers=servers, searches=searches, warnings=tuple(warnings))
 
 
-def _once(values: Iterable[str]) -> tuple[str, ...]:
+def _deduplicated(values: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(values))

@@ -18,13 +18,13 @@ class Timers:
         """Return when the first timer is due (unix seconds), inf when none is set."""
         return self._heap[0][0] if self._heap else float("inf")
 
-    def at(self, when: float, happen: Callable[[], None]) -> None:
+    def at(self, when: float, callback: Callable[[], None]) -> None:
         """Schedule a callback for the Unix time ``when``; inf means never. It cannot be
         cancelled.
         """
         if when != float("inf"):
             self._sequence += 1
-            heapq.heappush(self._heap, (when, self._sequence, happen))
+            heapq.heappush(self._heap, (when, self._sequence, callback))
 
     def fire(self, now: float) -> None:
         """Call the callbacks of all timers that are due at ``now``, earliest first."""

@@ -14,7 +14,7 @@ from pathlib import Path
 import anyio
 import pytest
 
-from kube_actors.network import ClusterNetwork, NodeNetwork, NoNetwork, tether
+from kube_actors.network import ClusterNetwork, NodeNetwork, NoNetwork, link_to_host
 from kube_actors.network.tools import find_tools
 from tests.node.runtimes.namespaces import namespaces_refused
 
@@ -54,7 +54,7 @@ async def a_pod_of_an_engine() -> None:
     async with await anyio.open_process(["unshare", "-n", "sh", "-c", script]) as pod:
         assert pod.stdout is not None
         await pod.stdout.receive()
-        await tether(pod.pid, "10.9.9.9", "127.9.0.0/16")
+        await link_to_host(pod.pid, "10.9.9.9", "127.9.0.0/16")
         own = str(IPv4Address("241.0.0.0") + pod.pid)
         packets = (
             forged(own, "127.0.0.1", "to the machine's loopback"),

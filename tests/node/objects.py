@@ -6,7 +6,7 @@ from kube_actors.api import Object
 from kube_actors.node.backoff import BackoffPolicy
 from kube_actors.node.lifecycle import BackoffPolicies
 from kube_actors.node.lifecycle.observation import Observed
-from kube_actors.node.probes import ProbeView
+from kube_actors.node.probes import ProbeResults
 from kube_actors.node.runtimes import (
     ContainerState,
     ContainerStatus,
@@ -97,6 +97,6 @@ def seen(*runs: ContainerStatus, **more: Any) -> Observed:
         "sandbox": READY,
         "runs": by_name,
         "images": dict.fromkeys(("web", "side", "first", "second", "a", "b"), PRESENT),
-        "probes": {name: ProbeView(True, True) for name in running},
+        "probes": {name: ProbeResults(True, True) for name in running},
     }
     return Observed(**{**given, **more})

@@ -1,6 +1,6 @@
 """Pod lifecycle logic: pure functions that compute a pod's next actions and its status.
 
-From a pod and its observed state, ``decide`` computes what the kubelet does next and
+From a pod and its observed state, ``compute_pod_actions`` computes what the kubelet does next and
 ``compute_status`` what it reports, while ``NodeAllocation`` rejects pods that do not fit the node.
 Nothing here is async, so every rule has a table test.
 
@@ -13,7 +13,7 @@ from kube_actors.node.lifecycle.actions import (
     TERMINAL,
     Action,
     Finish,
-    Plan,
+    PodActions,
     Pull,
     Reclaim,
     RunSandbox,
@@ -21,16 +21,16 @@ from kube_actors.node.lifecycle.actions import (
     Start,
     Stop,
     StopSandbox,
-    decide,
-    hides_exit,
+    compute_pod_actions,
+    restarts_unreported_exit,
 )
 from kube_actors.node.lifecycle.admission import (
     NodeAllocation,
     NodeInfo,
     PodAllocation,
     allocation_of,
+    check_node_constraints,
     node_info_of,
-    unsuited,
 )
 from kube_actors.node.lifecycle.assessment import BackoffPolicies, images_of
 from kube_actors.node.lifecycle.eviction import STORAGE, DiskUsage, eviction_rank, exceeded_limit
@@ -43,14 +43,18 @@ from kube_actors.node.lifecycle.observation import (
     recover_runs,
 )
 from kube_actors.node.lifecycle.oom_score import oom_score_adj
-from kube_actors.node.lifecycle.preemption import CRITICAL, PreemptionCandidate, preempted
+from kube_actors.node.lifecycle.preemption import (
+    SYSTEM_CRITICAL_PRIORITY,
+    PreemptionCandidate,
+    pods_to_preempt,
+)
 from kube_actors.node.lifecycle.restarts import Role, definition_of, is_outdated, roles
 from kube_actors.node.lifecycle.security import limits_of, security_of, unenforced, with_namespaces
 from kube_actors.node.lifecycle.shutdown import fails_at_reboot, shutdown_eviction
 from kube_actors.node.lifecycle.status import RESIZING, compute_status
 
 __all__ = [
-    "CRITICAL",
+    "SYSTEM_CRITICAL_PRIORITY",
     "GRACE_S_MIN",
     "POST_START_FAILED",
     "RESIZING",
@@ -64,7 +68,7 @@ __all__ = [
     "NodeAllocation",
     "NodeInfo",
     "Observed",
-    "Plan",
+    "PodActions",
     "PodAllocation",
     "PreemptionCandidate",
     "Problem",
@@ -80,8 +84,8 @@ __all__ = [
     "StopSandbox",
     "allocation_of",
     "compute_status",
-    "decide",
-    "hides_exit",
+    "compute_pod_actions",
+    "restarts_unreported_exit",
     "oom_score_adj",
     "definition_of",
     "eviction_rank",
@@ -91,12 +95,12 @@ __all__ = [
     "is_outdated",
     "limits_of",
     "node_info_of",
-    "preempted",
+    "pods_to_preempt",
     "recover_runs",
     "roles",
     "security_of",
     "shutdown_eviction",
     "unenforced",
-    "unsuited",
+    "check_node_constraints",
     "with_namespaces",
 ]

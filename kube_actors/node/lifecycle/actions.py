@@ -1,9 +1,9 @@
 """Computes a pod's next actions from desired and observed state (the kubelet's SyncPod).
 
-``decide`` is level-triggered: the same pod and observation give the same plan, so a kubelet that
-crashed halfway simply calls it again. Containers start in order (init containers one at a time,
-sidecars before the rest). A pod that is deleted, failed, past its deadline or gone from the API is
-terminated within its grace period and then cleaned up.
+``compute_pod_actions`` is level-triggered: the same pod and observation give the same plan, so a
+kubelet that crashed halfway simply calls it again. Containers start in order (init containers one
+at a time, sidecars before the rest). A pod that is deleted, failed, past its deadline or gone from
+the API is terminated within its grace period and then cleaned up.
 
 A pod is terminated in these steps:
 
@@ -21,15 +21,15 @@ from collections.abc import Container, Iterator
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, container_statuses, containers_of
 from kube_actors.node.lifecycle.assessment import (
-    Assessment,
     BackoffPolicies,
-    Containers,
-    Need,
+    ContainerAssessment,
+    ContainerAssessments,
+    NextStep,
     assess_all,
 )
 from kube_actors.node.lifecycle.observation import Observed
 from kube_actors.node.lifecycle.restarts import Role, is_outdated
-from kube_actors.node.probes import ProbeView
+from kube_actors.node.probes import ProbeResults
 from kube_actors.node.runtimes import ImageSpec, SandboxState
 from kube_actors.node.timestamps import parse_timestamp
 
@@ -40,7 +40,7 @@ POD_GRACE_S_MIN = 1.0
 """A pod's grace period is at least this, so even a forced deletion starts preStop hooks."""
 POST_START_FAILED = "FailedPostStartHook"
 TERMINAL = ("Succeeded", "Failed")
-_UNPROBED = ProbeView(False, False)
+_UNPROBED = ProbeResults(False, False)
 
 
 @frozen
@@ -111,7 +111,7 @@ Action = RunSandbox | Pull | Start | Stop | Signal | StopSandbox | Reclaim | Fin
 
 
 @frozen
-class Plan:
+class PodActions:
     """A pod's next actions, and ``wake_at``: when to sync it again (unix seconds, inf: never)."""
 
     actions: tuple[Action, ...] = ()
@@ -139,25 +139,27 @@ def grace_period_s(pod: Object, observed: Observed) -> float:
     return min(grace_s, observed.eviction.grace_s) if observed.eviction else grace_s
 
 
-def decide(pod: Object, observed: Observed, patience: BackoffPolicies, now: float) -> Plan:
+def compute_pod_actions(
+    pod: Object, observed: Observed, backoff_policies: BackoffPolicies, now: float
+) -> PodActions:
     """Compute the next actions for ``pod`` from its observed state, without side effects."""
-    containers = assess_all(pod, observed, patience, now)
-    if is_ending(pod, containers, observed, now):
-        return _end(pod, containers, observed, now)
+    containers = assess_all(pod, observed, backoff_policies, now)
+    if is_terminating_or_finished(pod, containers, observed, now):
+        return _termination_actions(pod, containers, observed, now)
     deadline = deadline_at(pod, observed)
     problem = observed.sandbox_problem
     if _needs_sandbox(pod, containers, observed):
         if problem is not None and problem.retry_at > now:
-            return Plan((), min(problem.retry_at, deadline))
-        return Plan((RunSandbox(),), deadline)
+            return PodActions((), min(problem.retry_at, deadline))
+        return PodActions((RunSandbox(),), deadline)
     signals, signal_at = _signals(containers, observed, now)
     if observed.sandbox is None or observed.sandbox.state is not SandboxState.READY:
-        return Plan(signals, min(signal_at, deadline))
-    actions, wake_at = _advance(pod, containers, observed, now)
-    return Plan((*actions, *signals), min(wake_at, signal_at, deadline))
+        return PodActions(signals, min(signal_at, deadline))
+    actions, wake_at = _start_and_restart_actions(pod, containers, observed, now)
+    return PodActions((*actions, *signals), min(wake_at, signal_at, deadline))
 
 
-def hides_exit(pod: Object, observed: Observed, plan: Plan) -> bool:
+def restarts_unreported_exit(pod: Object, observed: Observed, plan: PodActions) -> bool:
     """Check whether the plan restarts a container whose exit the pod's status does not show yet.
 
     A container that was stopped because its definition changed does not count: the kubelet kills
@@ -182,7 +184,9 @@ def is_deleted(pod: Object, observed: Observed) -> bool:
     return observed.gone or bool(pod["metadata"].get("deletionTimestamp"))
 
 
-def is_ending(pod: Object, containers: Containers, observed: Observed, now: float) -> bool:
+def is_terminating_or_finished(
+    pod: Object, containers: ContainerAssessments, observed: Observed, now: float
+) -> bool:
     """Check whether the pod is terminating or has finished: none of its containers starts again."""
     return (
         is_deleted(pod, observed)
@@ -190,11 +194,11 @@ def is_ending(pod: Object, containers: Containers, observed: Observed, now: floa
         or now >= deadline_at(pod, observed)
         or observed.rejection is not None
         or observed.eviction is not None
-        or is_over(containers)
+        or has_finished(containers)
     )
 
 
-def _needs_sandbox(pod: Object, containers: Containers, observed: Observed) -> bool:
+def _needs_sandbox(pod: Object, containers: ContainerAssessments, observed: Observed) -> bool:
     """Check whether to create a sandbox; a ``restartPolicy: Never`` pod that ran gets no second."""
     if observed.sandbox is None or observed.sandbox.state is not SandboxState.DEAD:
         return observed.sandbox is None
@@ -202,50 +206,58 @@ def _needs_sandbox(pod: Object, containers: Containers, observed: Observed) -> b
     return not once and not any(found.alive for found in containers.every)
 
 
-def is_over(containers: Containers) -> bool:
+def has_finished(containers: ContainerAssessments) -> bool:
     """Check whether all app containers have finished, or an init container failed permanently."""
     return init_failed(containers) or all(
-        found.need is Need.DONE for found in containers.of(Role.APP)
+        found.next_step is NextStep.DONE for found in containers.of(Role.APP)
     )
 
 
-def init_failed(containers: Containers) -> bool:
+def init_failed(containers: ContainerAssessments) -> bool:
     """Check whether an init container failed and will not be restarted."""
     return any(
-        found.need is Need.DONE and not found.succeeded for found in containers.of(Role.INIT)
+        found.next_step is NextStep.DONE and not found.succeeded
+        for found in containers.of(Role.INIT)
     )
 
 
-def _advance(
-    pod: Object, containers: Containers, observed: Observed, now: float
+def _start_and_restart_actions(
+    pod: Object, containers: ContainerAssessments, observed: Observed, now: float
 ) -> tuple[list[Action], float]:
     """Return the actions that start due containers and stop those that must restart."""
-    outlived = [found for found in containers.every if found.outlived and found.alive]
-    if outlived:
+    predates_pod_restart = [
+        found for found in containers.every if found.predates_pod_restart and found.alive
+    ]
+    if predates_pod_restart:
         why = "is stopped by a RestartAllContainers rule"
-        return _stops(outlived, 0.0, observed, now, why=why), float("inf")
+        return _stops(predates_pod_restart, 0.0, observed, now, why=why), float("inf")
     actions: list[Action] = []
     wake_at = float("inf")
     # A postStart hook blocks the start of later containers; service meshes rely on that.
-    held = bool(observed.hooking)
-    for found in (*_in_turn(containers, observed), *containers.of(Role.EPHEMERAL)):
-        if found.need is Need.START:
+    held = bool(observed.pending_post_start)
+    for found in (*_runnable_containers(containers, observed), *containers.of(Role.EPHEMERAL)):
+        if found.next_step is NextStep.START:
             if not held or found.role is Role.EPHEMERAL:
                 actions.append(Start(found.name, found.attempt, containers.round))
             held = held or "postStart" in found.container.get("lifecycle", ())
-        elif found.need is Need.PULL and found.image:
+        elif found.next_step is NextStep.PULL and found.image:
             actions.append(Pull(found.name, found.image))
-        elif found.need is Need.WAIT:
+        elif found.next_step is NextStep.WAIT:
             wake_at = min(wake_at, found.until)
-        elif found.running and (stop := _condemned(pod, found, observed)) is not None:
+        elif found.running and (stop := _stop_if_restart_needed(pod, found, observed)) is not None:
             actions.append(stop)
     return actions, wake_at
 
 
-def _in_turn(containers: Containers, observed: Observed) -> Iterator[Assessment]:
+def _runnable_containers(
+    containers: ContainerAssessments, observed: Observed
+) -> Iterator[ContainerAssessment]:
     """Yield the containers that may run now: none after an unfinished init container."""
     apps = containers.of(Role.APP)
-    begun = any(f.run is not None and not f.outlived and f.name not in observed.stale for f in apps)
+    begun = any(
+        f.run is not None and not f.predates_pod_restart and f.name not in observed.stale
+        for f in apps
+    )
     for found in containers.of(Role.INIT, Role.SIDECAR):
         if found.role is Role.INIT and (found.succeeded or begun):
             continue
@@ -256,7 +268,9 @@ def _in_turn(containers: Containers, observed: Observed) -> Iterator[Assessment]
     yield from apps
 
 
-def _condemned(pod: Object, found: Assessment, observed: Observed) -> Stop | None:
+def _stop_if_restart_needed(
+    pod: Object, found: ContainerAssessment, observed: Observed
+) -> Stop | None:
     """Return a ``Stop`` if the container failed a probe or postStart hook, or its spec changed."""
     run, failed = found.run, observed.probes.get(found.name, _UNPROBED).failed
     if run is None or run.id in observed.stopping:
@@ -272,7 +286,9 @@ def _condemned(pod: Object, found: Assessment, observed: Observed) -> Stop | Non
     return Stop(found.name, run.id, grace_s, f"failed {failed} probe")
 
 
-def _end(pod: Object, containers: Containers, observed: Observed, now: float) -> Plan:
+def _termination_actions(
+    pod: Object, containers: ContainerAssessments, observed: Observed, now: float
+) -> PodActions:
     """Stop all containers within one grace period, in the order of KEP-753.
 
     All preStop hooks start at once. A sidecar gets its stop signal when the app containers and the
@@ -280,26 +296,26 @@ def _end(pod: Object, containers: Containers, observed: Observed, now: float) ->
     """
     if alive := [found for found in containers.every if found.alive]:
         grace_s = max(grace_period_s(pod, observed), POD_GRACE_S_MIN)
-        if observed.ending_since is not None:
-            grace_s = max(observed.ending_since + grace_s - now, 0.0)
+        if observed.terminating_since is not None:
+            grace_s = max(observed.terminating_since + grace_s - now, 0.0)
         waiting = [found.name for found in alive if found.role is Role.SIDECAR]
         if not any(found.role is Role.APP for found in alive):
             del waiting[-1:]
         if stops := _stops(alive, grace_s, observed, now, waiting=waiting):
-            return Plan(tuple(stops))
-        return Plan(*_signals(containers, observed, now, waiting))
+            return PodActions(tuple(stops))
+        return PodActions(*_signals(containers, observed, now, waiting))
     if is_deleted(pod, observed):
-        return Plan((Finish(),))
+        return PodActions((Finish(),))
     sandbox = observed.sandbox
     if sandbox is not None and sandbox.state is not SandboxState.STOPPED:
-        return Plan((StopSandbox(),))
+        return PodActions((StopSandbox(),))
     if sandbox and observed.mounts and (pod.get("status") or {}).get("reason") == "Evicted":
-        return Plan((Reclaim(),))
-    return Plan(())
+        return PodActions((Reclaim(),))
+    return PodActions(())
 
 
 def _stops(
-    alive: list[Assessment],
+    alive: list[ContainerAssessment],
     grace_s: float,
     observed: Observed,
     now: float,
@@ -316,7 +332,7 @@ def _stops(
 
 
 def _signals(
-    containers: Containers, observed: Observed, now: float, waiting: Container[str] = ()
+    containers: ContainerAssessments, observed: Observed, now: float, waiting: Container[str] = ()
 ) -> tuple[tuple[Action, ...], float]:
     """Return the deferred stop signals that are due, and the deadline of the next one."""
     signals: list[Action] = []

@@ -81,20 +81,20 @@ def allocation_of(spec: Object) -> PodAllocation:
         key: [{field: each.get(field) for field in fields} for each in spec.get(key) or ()]
         for key in ("initContainers", "containers")
     }
-    return _share(
+    return _parse_allocation(
         kept_json(resource_spec | {key: spec.get(key) for key in ("resources", "overhead")})
     )
 
 
 @remembered(2048)
-def _share(spec_json: bytes) -> PodAllocation:
+def _parse_allocation(spec_json: bytes) -> PodAllocation:
     spec = orjson.loads(spec_json)
     return PodAllocation(
         {"pods": 1, **in_units(pod_requests(spec))}, host_ports_of(spec), resources_by_name(spec)
     )
 
 
-def unsuited(pod: Object, offer: NodeInfo) -> Rejection | None:
+def check_node_constraints(pod: Object, node_info: NodeInfo) -> Rejection | None:
     """Return why the pod cannot run on this node regardless of other pods, or None."""
     spec = pod["spec"]
     for sysctl in (spec.get("securityContext") or {}).get("sysctls") or ():
@@ -106,9 +106,11 @@ def unsuited(pod: Object, offer: NodeInfo) -> Rejection | None:
         return Rejection(
             "PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS"
         )
-    if not allows(spec.get("nodeSelector") or {}, required_terms(spec), offer.labels, offer.name):
+    if not allows(
+        spec.get("nodeSelector") or {}, required_terms(spec), node_info.labels, node_info.name
+    ):
         return _predicate("NodeAffinity", "didn't match Pod's node affinity/selector")
-    if offer.taints and repelled(tolerations_of(spec), offer.taints):
+    if node_info.taints and repelled(tolerations_of(spec), node_info.taints):
         return _predicate("TaintToleration", "had taints that the pod didn't tolerate")
     return None
 
@@ -126,47 +128,49 @@ class NodeAllocation:
         self._used: Counter[str] = Counter()
         self._ports: list[HostPort] = []
 
-    def take(self, share: PodAllocation) -> None:
+    def allocate(self, allocation: PodAllocation) -> None:
         """Add a pod's resources and host ports to the totals, without checking that they fit."""
-        self._used.update(share.requests)
-        self._ports += share.ports
+        self._used.update(allocation.requests)
+        self._ports += allocation.ports
 
-    def give_back(self, share: PodAllocation) -> None:
+    def release(self, allocation: PodAllocation) -> None:
         """Release a pod's resources and host ports."""
-        self._used.subtract(share.requests)
-        for port in share.ports:
+        self._used.subtract(allocation.requests)
+        for port in allocation.ports:
             self._ports.remove(port)
 
-    def missing(self, share: PodAllocation, offer: NodeInfo) -> dict[str, int]:
+    def shortfall(self, allocation: PodAllocation, node_info: NodeInfo) -> dict[str, int]:
         """Return the shortfall of each resource if this pod were added to the node."""
         return {
             name: more
-            for name, requested in share.requests.items()
+            for name, requested in allocation.requests.items()
             if requested
-            and name in offer.allocatable
-            and (more := self._used[name] + requested - offer.allocatable[name]) > 0
+            and name in node_info.allocatable
+            and (more := self._used[name] + requested - node_info.allocatable[name]) > 0
         }
 
-    def lacking(self, share: PodAllocation, offer: NodeInfo) -> Rejection | None:
+    def check_fit(self, allocation: PodAllocation, node_info: NodeInfo) -> Rejection | None:
         """Return why a pod does not fit, or None; resources the node does not list are ignored."""
-        for name in self.missing(share, offer):
+        for name in self.shortfall(allocation, node_info):
             requested, used, capacity = (
-                share.requests[name],
+                allocation.requests[name],
                 self._used[name],
-                offer.allocatable[name],
+                node_info.allocatable[name],
             )
             numbers = f"requested: {requested}, used: {used}, capacity: {capacity}"
             return Rejection(f"OutOf{name}", f"Node didn't have enough resource: {name}, {numbers}")
-        if self.has_taken_ports(share):
+        if self.has_taken_ports(allocation):
             return _predicate("NodePorts", "didn't have free ports for the requested pod ports")
         return None
 
-    def has_taken_ports(self, share: PodAllocation) -> bool:
+    def has_taken_ports(self, allocation: PodAllocation) -> bool:
         """Check whether a pod requests a host port that is in use."""
-        return any(ports_collide(wanted, taken) for wanted in share.ports for taken in self._ports)
+        return any(
+            ports_collide(wanted, taken) for wanted in allocation.ports for taken in self._ports
+        )
 
     def resize(
-        self, held: PodAllocation, wanted: PodAllocation, offer: NodeInfo
+        self, held: PodAllocation, wanted: PodAllocation, node_info: NodeInfo
     ) -> Rejection | None:
         """Change a pod's allocation from its current one (``held``) to a new one (``wanted``).
 
@@ -174,12 +178,12 @@ class NodeAllocation:
         if the node is too small, or Deferred if other pods are in the way.
         """
         for name, requested in wanted.requests.items():
-            if requested > (capacity := offer.allocatable.get(name, requested)):
+            if requested > (capacity := node_info.allocatable.get(name, requested)):
                 numbers = f"requested: {requested}, capacity: {capacity}"
                 return Rejection(
                     "Infeasible", f"Node didn't have enough capacity: {name}, {numbers}"
                 )
-        self.give_back(held)
-        lack = self.lacking(wanted, offer)
-        self.take(held if lack else wanted)
+        self.release(held)
+        lack = self.check_fit(wanted, node_info)
+        self.allocate(held if lack else wanted)
         return Rejection("Deferred", lack.message) if lack else None

@@ -12,11 +12,11 @@ container's ``lastState`` has the exit code 137 and the reason ``ContainerStatus
 from typing import Any
 
 from kube_actors.api import Object
-from kube_actors.node.lifecycle.assessment import Assessment, Need
+from kube_actors.node.lifecycle.assessment import ContainerAssessment, NextStep
 from kube_actors.node.lifecycle.observation import NOT_LOCATED, Observed
 from kube_actors.node.lifecycle.restarts import Role
 from kube_actors.node.lifecycle.security import security_of
-from kube_actors.node.probes import ProbeView
+from kube_actors.node.probes import ProbeResults
 from kube_actors.node.runtimes import ContainerState, ContainerStatus, User
 from kube_actors.node.timestamps import format_timestamp
 
@@ -25,7 +25,7 @@ Entry = dict[str, Any]
 
 def container_status(
     pod: Object,
-    found: Assessment,
+    found: ContainerAssessment,
     observed: Observed,
     waiting_reason: str,
     old: dict[str, Entry],
@@ -46,7 +46,7 @@ def container_status(
     else:
         state = _state(found, observed, waiting_reason)
     run = found.run
-    view = observed.probes.get(name, ProbeView(False, False))
+    view = observed.probes.get(name, ProbeResults(False, False))
     entry: Entry = {
         "name": name,
         "state": state,
@@ -111,36 +111,40 @@ def _mounted(mount: Entry, observed: Observed) -> Entry:
     return {**status, "readOnly": True, "recursiveReadOnly": "Enabled" if recursive else "Disabled"}
 
 
-def is_ready(found: Assessment, observed: Observed) -> bool:
+def is_ready(found: ContainerAssessment, observed: Observed) -> bool:
     """Check readiness: by probes for apps and sidecars, by success for init containers."""
     if found.role is Role.INIT:
         return found.succeeded
-    if found.role is Role.EPHEMERAL or found.outlived:
+    if found.role is Role.EPHEMERAL or found.predates_pod_restart:
         return False
-    if not found.running or (found.run is not None and found.run.id in observed.hooking):
+    if not found.running or (found.run is not None and found.run.id in observed.pending_post_start):
         return False
-    return observed.probes.get(found.name, ProbeView(False, False)).ready
+    return observed.probes.get(found.name, ProbeResults(False, False)).ready
 
 
-def _state(found: Assessment, observed: Observed, waiting_reason: str) -> Entry:
+def _state(found: ContainerAssessment, observed: Observed, waiting_reason: str) -> Entry:
     run = found.run
-    if run is not None and run.state is ContainerState.RUNNING and run.id not in observed.hooking:
+    if (
+        run is not None
+        and run.state is ContainerState.RUNNING
+        and run.id not in observed.pending_post_start
+    ):
         return {"running": {"startedAt": format_timestamp(run.started_at)}}
     if run is not None and run.state is not ContainerState.EXITED:
         return {"waiting": {"reason": waiting_reason}}
-    if found.need is Need.WAIT and found.reason:
+    if found.next_step is NextStep.WAIT and found.reason:
         waiting = {"reason": found.reason}
         if found.message:
             waiting["message"] = found.message
         return {"waiting": waiting}
-    if found.outlived:
+    if found.predates_pod_restart:
         return {"waiting": {"reason": "RestartingAllContainers"}}
     if run is not None:
         return {"terminated": _terminated(run)}
     return {"waiting": {"reason": waiting_reason}}
 
 
-def _last_state(found: Assessment, state: Entry, reported: Entry) -> Entry:
+def _last_state(found: ContainerAssessment, state: Entry, reported: Entry) -> Entry:
     if "waiting" in state and found.run is not None:
         ended = found.run if found.run.state is ContainerState.EXITED else found.previous
     else:

@@ -13,7 +13,7 @@ from attrs import field
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, container_statuses
 from kube_actors.node.backoff import Backoff
-from kube_actors.node.probes import ProbeView
+from kube_actors.node.probes import ProbeResults
 from kube_actors.node.runtimes import (
     ContainerState,
     ContainerStatus,
@@ -81,14 +81,15 @@ class Observed:
     - ``stale``: containers whose instances predate the sandbox.
     - ``stopping``: the end of the grace period, by ID of each stopping container.
     - ``unsignalled``: stopping containers not yet signalled, and whether their preStop hook runs.
-    - ``hooking``: IDs of live containers whose postStart hook has not succeeded.
+    - ``pending_post_start``: IDs of live containers whose postStart hook has not succeeded.
     - ``failed_hooks``: postStart errors, by container ID.
     - ``images``, ``problems``: by container name; image volumes are keyed by ``ImageSpec.volume``.
     - ``backoffs``: keyed by ``restart/<name>`` and ``image/<name>``.
     - ``sandbox_problem``: why the pod's IP address or volumes are missing.
     - ``gone``: the pod is no longer in the API.
-    - ``unresized``: why a resize is pending; ``resize``: one allocated but not yet reported done.
-    - ``ending_since``: when the pod's termination stopped its first container.
+    - ``resize_rejection``: why a resize is pending; ``resize``: one allocated but not yet reported
+      done.
+    - ``terminating_since``: when the pod's termination stopped its first container.
     - ``mounts``: whether this node really mounts volumes.
     """
 
@@ -100,17 +101,17 @@ class Observed:
     runs: Runs = field(factory=dict)
     stale: frozenset[str] = frozenset()
     images: Mapping[str, ImageStatus] = field(factory=dict)
-    probes: Mapping[str, ProbeView] = field(factory=dict)
+    probes: Mapping[str, ProbeResults] = field(factory=dict)
     problems: Mapping[str, Problem] = field(factory=dict)
     backoffs: Mapping[str, Backoff] = field(factory=dict)
     stopping: Mapping[str, float] = field(factory=dict)
-    hooking: frozenset[str] = frozenset()
+    pending_post_start: frozenset[str] = frozenset()
     rejection: Rejection | None = None
     sandbox_problem: Problem | None = None
     gone: bool = False
     eviction: Eviction | None = None
-    unresized: Rejection | None = None
-    ending_since: float | None = None
+    resize_rejection: Rejection | None = None
+    terminating_since: float | None = None
     mounts: bool = False
     unsignalled: Mapping[str, bool] = field(factory=dict)
     failed_hooks: Mapping[str, str] = field(factory=dict)

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from kube_actors._base.frozen import frozen
 
-CRITICAL = 2_000_000_000
+SYSTEM_CRITICAL_PRIORITY = 2_000_000_000
 """The priority of ``system-cluster-critical``."""
 _CLASSES = ("Guaranteed", "Burstable", "BestEffort")
 
@@ -21,39 +21,39 @@ class PreemptionCandidate:
     """A preemption candidate: its UID, QoS class and resource requests."""
 
     uid: str
-    quality: str
+    qos_class: str
     requests: Amounts
 
 
-def preempted(
-    lacking: Amounts, tenants: Sequence[PreemptionCandidate]
+def pods_to_preempt(
+    shortfall: Amounts, pods: Sequence[PreemptionCandidate]
 ) -> list[PreemptionCandidate]:
-    """Choose which of the pods in ``tenants`` to evict to free the resources in ``lacking``.
+    """Choose which of ``pods`` to evict to free the resources in ``shortfall``.
 
     The result is empty if even evicting all of them would free too little.
     """
-    if _left(lacking, tenants):
+    if _remaining_shortfall(shortfall, pods):
         return []
     chosen: list[PreemptionCandidate] = []
-    for rank, quality in enumerate(_CLASSES):
-        lower = [each for each in tenants if each.quality in _CLASSES[rank + 1 :]]
-        candidates = [each for each in tenants if each.quality == quality]
-        while left := _left(lacking, (*chosen, *lower)):
+    for rank, qos_class in enumerate(_CLASSES):
+        lower = [each for each in pods if each.qos_class in _CLASSES[rank + 1 :]]
+        candidates = [each for each in pods if each.qos_class == qos_class]
+        while left := _remaining_shortfall(shortfall, (*chosen, *lower)):
             chosen.append(_closest(left, candidates))
             candidates.remove(chosen[-1])
     return chosen
 
 
-def _left(lacking: Amounts, gone: Iterable[PreemptionCandidate]) -> dict[str, int]:
+def _remaining_shortfall(shortfall: Amounts, gone: Iterable[PreemptionCandidate]) -> dict[str, int]:
     given = [each.requests for each in gone]
-    left = {name: need - sum(g.get(name, 0) for g in given) for name, need in lacking.items()}
+    left = {name: need - sum(g.get(name, 0) for g in given) for name, need in shortfall.items()}
     return {name: need for name, need in left.items() if need > 0}
 
 
-def _closest(lacking: Amounts, candidates: Iterable[PreemptionCandidate]) -> PreemptionCandidate:
-    def distance(tenant: PreemptionCandidate) -> tuple[float, int, int]:
-        left = _left(lacking, (tenant,))
-        squares = sum((need / lacking[name]) ** 2 for name, need in left.items())
-        return squares, tenant.requests.get("memory", 0), tenant.requests.get("cpu", 0)
+def _closest(shortfall: Amounts, candidates: Iterable[PreemptionCandidate]) -> PreemptionCandidate:
+    def distance(pod: PreemptionCandidate) -> tuple[float, int, int]:
+        left = _remaining_shortfall(shortfall, (pod,))
+        squares = sum((need / shortfall[name]) ** 2 for name, need in left.items())
+        return squares, pod.requests.get("memory", 0), pod.requests.get("cpu", 0)
 
     return min(candidates, key=distance)

@@ -25,7 +25,7 @@ _FEATURES_BY_VALUE = (
 )
 _WITH_VALUES = frozenset(key for key, _, _ in _FEATURES_BY_VALUE)
 # Not hostPID: the machine's PID namespace leads to its files, through /proc/PID/root and nsenter.
-_OF_NODE = {"hostNetwork": "net", "hostIPC": "ipc"}
+_HOST_NAMESPACES = {"hostNetwork": "net", "hostIPC": "ipc"}
 
 
 def security_of(pod: Object, container: Object) -> Security:
@@ -81,7 +81,7 @@ def with_namespaces(config: SandboxConfig, spec: Object) -> SandboxConfig:
     every = containers_of(spec)
     return evolve(
         config,
-        of_node=tuple(name for field, name in _OF_NODE.items() if spec.get(field)),
+        of_node=tuple(name for field, name in _HOST_NAMESPACES.items() if spec.get(field)),
         shares_processes=bool(spec.get("shareProcessNamespace")),
         privileged=any(_context(each).get("privileged") for each in every),
         fs_group=_context(spec).get("fsGroup"),
@@ -130,13 +130,13 @@ def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
         "limits": any(_limits(each) != Limits() for each in every),
         "requests.cpu": "resources" in set_keys and bool(_cpu_m(pod_requests(spec))),
         "added capabilities": "capabilities" in set_keys
-        and any(_reaches_out(spec, e) for e in every),
+        and any(_adds_host_capabilities(spec, e) for e in every),
         "the pod's own limits": _limits(spec) != Limits(),
     }
     return [name for name, is_used in features.items() if is_used and name not in enforced]
 
 
-def _reaches_out(spec: Object, container: Object) -> bool:
+def _adds_host_capabilities(spec: Object, container: Object) -> bool:
     return not OF_USER_NAMESPACE.issuperset(security_of({"spec": spec}, container).add)
 
 

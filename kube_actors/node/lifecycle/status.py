@@ -17,15 +17,15 @@ from kube_actors.api import (
 from kube_actors.node.lifecycle.actions import (
     TERMINAL,
     deadline_at,
+    has_finished,
     init_failed,
     is_deleted,
-    is_ending,
-    is_over,
+    is_terminating_or_finished,
 )
 from kube_actors.node.lifecycle.assessment import (
-    Assessment,
     BackoffPolicies,
-    Containers,
+    ContainerAssessment,
+    ContainerAssessments,
     assess_all,
 )
 from kube_actors.node.lifecycle.container_status import container_status, finalize, is_ready
@@ -35,7 +35,7 @@ from kube_actors.node.runtimes import SandboxState
 from kube_actors.node.timestamps import format_timestamp
 
 Status = dict[str, Any]
-Verdict = tuple[bool, str, str]
+ConditionState = tuple[bool, str, str]
 """A pod condition's status (true or false), reason and message."""
 
 RESIZING = "PodResizeInProgress"
@@ -50,7 +50,7 @@ _LISTS = {
 
 
 def compute_status(
-    pod: Object, observed: Observed, patience: BackoffPolicies, now: float
+    pod: Object, observed: Observed, backoff_policies: BackoffPolicies, now: float
 ) -> Status:
     """Return the pod's complete ``status``, without modifying the pod."""
     old: Status = pod.get("status") or {}
@@ -63,7 +63,7 @@ def compute_status(
         status["reason"] = observed.rejection.reason
         status["message"] = f"Pod was rejected: {observed.rejection.message}"
         return status
-    containers = assess_all(pod, observed, patience, now)
+    containers = assess_all(pod, observed, backoff_policies, now)
     phase = _phase(pod, containers, observed, old, now)
     if phase == "Failed" and old.get("phase") != "Failed" and now >= deadline_at(pod, observed):
         status["reason"] = "DeadlineExceeded"
@@ -74,7 +74,13 @@ def compute_status(
         status["resources"] = pod["spec"]["resources"]
     status["phase"] = phase
     _addresses(status, observed)
-    _containers(status, pod, containers, observed, is_ending(pod, containers, observed, now))
+    _containers(
+        status,
+        pod,
+        containers,
+        observed,
+        is_terminating_or_finished(pod, containers, observed, now),
+    )
     status["conditions"] = _conditions(pod, status, containers, observed, now)
     return status
 
@@ -88,13 +94,13 @@ def _addresses(status: Status, observed: Observed) -> None:
 
 
 def _containers(
-    status: Status, pod: Object, containers: Containers, observed: Observed, ending: bool
+    status: Status, pod: Object, containers: ContainerAssessments, observed: Observed, ending: bool
 ) -> None:
     waiting = "PodInitializing" if pod["spec"].get("initContainers") else "ContainerCreating"
     old, lists = container_statuses(pod), defaultdict(list)
     for found in containers.every:
         entry = container_status(pod, found, observed, waiting, old, ending=ending)
-        _shorten(entry, _MESSAGES_BYTES_MAX // len(containers.every))
+        _truncate_messages(entry, _MESSAGES_BYTES_MAX // len(containers.every))
         lists[_LISTS[found.role]].append(entry)
     if status["phase"] in TERMINAL and not any(found.alive for found in containers.every):
         init, apps = lists.get(_LISTS[Role.INIT], []), lists[_LISTS[Role.APP]]
@@ -105,7 +111,7 @@ def _containers(
     status.update(lists)
 
 
-def _has_initialized(containers: Containers, old: dict[str, Status]) -> bool:
+def _has_initialized(containers: ContainerAssessments, old: dict[str, Status]) -> bool:
     """Check whether a finished pod had completed its initialization."""
     init, apps = containers.of(Role.INIT, Role.SIDECAR), containers.of(Role.APP)
     if not init or any(found.run is not None for found in apps):
@@ -118,7 +124,7 @@ def _has_initialized(containers: Containers, old: dict[str, Status]) -> bool:
     return last.run is not None and last.run.exit_code == 0
 
 
-def _shorten(entry: Status, bytes_max: int) -> None:
+def _truncate_messages(entry: Status, bytes_max: int) -> None:
     for key in ("state", "lastState"):
         ended = entry[key].get("terminated")
         if ended and len(encoded := ended.get("message", "").encode()) > bytes_max:
@@ -126,36 +132,40 @@ def _shorten(entry: Status, bytes_max: int) -> None:
             entry[key] = {"terminated": {**ended, "message": message}}
 
 
-def _phase(pod: Object, containers: Containers, observed: Observed, old: Status, now: float) -> str:
+def _phase(
+    pod: Object, containers: ContainerAssessments, observed: Observed, old: Status, now: float
+) -> str:
     """Compute the pod's phase by the rules of the upstream kubelet's ``getPhase``."""
     if old.get("phase") in TERMINAL:
         return str(old["phase"])
     apps, alive = containers.of(Role.APP), any(found.alive for found in containers.every)
     cut_short = observed.eviction is not None or now >= deadline_at(pod, observed)
     if (is_deleted(pod, observed) or cut_short) and not alive:
-        well = all(found.run is not None and found.run.exit_code == 0 for found in apps)
-        return "Succeeded" if well and not cut_short else "Failed"
+        all_succeeded = all(found.run is not None and found.run.exit_code == 0 for found in apps)
+        return "Succeeded" if all_succeeded and not cut_short else "Failed"
     if init_failed(containers) and not alive:
         return "Failed"
-    if any(found.run is None or _is_fresh(found) for found in apps):
+    if any(found.run is None or _is_first_run_pending(found) for found in apps):
         return "Pending"
-    if alive or not is_over(containers):
+    if alive or not has_finished(containers):
         return "Running"
     return "Succeeded" if all(found.succeeded for found in apps) else "Failed"
 
 
-def _is_fresh(found: Assessment) -> bool:
+def _is_first_run_pending(found: ContainerAssessment) -> bool:
     """Check whether the container's first run is created but not yet running."""
     return found.alive and not found.running and found.attempt == 0
 
 
 def _conditions(
-    pod: Object, status: Status, containers: Containers, observed: Observed, now: float
+    pod: Object, status: Status, containers: ContainerAssessments, observed: Observed, now: float
 ) -> list[dict[str, Any]]:
     old = {entry["type"]: entry for entry in status.get("conditions") or ()}
     phase = status["phase"]
     sandbox = observed.sandbox
-    has_place = sandbox is not None and sandbox.state is SandboxState.READY and bool(observed.ip)
+    has_ready_sandbox = (
+        sandbox is not None and sandbox.state is SandboxState.READY and bool(observed.ip)
+    )
     waiting_init = [
         found.name
         for found, entry in zip(
@@ -165,31 +175,37 @@ def _conditions(
     ]
     unready = [f.name for f in containers.of(Role.SIDECAR, Role.APP) if not is_ready(f, observed)]
     ready = _readiness(phase, unready)
-    wanted: dict[str, Verdict] = {
-        "PodReadyToStartContainers": (has_place and phase not in TERMINAL, "", ""),
+    wanted: dict[str, ConditionState] = {
+        "PodReadyToStartContainers": (has_ready_sandbox and phase not in TERMINAL, "", ""),
         "Initialized": _initialized(phase, containers, waiting_init),
-        "Ready": _gates(pod, old, ready),
+        "Ready": _apply_readiness_gates(pod, old, ready),
         "ContainersReady": ready,
         "PodScheduled": (True, "", ""),
-        **_occasional(containers, observed, phase),
+        **_optional_conditions(containers, observed, phase),
     }
     generation = status["observedGeneration"]
     result = [_condition(old.get(t), t, *w, generation, now) for t, w in wanted.items()]
     if observed.resize is not None and phase not in TERMINAL:
         generation, error = observed.resize.generation, observed.resize.error
-        verdict = True, "Error" if error else "", error
-        result.append(_condition(old.get(RESIZING), RESIZING, *verdict, generation, now))
+        state = True, "Error" if error else "", error
+        result.append(_condition(old.get(RESIZING), RESIZING, *state, generation, now))
     ours = (*wanted, "PodResizePending", RESIZING)
     return result + [entry for t, entry in old.items() if t not in ours]
 
 
-def _occasional(containers: Containers, observed: Observed, phase: str) -> dict[str, Verdict]:
-    found: dict[str, Verdict] = {}
-    if observed.unresized is not None and phase not in TERMINAL:
-        found["PodResizePending"] = True, observed.unresized.reason, observed.unresized.message
+def _optional_conditions(
+    containers: ContainerAssessments, observed: Observed, phase: str
+) -> dict[str, ConditionState]:
+    found: dict[str, ConditionState] = {}
+    if observed.resize_rejection is not None and phase not in TERMINAL:
+        found["PodResizePending"] = (
+            True,
+            observed.resize_rejection.reason,
+            observed.resize_rejection.message,
+        )
     if observed.eviction is not None and observed.eviction.disruption:
         found["DisruptionTarget"] = True, "TerminationByKubelet", observed.eviction.message
-    if any(each.outlived and each.alive for each in containers.every):
+    if any(each.predates_pod_restart and each.alive for each in containers.every):
         text = "container exited with restart policy rule"
         found["AllContainersRestarting"] = True, "RestartAllContainersStarted", text
     elif any(may_restart_all(each.container) for each in containers.every):
@@ -197,7 +213,9 @@ def _occasional(containers: Containers, observed: Observed, phase: str) -> dict[
     return found
 
 
-def _initialized(phase: str, containers: Containers, waiting: list[str]) -> Verdict:
+def _initialized(
+    phase: str, containers: ContainerAssessments, waiting: list[str]
+) -> ConditionState:
     if phase == "Succeeded":
         return True, "PodCompleted", ""
     begun = any(found.run is not None for found in containers.of(Role.APP))
@@ -208,7 +226,7 @@ def _initialized(phase: str, containers: Containers, waiting: list[str]) -> Verd
     return True, "", ""
 
 
-def _readiness(phase: str, unready: list[str]) -> Verdict:
+def _readiness(phase: str, unready: list[str]) -> ConditionState:
     if phase == "Succeeded":
         return False, "PodCompleted", ""
     if phase == "Failed":
@@ -219,7 +237,9 @@ def _readiness(phase: str, unready: list[str]) -> Verdict:
     return True, "", ""
 
 
-def _gates(pod: Object, old: dict[str, dict[str, Any]], ready: Verdict) -> Verdict:
+def _apply_readiness_gates(
+    pod: Object, old: dict[str, dict[str, Any]], ready: ConditionState
+) -> ConditionState:
     """Compute the Ready condition from container readiness and the pod's readiness gates."""
     if not ready[0]:
         return ready

@@ -10,7 +10,7 @@ from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.events import Events
 from kube_actors.node.pods.faults import PodCondition, PodFaults
-from kube_actors.node.pods.metrics import MEANINGS as POD_MEANINGS
+from kube_actors.node.pods.metrics import HELP_TEXTS as POD_HELP_TEXTS
 from kube_actors.node.pods.metrics import PodWorkerMetrics
 from kube_actors.node.pods.queue import PodQueue
 from kube_actors.node.pods.required_objects import missing_references, mounted_volumes
@@ -20,7 +20,7 @@ __all__ = [
     "Allocator",
     "Events",
     "NodeContext",
-    "POD_MEANINGS",
+    "POD_HELP_TEXTS",
     "PodCondition",
     "PodEntry",
     "PodFaults",

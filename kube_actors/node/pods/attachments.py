@@ -41,7 +41,9 @@ class Attachments:
         for _ in range(_POLLS):
             try:
                 disks = await self._disks_of(pod)
-                waiting = [name for name, disk in disks.items() if not await self._has(disk)]
+                waiting = [
+                    name for name, disk in disks.items() if not await self._is_attached(disk)
+                ]
             except (StatusError, ActorError) as error:
                 problem = str(error) or type(error).__name__
                 # The node authorizer learns a moment late that this node runs the pod.
@@ -71,15 +73,17 @@ class Attachments:
         disks = {}
         for volume in mounted_volumes(pod):
             name, namespace = claim_of(pod, volume), pod["metadata"]["namespace"]
-            claim = await self._find("persistentvolumeclaims", name, namespace)
-            bound = await self._find("persistentvolumes", claim.get("volumeName"))
+            claim = await self._get_spec("persistentvolumeclaims", name, namespace)
+            bound = await self._get_spec("persistentvolumes", claim.get("volumeName"))
             if disk := network_disk(bound):
-                driver = await self._find("csidrivers", disk.driver)
+                driver = await self._get_spec("csidrivers", disk.driver)
                 if driver.get("attachRequired", True):
                     disks[volume["name"]] = disk
         return disks
 
-    async def _find(self, plural: str, name: str | None, namespace: str | None = None) -> Object:
+    async def _get_spec(
+        self, plural: str, name: str | None, namespace: str | None = None
+    ) -> Object:
         """Return an object's spec, which is empty if there is no such object."""
         try:
             return (await self._client.get(plural, name, namespace))["spec"] if name else {}
@@ -88,7 +92,7 @@ class Attachments:
                 raise
             return {}
 
-    async def _has(self, disk: NetworkDisk) -> bool:
+    async def _is_attached(self, disk: NetworkDisk) -> bool:
         try:
             found = await self._client.get("volumeattachments", disk.attachment_name(self._node))
         except StatusError as error:

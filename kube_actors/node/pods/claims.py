@@ -22,7 +22,7 @@ from kube_actors.node.runtimes import ProvidesDisks
 from kube_actors.node.volumes import make_volume
 
 
-class Unclaimed(Exception):
+class ClaimNotMountable(Exception):
     """A PersistentVolumeClaim has no volume that this node can mount."""
 
 
@@ -45,12 +45,12 @@ async def claimed_volume(
     wanted = Reference("PersistentVolumeClaim", claim)
     found = (await referenced.objects(entry, [wanted])).get(wanted)
     if found is None:
-        raise Unclaimed(f'persistentvolumeclaim "{claim}" not found')
+        raise ClaimNotMountable(f'persistentvolumeclaim "{claim}" not found')
     name = found["spec"].get("volumeName") or ""
     bound = Reference("PersistentVolume", name)
     volume = (await referenced.objects(entry, [bound])).get(bound) if name else None
     if volume is None:
-        raise Unclaimed(f'persistentvolumeclaim "{claim}" is not bound to a volume')
+        raise ClaimNotMountable(f'persistentvolumeclaim "{claim}" is not bound to a volume')
     annotations = volume["metadata"].get("annotations") or {}
     if (provisioner := annotations.get(PROVISIONED_BY, "")) in NODE_PROVISIONERS:
         place = root / "claims" / segment(name)
@@ -60,7 +60,9 @@ async def claimed_volume(
         return place
     source: Object | None = volume["spec"].get("hostPath") or volume["spec"].get("local")
     if source is None:
-        raise Unclaimed(f'persistentvolume "{name}" is of a kind that this node cannot mount')
+        raise ClaimNotMountable(
+            f'persistentvolume "{name}" is of a kind that this node cannot mount'
+        )
     return source
 
 
@@ -71,7 +73,7 @@ async def _provide_disk(runtime: object, place: Path, volume: Object, provisione
             raise OSError("it needs the runtime process or oci")
         await runtime.provide_disk(place, size_bytes, wants_fuse=provisioner == FUSE_PROVISIONER)
     except OSError as error:
-        raise Unclaimed(
+        raise ClaimNotMountable(
             f"this node cannot provide a volume of {provisioner}: {error}; "
             'the StorageClass "standard" works everywhere'
         ) from error

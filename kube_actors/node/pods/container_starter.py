@@ -7,7 +7,7 @@ The start is retried after ``retry_s``.
 from typing import Any
 
 from kube_actors.api import Object, containers_of, device_claims_of
-from kube_actors.node.backoff import BackoffPolicy, grow
+from kube_actors.node.backoff import BackoffPolicy, next_backoff
 from kube_actors.node.env import (
     MissingReference,
     Reference,
@@ -55,7 +55,7 @@ class ContainerStarter:
     def __init__(
         self,
         context: NodeContext,
-        patience: BackoffPolicies,
+        backoff_policies: BackoffPolicies,
         volumes: VolumeMounter,
         referenced: ReferencedObjects,
     ) -> None:
@@ -65,7 +65,7 @@ class ContainerStarter:
         self._tasks = context.tasks
         self._queue = context.queue
         self._events = context.events
-        self._patience = patience
+        self._backoff_policies = backoff_policies
         self._volumes = volumes
         self._referenced = referenced
 
@@ -76,18 +76,18 @@ class ContainerStarter:
         """
         handler = ""
         if name := pod["spec"].get("runtimeClassName"):
-            handler = (await self._needed(entry, "RuntimeClass", name))["handler"]
+            handler = (await self._get_required(entry, "RuntimeClass", name))["handler"]
             if not self._runtime.handles(handler):
                 raise MissingReference(f'no runtime for "{handler}" is configured')
         for name, _ in device_claims_of(pod):
-            status = (await self._needed(entry, "ResourceClaim", name))["status"]
+            status = (await self._get_required(entry, "ResourceClaim", name))["status"]
             if all(each["uid"] != entry.uid for each in status.get("reservedFor") or ()):
                 raise MissingReference(
                     f"pod {entry.name} is not allowed to use ResourceClaim {name}"
                 )
         return handler
 
-    async def _needed(self, entry: PodEntry, kind: str, name: str) -> Object:
+    async def _get_required(self, entry: PodEntry, kind: str, name: str) -> Object:
         wanted = Reference(kind, name)
         found = await self._referenced.objects(entry, (wanted,) if name else ())
         if wanted not in found:
@@ -98,7 +98,9 @@ class ContainerStarter:
         """Start an image pull; the result appears in the runtime's image status."""
         logins = logins_for(action.image.image, await self._pull_secrets(entry, pod))
         now = self._clock.now()
-        self._grow(entry, f"image/{action.image.volume or action.name}", self._patience.image)
+        self._increase_backoff(
+            entry, f"image/{action.image.volume or action.name}", self._backoff_policies.image
+        )
         text = f'Pulling image "{action.image.image}"'
         self._events.record(entry, "Normal", "Pulling", text, action.name)
         await self._runtime.pull_image(entry.uid, action.image, now, logins)
@@ -124,10 +126,10 @@ class ContainerStarter:
         try:
             config = await self._container_config(entry, pod, container, action, ip)
         except (MissingReference, VolumeProblem, ReferencesUnavailable) as error:
-            self._failed(entry, action.name, "CreateContainerConfigError", str(error))
+            self._record_failure(entry, action.name, "CreateContainerConfigError", str(error))
             return
         if container in pod["spec"].get("ephemeralContainers", ()) and self._runtime.uses_files:
-            self._tell_unenforced(entry, pod, container)
+            self._warn_unenforced(entry, pod, container)
         image = container.get("image", "")
         present = f'Container image "{image}" already present on machine'
         if f"image/{action.name}" not in (entry.backoffs or {}):
@@ -141,18 +143,18 @@ class ContainerStarter:
             if text := found.substitution:
                 self._events.record(entry, "Normal", "ImageSubstituted", text, action.name)
         if action.attempt > 0:
-            self._grow(entry, f"restart/{action.name}", self._patience.restart)
+            self._increase_backoff(entry, f"restart/{action.name}", self._backoff_policies.restart)
         try:
             container_id = await self._runtime.create_container(config, self._clock.now())
             text = f"Created container: {action.name}"
             self._events.record(entry, "Normal", "Created", text, action.name)
             hook = self.hook(pod, action.name, "postStart")
             if hook is not None:
-                entry.hooking = entry.hooking or {}
-                entry.hooking[container_id] = ""
+                entry.pending_post_start = entry.pending_post_start or {}
+                entry.pending_post_start[container_id] = ""
             await self._runtime.start_container(container_id, self._clock.now())
         except RuntimeRefused as error:
-            self._failed(entry, action.name, error.reason, error.message)
+            self._record_failure(entry, action.name, error.reason, error.message)
             return
         if entry.problems is not None:
             entry.problems.pop(action.name, None)
@@ -161,7 +163,7 @@ class ContainerStarter:
         if hook is not None:
             self._tasks.start_soon(self._post_start, entry, pod, action, container_id, hook)
 
-    def _tell_unenforced(self, entry: PodEntry, pod: Object, container: Object) -> None:
+    def _warn_unenforced(self, entry: PodEntry, pod: Object, container: Object) -> None:
         """Warn of an ephemeral container's unenforced fields; sandbox creation covers the rest."""
         sandbox, shares = self._runtime.sandbox(entry.uid), pod["spec"].get("shareProcessNamespace")
         alone = {"containers": [container], "shareProcessNamespace": shares}
@@ -259,18 +261,18 @@ class ContainerStarter:
         self, entry: PodEntry, pod: Object, action: Start, container_id: str, hook: dict[str, Any]
     ) -> None:
         error = await self.run_hook(entry, pod, action.name, container_id, hook, "postStart")
-        if entry.hooking is not None and container_id in entry.hooking:
+        if entry.pending_post_start is not None and container_id in entry.pending_post_start:
             if error:
-                entry.hooking[container_id] = error
+                entry.pending_post_start[container_id] = error
             else:
-                del entry.hooking[container_id]
-        self._queue.look(entry.uid)
+                del entry.pending_post_start[container_id]
+        self._queue.enqueue(entry.uid)
 
-    def _grow(self, entry: PodEntry, key: str, policy: BackoffPolicy) -> None:
+    def _increase_backoff(self, entry: PodEntry, key: str, policy: BackoffPolicy) -> None:
         entry.backoffs = entry.backoffs or {}
-        entry.backoffs[key] = grow(entry.backoffs.get(key), policy, self._clock.now())
+        entry.backoffs[key] = next_backoff(entry.backoffs.get(key), policy, self._clock.now())
 
-    def _failed(self, entry: PodEntry, name: str, reason: str, message: str) -> None:
+    def _record_failure(self, entry: PodEntry, name: str, reason: str, message: str) -> None:
         retry_at, message = self._clock.now() + self._config.retry_s, valid_utf8(message)
         entry.problems = entry.problems or {}
         entry.problems[name] = Problem(reason, message, retry_at)

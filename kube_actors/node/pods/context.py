@@ -25,8 +25,8 @@ class NodeContext:
     pods: dict[str, PodEntry]
     queue: PodQueue
     events: Events
-    numbers: PodWorkerMetrics
-    troubles: set[str]
+    metrics: PodWorkerMetrics
+    unhealthy_conditions: set[str]
     """The Node's unhealthy condition types: Ready and the pressure conditions."""
     faults: PodFaults = field(factory=PodFaults)
 

@@ -13,7 +13,7 @@ from kube_actors.client import Record
 from kube_actors.node.backoff import Backoff
 from kube_actors.node.env import Reference
 from kube_actors.node.lifecycle import Eviction, PodAllocation, Problem, Rejection, Resize
-from kube_actors.node.probes import ProbeSpec, ProbeTrack, ProbeView, view
+from kube_actors.node.probes import ProbeResults, ProbeSpec, ProbeState, combine_probe_results
 from kube_actors.node.runtimes import ProbeKind
 
 _OTHER_LISTS = ("initContainers", "ephemeralContainers")
@@ -34,14 +34,14 @@ class Reported:
 class Probe:
     """The state of one liveness, readiness or startup probe of a running container.
 
-    ``track`` holds its recent results. ``flying`` is true while it is being executed, and
+    ``state`` holds its recent results. ``in_flight`` is true while it is being executed, and
     ``is_dormant`` while a scripted probe waits for the time at which its result can change.
     """
 
     container_id: str
     spec: ProbeSpec
-    track: ProbeTrack
-    flying: bool = False
+    state: ProbeState
+    in_flight: bool = False
     is_dormant: bool = False
 
 
@@ -49,14 +49,16 @@ class Probe:
 class PodEntry:
     """The kubelet's mutable state for one pod.
 
-    - ``wanted``: the status still to be written, computed from resourceVersion ``wanted_on``.
+    - ``pending_status``: the status still to be written, computed from resourceVersion
+      ``pending_status_version``.
     - ``acknowledged``: the hash of the last status written (the API may normalize it). It is valid
-      only at resourceVersion ``acknowledged_on``: a later write may have changed the status.
+      only at resourceVersion ``acknowledged_version``: a later write may have changed the status.
     - ``timer_at``: the earliest scheduled sync.
     - ``restart_by``: while a restart waits for the exit to be published, when it stops waiting.
-    - ``over``: the pod has finished and released its resources.
-    - ``share``: the resources allocated to the pod; None until it is admitted.
-    - ``hooking``: containers whose postStart hook has not succeeded, with the error if it failed.
+    - ``finished``: the pod has finished and released its resources.
+    - ``allocation``: the resources allocated to the pod; None until it is admitted.
+    - ``pending_post_start``: containers whose postStart hook has not succeeded, with the error if
+      it failed.
     """
 
     uid: str
@@ -64,25 +66,25 @@ class PodEntry:
     name: str
     record: Record
     accepted_at: float
-    share: PodAllocation | None = None
-    unresized: Rejection | None = None
+    allocation: PodAllocation | None = None
+    resize_rejection: Rejection | None = None
     resize: Resize | None = None
     eviction: Eviction | None = None
-    ending_since: float | None = None
+    terminating_since: float | None = None
     ip: str = ""
     rejection: Rejection | None = None
-    over: bool = False
+    finished: bool = False
     has_run: bool = False
     gone: bool = False
-    busy: bool = False
-    again: bool = False
+    is_syncing: bool = False
+    needs_sync: bool = False
     timer_at: float = float("inf")
     finish_at: float = 0.0
     restart_by: float | None = None
-    wanted: bytes | None = field(default=None, repr=False)
-    wanted_on: int = 0
+    pending_status: bytes | None = field(default=None, repr=False)
+    pending_status_version: int = 0
     acknowledged: int = 0
-    acknowledged_on: int = 0
+    acknowledged_version: int = 0
     reported: Reported | None = None
     sandbox_problem: Problem | None = None
     probes: dict[tuple[str, ProbeKind], Probe] = field(factory=dict)
@@ -90,10 +92,10 @@ class PodEntry:
     backoffs: dict[str, Backoff] | None = None
     stopping: dict[str, float] | None = None
     unsignalled: dict[str, bool] | None = None
-    hooking: dict[str, str] | None = None
+    pending_post_start: dict[str, str] | None = None
     resolved: dict[Reference, Object] | None = None
 
-    def seen(self, record: Record) -> bool:
+    def apply_update(self, record: Record) -> bool:
         """Store a pod update from the informer, and return whether the kubelet needs to act on it.
 
         It need not if it already has that version, or a later one, from an API response.
@@ -118,17 +120,17 @@ class PodEntry:
         """Return the pod's priority; it is rarely needed, so it is not cached."""
         return int(self.object()["spec"].get("priority", 0))
 
-    def probe_views(self, pod: Object, running: dict[str, str]) -> dict[str, ProbeView]:
+    def probe_results(self, pod: Object, running: dict[str, str]) -> dict[str, ProbeResults]:
         """Return each container's probe results; ``running`` maps names to container IDs."""
-        views: dict[str, ProbeView] = {}
+        views: dict[str, ProbeResults] = {}
         for container in containers_of(pod["spec"], ephemeral=True):
             name = container["name"]
-            tracks = {
-                kind: probe.track
+            states = {
+                kind: probe.state
                 for (_, kind), probe in self.probes.items()
                 if probe.container_id == running.get(name)
             }
-            views[name] = view(container, tracks, name in running)
+            views[name] = combine_probe_results(container, states, name in running)
         return views
 
     def reference(self, container: str = "") -> dict[str, str]:

@@ -11,7 +11,10 @@ from kube_actors.api import Object, container_statuses
 from kube_actors.client import Client, EventRecorder
 from kube_actors.node.pods.entry import PodEntry
 
-_UNPULLED = {"ErrImageNeverPull": "ErrImageNeverPull", "InvalidImageName": "InspectFailed"}
+_NO_PULL_EVENT_REASONS = {
+    "ErrImageNeverPull": "ErrImageNeverPull",
+    "InvalidImageName": "InspectFailed",
+}
 """The event reason for each waiting reason that means an image pull is not attempted."""
 
 
@@ -30,9 +33,9 @@ class Events:
     ) -> None:
         """Record an event about a pod or one of its containers; ``kind`` is Normal or Warning."""
         if kind == "Warning" or self._normal:
-            self.tell(entry.reference(container), kind, reason, message)
+            self.record_for_object(entry.reference(container), kind, reason, message)
 
-    def announce(self, entry: PodEntry, pod: Object, status: Object) -> None:
+    def record_status_changes(self, entry: PodEntry, pod: Object, status: Object) -> None:
         """Record the Events that a pod's new ``status`` calls for, compared with its current one.
 
         These are for a container's new waiting reason, such as CrashLoopBackOff, and for an
@@ -60,12 +63,20 @@ class Events:
             elif reason == "ErrImagePull":
                 text = f'Failed to pull image "{image}": {waiting.get("message", "")}'
                 self.record(entry, "Warning", "Failed", text, name)
-            elif reason in _UNPULLED:
-                self.record(entry, "Warning", _UNPULLED[reason], waiting.get("message", ""), name)
-            if reason in ("ImagePullBackOff", "ErrImagePull", *_UNPULLED):
+            elif reason in _NO_PULL_EVENT_REASONS:
+                self.record(
+                    entry,
+                    "Warning",
+                    _NO_PULL_EVENT_REASONS[reason],
+                    waiting.get("message", ""),
+                    name,
+                )
+            if reason in ("ImagePullBackOff", "ErrImagePull", *_NO_PULL_EVENT_REASONS):
                 self.record(entry, "Warning", "Failed", f"Error: {reason}", name)
 
-    def tell(self, about: Mapping[str, str], kind: str, reason: str, message: str) -> None:
+    def record_for_object(
+        self, involved_object: Mapping[str, str], kind: str, reason: str, message: str
+    ) -> None:
         """Record an event about any object (an ``involvedObject``); ``kind``: Normal or Warning."""
         if kind != "Warning" and not self._normal:
             return
@@ -73,7 +84,7 @@ class Events:
             clock = self._client.actor.clock
             self._recorder = EventRecorder(self._client, "kubelet", clock, host=self._node)
             self._tasks.start_soon(self._recorder.run)
-        self._recorder.record(about, kind, reason, message)
+        self._recorder.record(involved_object, kind, reason, message)
 
 
 def _waiting(reported: Object) -> Object:

@@ -3,7 +3,7 @@
 from kube_actors.actor import Metrics, read_help_texts
 from kube_actors.node.lifecycle import Action, Pull, RunSandbox, Start, Stop, StopSandbox
 
-MEANINGS = read_help_texts("""\
+HELP_TEXTS = read_help_texts("""\
 kubelet_pod_start_duration_seconds Time from first seeing a pod to reporting it as running.
 kubelet_pod_worker_duration_seconds Duration of one pod sync in seconds.
 kubelet_runtime_operations_duration_seconds Duration of container runtime operations, by type.
@@ -31,12 +31,12 @@ class PodWorkerMetrics:
     def __init__(self, metrics: Metrics) -> None:
         self._metrics = metrics
 
-    def show(self) -> None:
+    def register_histograms(self) -> None:
         """Export the pod start and sync histograms even if they have no samples yet."""
         self._metrics.histogram(*_STARTS)
         self._metrics.histogram(*_SYNCS)
 
-    def operated(self, action: Action, took_s: float) -> None:
+    def observe_operation(self, action: Action, took_s: float) -> None:
         """Count a runtime operation, successful or not, and record its duration."""
         operation = _OPERATIONS.get(type(action))
         if operation is not None:
@@ -45,10 +45,10 @@ class PodWorkerMetrics:
             name = "kubelet_runtime_operations_duration_seconds"
             self._metrics.histogram(name, labels, _RUNTIME_S).observe(took_s)
 
-    def synced(self, took_s: float) -> None:
+    def observe_sync(self, took_s: float) -> None:
         """Record the duration of one pod sync."""
         self._metrics.histogram(*_SYNCS).observe(took_s)
 
-    def started(self, took_s: float) -> None:
+    def observe_pod_start(self, took_s: float) -> None:
         """Record the time from first seeing a pod to first reporting it as running."""
         self._metrics.histogram(*_STARTS).observe(took_s)

@@ -15,7 +15,7 @@ from kube_actors.api import Object, containers_of, parse_quantity
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.confinement import inside_of, parts_below, read_some, segment
 from kube_actors.node.env import MissingReference, Reference, Sources, expand, valid_utf8
-from kube_actors.node.pods.claims import Unclaimed, claim_of, claimed_volume
+from kube_actors.node.pods.claims import ClaimNotMountable, claim_of, claimed_volume
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.host_paths import NodeFileSystem
 from kube_actors.node.pods.managed_files import managed_mounts
@@ -45,7 +45,7 @@ class VolumeProblem(Exception):
     """A volume cannot be set up; the message names the volume and the reason."""
 
 
-def _not_set_up(volume: str, why: object) -> VolumeProblem:
+def _set_up_error(volume: str, why: object) -> VolumeProblem:
     return VolumeProblem(f'MountVolume.SetUp failed for volume "{volume}" : {why}')
 
 
@@ -64,8 +64,10 @@ class VolumeMounter:
             self._node_files = NodeFileSystem(config.node_name, directory, config.extra_mounts)
         # Without root we cannot chown, so files that need an owner are made world-readable for an
         # external runtime, whose containers run as other users.
-        strangers = self._root and isinstance(config.runtime, ExternalRuntime) and os.geteuid()
-        self._for_owner = 0o044 if strangers else 0
+        runs_as_other_users = (
+            self._root and isinstance(config.runtime, ExternalRuntime) and os.geteuid()
+        )
+        self._for_owner = 0o044 if runs_as_other_users else 0
 
     def is_real(self, *containers: Object) -> bool:
         """Check whether any of these containers runs actual code instead of being only simulated.
@@ -103,17 +105,19 @@ class VolumeMounter:
                 try:
                     await run_in_thread(self._node_files.prepare, source)
                 except OSError as error:
-                    raise _not_set_up(volume["name"], error) from error
+                    raise _set_up_error(volume["name"], error) from error
                 continue
             if claim_of(pod, volume) or "image" in volume:
                 continue
             if not is_supported(volume):
                 kind = next((key for key in volume if key != "name"), "unknown")
-                raise _not_set_up(volume["name"], f"{kind} volumes are not supported on this node")
+                raise _set_up_error(
+                    volume["name"], f"{kind} volumes are not supported on this node"
+                )
             if has_files(volume):
                 wanted[place] = await self._contents(entry, pod, volume)
             elif (medium := (volume.get("emptyDir") or {}).get("medium")) not in _MEDIA:
-                raise _not_set_up(volume["name"], f'unknown storage medium "{medium}"')
+                raise _set_up_error(volume["name"], f'unknown storage medium "{medium}"')
             else:
                 empty.append(place)
         group = (pod["spec"].get("securityContext") or {}).get("fsGroup")
@@ -142,7 +146,7 @@ class VolumeMounter:
                 wanted = Reference("PersistentVolumeClaim", claim)
                 found = (await self._referenced.objects(entry, [wanted])).get(wanted)
                 if found is None or not found["spec"].get("volumeName"):
-                    raise _not_set_up(name, f'persistentvolumeclaim "{claim}" is not bound')
+                    raise _set_up_error(name, f'persistentvolumeclaim "{claim}" is not bound')
                 shared[name] = await self._storage_keys(entry, found)
             elif "hostPath" in volume:
                 shared[name] = (self._host_key(volume["hostPath"]),)
@@ -150,7 +154,7 @@ class VolumeMounter:
                 made = await self._contents(entry, pod, volume)
                 files[name] = {path: (file.data, file.mode) for path, file in made.items()}
             elif "emptyDir" not in volume:
-                raise _not_set_up(name, "a simulated node cannot mount this kind of volume")
+                raise _set_up_error(name, "a simulated node cannot mount this kind of volume")
         programs.provide(pod, files, shared)
 
     async def _storage_keys(self, entry: PodEntry, claim: Object) -> tuple[str, ...]:
@@ -181,8 +185,8 @@ class VolumeMounter:
                 known[name] = await claimed_volume(
                     entry, claim, self._referenced, self._root, self._config.runtime
                 )
-            except Unclaimed as error:
-                raise _not_set_up(name, error) from error
+            except ClaimNotMountable as error:
+                raise _set_up_error(name, error) from error
             self._claimed[entry.uid] = known
 
     async def _contents(
@@ -197,14 +201,14 @@ class VolumeMounter:
             issued = await referenced.tokens.issue(pod, token_requests) if token_requests else {}
             return contents(pod, volume, known, issued)
         except (TokenUnavailable, MissingReference) as error:
-            raise _not_set_up(volume["name"], error) from error
+            raise _set_up_error(volume["name"], error) from error
 
     def watch(self, entry: PodEntry, pod: Object) -> None:
         """Watch the objects that the pod mounts, so that a change refreshes its volumes."""
         for volume in pod["spec"].get("volumes") or ():
             self._referenced.mount(entry, references(volume))
             if has_bundles(volume):
-                self._referenced.trust(entry)
+                self._referenced.watch_trust_bundles(entry)
 
     def adopt(self, entry: PodEntry, pod: Object) -> None:
         """Resume volume watches and token renewal for a pod that an earlier kubelet started."""

@@ -18,11 +18,11 @@ from kube_actors.node.probes import (
     EAGER_S,
     ProbeErrored,
     ProbeFailed,
-    first_track,
+    initial_probe_state,
     is_early,
     is_settled,
     probe_of,
-    record,
+    record_result,
     run_probe,
 )
 from kube_actors.node.runtimes import ContainerStatus, ProbeKind
@@ -39,7 +39,7 @@ class Prober:
         self._events = context.events
         self._faults = context.faults
 
-    def follow(
+    def sync_probes(
         self, entry: PodEntry, pod: Object, running: dict[str, ContainerStatus], now: float
     ) -> None:
         """Start probing newly running containers, and stop probing those that have exited."""
@@ -47,14 +47,14 @@ class Prober:
             run = running.get(key[0])
             if run is None or run.id != probe.container_id:
                 del entry.probes[key]
-        ending = entry.gone or entry.ending_since or pod["metadata"].get("deletionTimestamp")
+        ending = entry.gone or entry.terminating_since or pod["metadata"].get("deletionTimestamp")
         for container in containers_of(pod["spec"]):
             run = running.get(container["name"])
             if run is None:
                 continue
             for kind in ProbeKind:
                 if (run.name, kind) not in entry.probes:
-                    self._begin(entry, pod, container, run, kind, now, ending=bool(ending))
+                    self._start_probing(entry, pod, container, run, kind, now, ending=bool(ending))
                 elif ending and kind is not ProbeKind.READINESS:
                     entry.probes[run.name, kind] = _passed(entry.probes[run.name, kind])
         if self._faults.probes is not None and self._faults.probes.covers(pod):
@@ -64,12 +64,12 @@ class Prober:
         """Resume the scripted probes that were not due again because nothing could change."""
         for (name, kind), probe in list(entry.probes.items()):
             due_at = now + probe.spec.period_s
-            if probe.is_dormant and probe.track.next_at > due_at:
-                track = evolve(probe.track, next_at=due_at)
-                woken = entry.probes[name, kind] = Probe(probe.container_id, probe.spec, track)
-                self._arm(entry, name, woken)
+            if probe.is_dormant and probe.state.next_at > due_at:
+                state = evolve(probe.state, next_at=due_at)
+                woken = entry.probes[name, kind] = Probe(probe.container_id, probe.spec, state)
+                self._schedule(entry, name, woken)
 
-    def _begin(
+    def _start_probing(
         self,
         entry: PodEntry,
         pod: Object,
@@ -84,28 +84,28 @@ class Prober:
         if spec is None:
             return
         startup = entry.probes.get((run.name, ProbeKind.STARTUP))
-        if kind is not ProbeKind.STARTUP and startup is not None and not startup.track.verdict:
+        if kind is not ProbeKind.STARTUP and startup is not None and not startup.state.verdict:
             return
-        track = first_track(spec, run.started_at, now)
-        if _was_well(pod, run, kind):
-            track = evolve(track, verdict=True, last=True, in_a_row=spec.success_threshold)
-        probe = entry.probes[run.name, kind] = Probe(run.id, spec, track)
+        state = initial_probe_state(spec, run.started_at, now)
+        if _passed_before_restart(pod, run, kind):
+            state = evolve(state, verdict=True, last=True, consecutive=spec.success_threshold)
+        probe = entry.probes[run.name, kind] = Probe(run.id, spec, state)
         if ending and kind is not ProbeKind.READINESS:
             entry.probes[run.name, kind] = _passed(probe)
-        elif track.next_at <= now:
-            self._fire(entry, run.name, probe)
+        elif state.next_at <= now:
+            self._on_probe_due(entry, run.name, probe)
         else:
-            self._arm(entry, run.name, probe)
+            self._schedule(entry, run.name, probe)
 
-    def _arm(self, entry: PodEntry, name: str, probe: Probe) -> None:
-        self._queue.at(probe.track.next_at, partial(self._fire, entry, name, probe))
+    def _schedule(self, entry: PodEntry, name: str, probe: Probe) -> None:
+        self._queue.at(probe.state.next_at, partial(self._on_probe_due, entry, name, probe))
 
-    def _fire(self, entry: PodEntry, name: str, probe: Probe) -> None:
+    def _on_probe_due(self, entry: PodEntry, name: str, probe: Probe) -> None:
         """Run a probe now, unless its container has exited or the probe is already in flight."""
-        if entry.probes.get((name, probe.spec.kind)) is not probe or probe.flying:
+        if entry.probes.get((name, probe.spec.kind)) is not probe or probe.in_flight:
             return
         kind = probe.spec.kind
-        verdict = probe.track.verdict
+        verdict = probe.state.verdict
         if kind is ProbeKind.STARTUP and verdict is not None:
             return
         if kind is ProbeKind.LIVENESS and verdict is False:
@@ -113,25 +113,25 @@ class Prober:
         now = self._clock.now()
         scripted = self._runtime.scripted_probe(probe.container_id, kind, now)
         if scripted is None or probe.spec.lacks_port:  # No script hides an error of the manifest.
-            probe.flying = True
-            self._tasks.start_soon(self._ask, entry, name, probe)
+            probe.in_flight = True
+            self._tasks.start_soon(self._run_probe, entry, name, probe)
             return
         if (faults := self._faults.probes) is not None and faults.covers(pod := entry.object()):
             scripted = evolve(scripted, valid_until=now + probe.spec.period_s)
             if faults.times_out(pod, probe.spec.action, probe.spec.timeout_s):
                 scripted = evolve(scripted, success=False, message="context deadline exceeded")
         message = "" if scripted.success else scripted.message
-        self._answer(entry, name, probe, scripted.success, message, now)
-        probe.is_dormant = is_settled(probe.track)
+        self._record_result(entry, name, probe, scripted.success, message, now)
+        probe.is_dormant = is_settled(probe.state)
         if probe.is_dormant:
-            later = max(probe.track.next_at, scripted.valid_until)
-            probe.track = evolve(probe.track, next_at=later)
-        elif not scripted.success and probe.track.verdict is None:
+            later = max(probe.state.next_at, scripted.valid_until)
+            probe.state = evolve(probe.state, next_at=later)
+        elif not scripted.success and probe.state.verdict is None:
             later = min(now + probe.spec.period_s, max(scripted.valid_until, now + EAGER_S))
-            probe.track = evolve(probe.track, next_at=later)
-        self._arm(entry, name, probe)
+            probe.state = evolve(probe.state, next_at=later)
+        self._schedule(entry, name, probe)
 
-    async def _ask(self, entry: PodEntry, name: str, probe: Probe) -> None:
+    async def _run_probe(self, entry: PodEntry, name: str, probe: Probe) -> None:
         spec, began_at = probe.spec, self._clock.now()
         container = container_of(entry.object(), name)
         outcome: str | ProbeFailed | ProbeErrored
@@ -141,7 +141,7 @@ class Prober:
             )
         except (ProbeFailed, ProbeErrored) as error:
             outcome = error
-        probe.flying = False
+        probe.in_flight = False
         if entry.probes.get((name, spec.kind)) is not probe:
             return
         if self._queue.paused:
@@ -150,24 +150,24 @@ class Prober:
             # The result is discarded: it neither counts nor interrupts a run of equal results.
             text = f"errored and resulted in {outcome.state} state: {outcome}"
             self._warn(entry, name, probe, "Unhealthy", text)
-            probe.track = evolve(probe.track, next_at=began_at + spec.period_s)
+            probe.state = evolve(probe.state, next_at=began_at + spec.period_s)
         elif isinstance(outcome, ProbeFailed):
-            self._answer(entry, name, probe, False, str(outcome), began_at)
+            self._record_result(entry, name, probe, False, str(outcome), began_at)
         else:
             if outcome:
                 self._warn(entry, name, probe, "ProbeWarning", f"warning: {outcome}")
-            self._answer(entry, name, probe, True, "", began_at)
-        self._arm(entry, name, probe)
+            self._record_result(entry, name, probe, True, "", began_at)
+        self._schedule(entry, name, probe)
 
-    def _answer(
+    def _record_result(
         self, entry: PodEntry, name: str, probe: Probe, success: bool, message: str, began_at: float
     ) -> None:
-        before = probe.track
-        probe.track = record(before, probe.spec, success, began_at)
+        before = probe.state
+        probe.state = record_result(before, probe.spec, success, began_at)
         if not success and not is_early(before, probe.spec):
             self._warn(entry, name, probe, "Unhealthy", f"failed: {message}")
-        if probe.track.verdict is not before.verdict:
-            self._queue.look(entry.uid)
+        if probe.state.verdict is not before.verdict:
+            self._queue.enqueue(entry.uid)
 
     def _warn(self, entry: PodEntry, name: str, probe: Probe, reason: str, text: str) -> None:
         message = f"{probe.spec.kind.value.capitalize()} probe {text}"
@@ -179,10 +179,10 @@ def _passed(probe: Probe) -> Probe:
 
     The copy is never scheduled, and the original's timer or task stops once it sees the copy.
     """
-    return Probe(probe.container_id, probe.spec, evolve(probe.track, verdict=True))
+    return Probe(probe.container_id, probe.spec, evolve(probe.state, verdict=True))
 
 
-def _was_well(pod: Object, run: ContainerStatus, kind: ProbeKind) -> bool:
+def _passed_before_restart(pod: Object, run: ContainerStatus, kind: ProbeKind) -> bool:
     """Check whether the status shows this container passing the probe before a kubelet restart."""
     reported = container_statuses(pod).get(run.name) or {}
     if reported.get("containerID") != run.id or kind is ProbeKind.LIVENESS:

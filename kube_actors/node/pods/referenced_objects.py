@@ -28,10 +28,10 @@ class ReferencesUnavailable(Exception):
 
 
 @define(eq=False)
-class _Mounted:
+class _WatchedObject:
     """A watched object and the pods that mount it."""
 
-    view: Informer[str]
+    informer: Informer[str]
     scope: anyio.CancelScope = field(factory=anyio.CancelScope)
     pods: dict[str, None] = field(factory=dict)
 
@@ -49,9 +49,9 @@ class ReferencedObjects:
         self._changed = changed
         self.tokens = PodTokens(self._client, tasks, changed)
         self._services: Informer[object] | None = None
-        self._mounted: dict[tuple[str, Reference], _Mounted] = {}
+        self._mounted: dict[tuple[str, Reference], _WatchedObject] = {}
         self._bundles: Informer[Object] | None = None
-        self._trusting: dict[str, None] = {}
+        self._trust_bundle_pods: dict[str, None] = {}
 
     async def objects(
         self, entry: PodEntry, references: Iterable[Reference]
@@ -66,9 +66,9 @@ class ReferencedObjects:
                 if error.code == _NOT_FOUND:
                     known.pop(reference, None)
                     continue
-                obj = self._remembered(entry, reference, error)
+                obj = self._cached_or_raise(entry, reference, error)
             except ActorError as error:
-                obj = self._remembered(entry, reference, error)
+                obj = self._cached_or_raise(entry, reference, error)
             found[reference] = known[reference] = obj
         return found
 
@@ -79,7 +79,7 @@ class ReferencedObjects:
         found: dict[Reference, Object] = {}
         for reference in references:
             mounted = self._mounted.get((entry.namespace, reference))
-            if mounted and (shown := mounted.view.stored(entry.namespace, reference.name)):
+            if mounted and (shown := mounted.informer.stored(entry.namespace, reference.name)):
                 found[reference] = shown
             else:
                 found |= await self.objects(entry, (reference,))
@@ -96,22 +96,22 @@ class ReferencedObjects:
 
     async def bundles(self, entry: PodEntry) -> tuple[Object, ...]:
         """Return all ClusterTrustBundles, for a pod. Raises ReferencesUnavailable."""
-        view = self.trust(entry)
+        informer = self.watch_trust_bundles(entry)
         with anyio.move_on_after(SYNC_S):
-            await view.wait_synced()
-            return tuple(view.values())
+            await informer.wait_synced()
+            return tuple(informer.values())
         raise ReferencesUnavailable("cannot read the ClusterTrustBundles")
 
-    def trust(self, entry: PodEntry) -> Informer[Object]:
+    def watch_trust_bundles(self, entry: PodEntry) -> Informer[Object]:
         """Start watching ClusterTrustBundles for a pod that mounts them, and return the
         informer.
         """
 
         def notify(old: object, new: object) -> None:
-            for uid in list(self._trusting):
+            for uid in list(self._trust_bundle_pods):
                 self._changed(uid)
 
-        self._trusting[entry.uid] = None
+        self._trust_bundle_pods[entry.uid] = None
         if self._bundles is None:
             self._bundles = Informer(self._client, "clustertrustbundles", project=dict)
             self._bundles.subscribe(notify)
@@ -130,15 +130,15 @@ class ReferencedObjects:
     def unmount(self, entry: PodEntry) -> None:
         """Forget the pod's mounts and tokens, and stop watching objects that no pod mounts."""
         self.tokens.forget(entry.uid)
-        self._trusting.pop(entry.uid, None)
+        self._trust_bundle_pods.pop(entry.uid, None)
         for key, mounted in list(self._mounted.items()):
             mounted.pods.pop(entry.uid, None)
             if not mounted.pods:
                 del self._mounted[key]
                 mounted.scope.cancel()
 
-    def _watch(self, namespace: str, reference: Reference) -> _Mounted:
-        view = Informer(
+    def _watch(self, namespace: str, reference: Reference) -> _WatchedObject:
+        informer = Informer(
             self._client,
             reference.kind,
             namespace=namespace,
@@ -146,7 +146,7 @@ class ReferencedObjects:
             project=lambda obj: str(obj["metadata"]["resourceVersion"]),
             keep_stored=True,
         )
-        mounted = _Mounted(view)
+        mounted = _WatchedObject(informer)
 
         def notify(old: object, new: object) -> None:
             for uid in list(mounted.pods):
@@ -154,13 +154,13 @@ class ReferencedObjects:
 
         async def follow() -> None:
             with mounted.scope:
-                await view.run()
+                await informer.run()
 
-        view.subscribe(notify)
+        informer.subscribe(notify)
         self._tasks.start_soon(follow)
         return mounted
 
-    def _remembered(self, entry: PodEntry, reference: Reference, error: Exception) -> Object:
+    def _cached_or_raise(self, entry: PodEntry, reference: Reference, error: Exception) -> Object:
         known = (entry.resolved or {}).get(reference)
         if known is None:
             name = f"{reference.kind.lower()} {entry.namespace}/{reference.name}"

@@ -10,7 +10,7 @@ from kube_actors.api import Object, containers_of
 from kube_actors.node import env, volumes
 from kube_actors.node.env import MissingReference, Reference, Sources
 
-_AUTHORITY: Final = Reference("ConfigMap", "kube-root-ca.crt")
+_ROOT_CA_CONFIG_MAP: Final = Reference("ConfigMap", "kube-root-ca.crt")
 """Nearly every pod mounts it and every namespace gets it, so it is not worth a request per pod."""
 
 
@@ -31,7 +31,9 @@ def _volume_sources(pod: Object) -> Iterator[tuple[str, Object, Reference]]:
         for source in (volume.get("projected") or {}).get("sources") or [volume]:
             if source.get("configMap") or source.get("secret"):
                 found = volumes.references(source)
-                yield from ((volume["name"], source, each) for each in found if each != _AUTHORITY)
+                yield from (
+                    (volume["name"], source, each) for each in found if each != _ROOT_CA_CONFIG_MAP
+                )
 
 
 def volume_references(pod: Object) -> list[Reference]:

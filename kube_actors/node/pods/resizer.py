@@ -40,7 +40,7 @@ class Resizer:
         progress.
         """
         resize = entry.resize
-        if resize is None or entry.over:
+        if resize is None or entry.finished:
             entry.resize = None
             return
         errors, restarting = [], False

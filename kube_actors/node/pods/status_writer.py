@@ -37,7 +37,7 @@ class StatusWriter:
 
     def submit(self, entry: PodEntry, status: bytes, version: int) -> None:
         """Queue ``status``, computed from resourceVersion ``version``, replacing a pending one."""
-        entry.wanted, entry.wanted_on = status, version
+        entry.pending_status, entry.pending_status_version = status, version
         self._queue[entry.uid] = entry
         if not self._running:
             self._running = True
@@ -45,7 +45,7 @@ class StatusWriter:
 
     def withdraw(self, entry: PodEntry) -> None:
         """Cancel the pod's pending status write, because it is redundant or the pod is gone."""
-        entry.wanted = None
+        entry.pending_status = None
         self._queue.pop(entry.uid, None)
 
     async def _run(self) -> None:
@@ -59,32 +59,34 @@ class StatusWriter:
                 done = False
             failures = 0 if done else failures + 1
             if not done:
-                if entry.wanted is not None:
+                if entry.pending_status is not None:
                     self._queue.setdefault(uid, entry)
                 await anyio.sleep(min(RETRY_S * 2 ** min(failures - 1, 10), RETRY_S_MAX))
         self._running = False
 
     async def _write(self, entry: PodEntry) -> bool:
         """Write the pod's pending status; return False if the write must be retried later."""
-        wanted = entry.wanted
-        if wanted is None:
+        pending_status = entry.pending_status
+        if pending_status is None:
             return True
         pod = entry.object()
-        if int(pod["metadata"]["resourceVersion"]) != entry.wanted_on:
+        if int(pod["metadata"]["resourceVersion"]) != entry.pending_status_version:
             # The pod has changed since: recompute the status rather than overwrite that change.
-            entry.wanted = None
+            entry.pending_status = None
             self._written(entry.uid)
             return True
         # Keep it encoded: a decoded status would occupy memory until the response arrives.
-        pod["status"] = orjson.Fragment(wanted)
+        pod["status"] = orjson.Fragment(pending_status)
         try:
             written = await self._client.update_status(pod)
         except StatusError as error:
-            return await self._refused(entry, wanted, error)
-        self._acknowledged(entry, wanted, written)
+            return await self._handle_write_error(entry, pending_status, error)
+        self._acknowledged(entry, pending_status, written)
         return True
 
-    async def _refused(self, entry: PodEntry, wanted: bytes, error: StatusError) -> bool:
+    async def _handle_write_error(
+        self, entry: PodEntry, pending_status: bytes, error: StatusError
+    ) -> bool:
         """After a 404 or 409, reread the pod and resync it; return False to retry the write."""
         if error.code not in (_NOT_FOUND, _CONFLICT):
             return False
@@ -97,26 +99,26 @@ class StatusWriter:
         newest = next(iter(listed["items"]), None)
         if newest is None or newest["metadata"]["uid"] != entry.uid:
             # Wait for the informer's delete event: a resync now would resubmit the same status.
-            entry.wanted = None
+            entry.pending_status = None
             return True
         version = int(newest["metadata"]["resourceVersion"])
-        if version == entry.wanted_on:
+        if version == entry.pending_status_version:
             # The responding API server is stale: retry the same status later.
             return False
         entry.reported = Reported(version, kept_json(newest))
-        if entry.wanted is wanted:
-            entry.wanted = None
+        if entry.pending_status is pending_status:
+            entry.pending_status = None
         self._written(entry.uid)
         return True
 
-    def _acknowledged(self, entry: PodEntry, wanted: bytes, written: Object) -> None:
+    def _acknowledged(self, entry: PodEntry, pending_status: bytes, written: Object) -> None:
         version = int(written["metadata"]["resourceVersion"])
         entry.reported = Reported(version, kept_json(written))
-        entry.acknowledged, entry.acknowledged_on = hash(wanted), version
-        if entry.wanted is wanted:
-            entry.wanted = None
+        entry.acknowledged, entry.acknowledged_version = hash(pending_status), version
+        if entry.pending_status is pending_status:
+            entry.pending_status = None
             if (
-                _runs_on(written)
+                _keeps_running(written)
                 and entry.resize is None
                 and entry.restart_by is None
                 and entry.record.resource_version <= version
@@ -125,6 +127,6 @@ class StatusWriter:
         self._written(entry.uid)
 
 
-def _runs_on(pod: Object) -> bool:
+def _keeps_running(pod: Object) -> bool:
     """Check whether the pod is running and not terminating, so no resync waits for its status."""
     return pod["status"].get("phase") == "Running" and "deletionTimestamp" not in pod["metadata"]

@@ -17,8 +17,8 @@ from kube_actors.api import Object, StatusError, from_status
 from kube_actors.client import ApiRequest, Client
 from kube_actors.node.volumes import Token
 
-OLDEST_S = 86_400.0
-LIFE_USED = 0.8
+TOKEN_AGE_S_MAX = 86_400.0
+RENEW_AT_FRACTION = 0.8
 RETRY_S = 10.0
 
 
@@ -27,17 +27,17 @@ class TokenUnavailable(Exception):
 
 
 @frozen
-class _Issued:
+class _IssuedToken:
     text: str = field(repr=False)
     renew_s: float
     ends_s: float
 
 
 @define(eq=False)
-class _Given:
+class _PodTokenCache:
     """One pod's tokens, and the cancel scope of its renewal timer."""
 
-    tokens: dict[Token, _Issued] = field(factory=dict)
+    tokens: dict[Token, _IssuedToken] = field(factory=dict)
     renewal: anyio.CancelScope = field(factory=anyio.CancelScope)
 
 
@@ -51,7 +51,7 @@ class PodTokens:
         self._client = client
         self._tasks = tasks
         self._changed = changed
-        self._given: dict[str, _Given] = {}
+        self._by_pod: dict[str, _PodTokenCache] = {}
 
     async def issue(self, pod: Object, tokens: Iterable[Token]) -> dict[Token, str]:
         """Return the pod's service account tokens, requesting those that are missing or due.
@@ -59,43 +59,43 @@ class PodTokens:
         ``tokens`` describes the ones that its projected volumes ask for. Raises TokenUnavailable.
         """
         uid, clock = pod["metadata"]["uid"], self._client.actor.clock
-        given = self._given.setdefault(uid, _Given())
+        cached = self._by_pod.setdefault(uid, _PodTokenCache())
         for token in tokens:
-            known = given.tokens.get(token)
+            known = cached.tokens.get(token)
             if known is not None and clock.now() < known.renew_s:
                 continue
             try:
-                given.tokens[token] = await self._ask(pod, token)
+                cached.tokens[token] = await self._request_token(pod, token)
             except (StatusError, ActorError) as error:
                 if known is None or clock.now() >= known.ends_s:
-                    self._renew_at(uid, given, clock.now())
+                    self._renew_at(uid, cached, clock.now())
                     raise TokenUnavailable(f"failed to fetch token: {error}") from error
-        self._renew_at(uid, given, min(issued.renew_s for issued in given.tokens.values()))
-        return {token: issued.text for token, issued in given.tokens.items()}
+        self._renew_at(uid, cached, min(issued.renew_s for issued in cached.tokens.values()))
+        return {token: issued.text for token, issued in cached.tokens.items()}
 
     def follow(self, uid: str) -> None:
         """Trigger token renewal for a pod that an earlier kubelet started."""
-        if uid not in self._given:
+        if uid not in self._by_pod:
             self._changed(uid)
 
     def forget(self, uid: str) -> None:
         """Drop a pod's tokens and stop renewing them."""
-        given = self._given.pop(uid, None)
-        if given is not None:
-            given.renewal.cancel()
+        cached = self._by_pod.pop(uid, None)
+        if cached is not None:
+            cached.renewal.cancel()
 
-    def _renew_at(self, uid: str, given: _Given, due_s: float) -> None:
-        given.renewal.cancel()
-        given.renewal = anyio.CancelScope()
+    def _renew_at(self, uid: str, cached: _PodTokenCache, due_s: float) -> None:
+        cached.renewal.cancel()
+        cached.renewal = anyio.CancelScope()
         delay_s = max(due_s - self._client.actor.clock.now(), RETRY_S)
-        self._tasks.start_soon(self._renew, uid, given.renewal, delay_s)
+        self._tasks.start_soon(self._renew, uid, cached.renewal, delay_s)
 
     async def _renew(self, uid: str, scope: anyio.CancelScope, delay_s: float) -> None:
         with scope:
             await anyio.sleep(delay_s)
             self._changed(uid)
 
-    async def _ask(self, pod: Object, token: Token) -> _Issued:
+    async def _request_token(self, pod: Object, token: Token) -> _IssuedToken:
         metadata = pod["metadata"]
         account = pod["spec"].get("serviceAccountName") or "default"
         path = f"/api/v1/namespaces/{metadata['namespace']}/serviceaccounts/{account}/token"
@@ -117,5 +117,5 @@ class PodTokens:
         if response.status >= 300:
             raise from_status(answer, response.status)
         life_s = float(answer["spec"]["expirationSeconds"])
-        renew_s = requested_s + min(LIFE_USED * life_s, OLDEST_S)
-        return _Issued(answer["status"]["token"], renew_s, requested_s + life_s)
+        renew_s = requested_s + min(RENEW_AT_FRACTION * life_s, TOKEN_AGE_S_MAX)
+        return _IssuedToken(answer["status"]["token"], renew_s, requested_s + life_s)

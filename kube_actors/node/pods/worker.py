@@ -1,8 +1,8 @@
 """Pod worker: executes a pod's lifecycle actions and reports its status.
 
-``step`` plans and acts until nothing is left to do. At most one step runs per pod, and it repeats
-if events arrive meanwhile. Plans are not stored: after a crash the next is computed from the
-runtime's state.
+``sync_pod`` plans and acts until nothing is left to do. At most one sync runs per pod, and it
+repeats if events arrive meanwhile. Plans are not stored: after a crash the next is computed from
+the runtime's state.
 """
 
 from math import inf
@@ -27,7 +27,7 @@ from kube_actors.node.lifecycle import (
     Eviction,
     Finish,
     Observed,
-    Plan,
+    PodActions,
     Problem,
     Pull,
     Reclaim,
@@ -36,12 +36,12 @@ from kube_actors.node.lifecycle import (
     Start,
     Stop,
     StopSandbox,
+    compute_pod_actions,
     compute_status,
-    decide,
     fails_at_reboot,
-    hides_exit,
     images_of,
     recover_runs,
+    restarts_unreported_exit,
     shutdown_eviction,
     unenforced,
     with_namespaces,
@@ -66,7 +66,7 @@ from kube_actors.node.runtimes import (
 )
 
 RUNS_KEPT = 2
-HELD_S = 60.0
+FINALIZER_RETRY_S = 60.0
 PUBLISH_EXIT_S = 1.0
 """The longest that a restart waits for the API server to store the container's exit."""
 _EXIT_POLL_S = 0.02
@@ -89,23 +89,25 @@ class PodWorker:
         self._pods = context.pods
         self._queue = context.queue
         self._events = context.events
-        self._numbers = context.numbers
+        self._metrics = context.metrics
         self._faults = context.faults
         self._addresses = addresses
         self._allocator = allocator
-        self._patience = BackoffPolicies(
+        self._backoff_policies = BackoffPolicies(
             BackoffPolicy(config.restart_backoff_s, config.restart_backoff_max_s),
             BackoffPolicy(config.image_backoff_s, config.image_backoff_max_s),
         )
-        self._statuses = StatusWriter(context.client, context.tasks, context.queue.look)
+        self._statuses = StatusWriter(context.client, context.tasks, context.queue.enqueue)
         self._referenced = ReferencedObjects(context.client, context.tasks, self.files_changed)
         self._prober = Prober(context)
         self._volumes = VolumeMounter(config, self._referenced)
-        self._starter = ContainerStarter(context, self._patience, self._volumes, self._referenced)
+        self._starter = ContainerStarter(
+            context, self._backoff_policies, self._volumes, self._referenced
+        )
         self.attachments = Attachments(context)
         self._resizer = Resizer(context)
-        self._shortcoming = ""
-        self._halt: Eviction | None = None
+        self._isolation_warning = ""
+        self._shutdown_eviction: Eviction | None = None
         self._earlier_exits = config.earlier_exits
 
     async def services(self) -> tuple[Object, ...]:
@@ -118,13 +120,13 @@ class PodWorker:
         A pod that cannot start again is reported as disrupted, and fails whatever its exit codes:
         a Job must not complete because its program obeyed SIGTERM. Other exits are not reported.
         """
-        self._halt = shutdown_eviction(grace_s)
+        self._shutdown_eviction = shutdown_eviction(grace_s)
         failing = [entry for entry in self._pods.values() if fails_at_reboot(entry.object())]
         self._queue.enqueue_all()
         while any(map(self._runs_code, self._pods.values())):  # noqa: ASYNC110
             await anyio.sleep(_EXIT_POLL_S)
         with anyio.move_on_after(PUBLISH_EXIT_S):
-            while any(entry.busy or entry.wanted for entry in failing):  # noqa: ASYNC110
+            while any(entry.is_syncing or entry.pending_status for entry in failing):  # noqa: ASYNC110
                 await anyio.sleep(_EXIT_POLL_S)
 
     def _runs_code(self, entry: PodEntry) -> bool:
@@ -133,33 +135,33 @@ class PodWorker:
             for run in self._runtime.containers(entry.uid)
         )
 
-    async def _advance_halt(self, entry: PodEntry) -> bool:
+    async def _sync_once_for_shutdown(self, entry: PodEntry) -> bool:
         """Do only the steps of a pod's termination that stop containers."""
         if any(
             run.state is not ContainerState.EXITED for run in self._runtime.containers(entry.uid)
         ):
-            entry.eviction = entry.eviction or self._halt
+            entry.eviction = entry.eviction or self._shutdown_eviction
         now, pod = self._clock.now(), entry.object()
         observed = self._observe(entry, pod, now)
         if fails_at_reboot(pod):
-            self._report(entry, pod, observed, now)
-        plan = decide(pod, observed, self._patience, now)
+            self._report_status(entry, pod, observed, now)
+        plan = compute_pod_actions(pod, observed, self._backoff_policies, now)
         self._queue.enqueue_at(entry, plan.wake_at)
         stops = tuple(action for action in plan.actions if isinstance(action, Stop | Signal))
-        return await self._act(entry, pod, observed, Plan(stops))
+        return await self._execute_actions(entry, pod, observed, PodActions(stops))
 
-    async def step(self, entry: PodEntry) -> None:
+    async def sync_pod(self, entry: PodEntry) -> None:
         """Sync a pod: plan and execute actions until nothing is left to do."""
         began_s = self._clock.monotonic()
         try:
             going = True
             while going and self._pods.get(entry.uid) is entry:
-                entry.again = False
-                going = await self._advance(entry) or entry.again
+                entry.needs_sync = False
+                going = await self._sync_once(entry) or entry.needs_sync
         finally:
-            entry.busy = False
-        self._numbers.synced(self._clock.monotonic() - began_s)
-        self._queue.nudge()
+            entry.is_syncing = False
+        self._metrics.observe_sync(self._clock.monotonic() - began_s)
+        self._queue.update_timer()
 
     def remount(self, entry: PodEntry, pod: Object) -> None:
         """Resume the volume watches of a pod that an earlier kubelet started."""
@@ -188,13 +190,13 @@ class PodWorker:
         else:
             # Retry the sandbox: the object that it was waiting for may exist now.
             entry.sandbox_problem = None
-            self._queue.look(entry.uid)
+            self._queue.enqueue(entry.uid)
 
-    async def _advance(self, entry: PodEntry) -> bool:
+    async def _sync_once(self, entry: PodEntry) -> bool:
         """Compute and execute one plan for the pod; return whether any action was done."""
-        if self._halt is not None:
-            return await self._advance_halt(entry)
-        if not await self._allocator.settle(entry):
+        if self._shutdown_eviction is not None:
+            return await self._sync_once_for_shutdown(entry)
+        if not await self._allocator.finish_admission(entry):
             self._queue.enqueue_at(entry, self._clock.now() + self._config.retry_s)
             return False
         now = self._clock.now()
@@ -204,29 +206,29 @@ class PodWorker:
         observed = self._observe(entry, pod, now)
         if self._faults.condition_of is not None:
             observed = self._faults.overlay(entry, observed)
-        plan = decide(pod, observed, self._patience, now)
+        plan = compute_pod_actions(pod, observed, self._backoff_policies, now)
         if not plan.actions or isinstance(plan.actions[0], Finish):
-            self._report(entry, pod, observed, now)
+            self._report_status(entry, pod, observed, now)
         plan = self._publish_exits(entry, pod, observed, plan, now)
         retry_at = now + self._config.retry_s if entry.resize and entry.resize.error else inf
         self._queue.enqueue_at(entry, min(plan.wake_at, retry_at))
-        return await self._act(entry, pod, observed, plan)
+        return await self._execute_actions(entry, pod, observed, plan)
 
     def _publish_exits(
-        self, entry: PodEntry, pod: Object, observed: Observed, plan: Plan, now: float
-    ) -> Plan:
+        self, entry: PodEntry, pod: Object, observed: Observed, plan: PodActions, now: float
+    ) -> PodActions:
         """Report an exit before the restart, and return the part of the plan that may run now.
 
         Status writes are coalesced, so an immediate restart would hide that the pod was not ready.
         The wait is bounded, because a node must restart containers without an API server too.
         """
-        if hides_exit(pod, observed, plan):
-            self._report(entry, pod, observed, now)
+        if restarts_unreported_exit(pod, observed, plan):
+            self._report_status(entry, pod, observed, now)
             if entry.restart_by is None:
                 entry.restart_by = now + PUBLISH_EXIT_S
-            if entry.wanted is not None and now < entry.restart_by:
+            if entry.pending_status is not None and now < entry.restart_by:
                 others = tuple(action for action in plan.actions if not isinstance(action, Start))
-                return Plan(others, min(plan.wake_at, entry.restart_by))
+                return PodActions(others, min(plan.wake_at, entry.restart_by))
         entry.restart_by = None
         return plan
 
@@ -237,14 +239,14 @@ class PodWorker:
         runs, stale = recover_runs(pod, known, now, self._earlier_exits)
         if (sandbox := self._runtime.sandbox(entry.uid)) and sandbox.former:
             stale |= {name for name, several in known.items() if several[-1].id in sandbox.former}
-        hooks = entry.hooking or {}
+        hooks = entry.pending_post_start or {}
         live = [each[-1] for each in known.values() if each[-1].state is not ContainerState.EXITED]
         running = {
             run.name: run
             for run in live
             if run.state is ContainerState.RUNNING and run.id not in hooks
         }
-        self._prober.follow(entry, pod, running, now)
+        self._prober.sync_probes(entry, pod, running, now)
         return Observed(
             accepted_at=entry.accepted_at,
             host_ip=self._config.node_ip,
@@ -258,24 +260,24 @@ class PodWorker:
                 for container in containers_of(pod["spec"], ephemeral=True)
                 for image, _ in images_of(pod, container)
             },
-            probes=entry.probe_views(pod, {name: run.id for name, run in running.items()}),
+            probes=entry.probe_results(pod, {name: run.id for name, run in running.items()}),
             problems=entry.problems or {},
             backoffs=entry.backoffs or {},
             stopping=entry.stopping or {},
             unsignalled=entry.unsignalled or {},
-            hooking=frozenset(run.id for run in live if run.id in hooks),
+            pending_post_start=frozenset(run.id for run in live if run.id in hooks),
             failed_hooks={run_id: error for run_id, error in hooks.items() if error},
             resize=entry.resize,
             rejection=entry.rejection,
             sandbox_problem=entry.sandbox_problem,
             gone=entry.gone,
             eviction=entry.eviction,
-            unresized=entry.unresized,
-            ending_since=entry.ending_since,
+            resize_rejection=entry.resize_rejection,
+            terminating_since=entry.terminating_since,
             mounts=self._runtime.uses_files,
         )
 
-    def _report(self, entry: PodEntry, pod: Object, observed: Observed, now: float) -> None:
+    def _report_status(self, entry: PodEntry, pod: Object, observed: Observed, now: float) -> None:
         """Compute the pod's status, and queue a write if it differs from the stored one."""
         if entry.gone:
             return
@@ -283,30 +285,34 @@ class PodWorker:
         if old.get("phase") in TERMINAL and observed.sandbox is None and not _shows_running(pod):
             self._allocator.release(entry)
             return
-        status = compute_status(pod, observed, self._patience, now)
+        status = compute_status(pod, observed, self._backoff_policies, now)
         if status["phase"] in TERMINAL:
             self._allocator.release(entry)
         wanted = kept_json(status)
         version = int(pod["metadata"]["resourceVersion"])
-        accepted = hash(wanted) == entry.acknowledged and version == entry.acknowledged_on
+        accepted = hash(wanted) == entry.acknowledged and version == entry.acknowledged_version
         if status == old or accepted:
             self._statuses.withdraw(entry)
-        elif wanted != entry.wanted:
+        elif wanted != entry.pending_status:
             if status["phase"] == "Running" and not entry.has_run:
                 entry.has_run = True
-                self._numbers.started(now - entry.accepted_at)
-            self._events.announce(entry, pod, status)
+                self._metrics.observe_pod_start(now - entry.accepted_at)
+            self._events.record_status_changes(entry, pod, status)
             self._statuses.submit(entry, wanted, version)
 
-    async def _act(self, entry: PodEntry, pod: Object, observed: Observed, plan: Plan) -> bool:
+    async def _execute_actions(
+        self, entry: PodEntry, pod: Object, observed: Observed, plan: PodActions
+    ) -> bool:
         done = False
         for action in plan.actions:
             began_s = self._clock.monotonic()
-            done = await self._do(entry, pod, observed, action) or done
-            self._numbers.operated(action, self._clock.monotonic() - began_s)
+            done = await self._execute_action(entry, pod, observed, action) or done
+            self._metrics.observe_operation(action, self._clock.monotonic() - began_s)
         return done
 
-    async def _do(self, entry: PodEntry, pod: Object, observed: Observed, action: Action) -> bool:
+    async def _execute_action(
+        self, entry: PodEntry, pod: Object, observed: Observed, action: Action
+    ) -> bool:
         now = self._clock.now()
         if self._faults.condition_of is not None and self._faults.defers(entry, action, now):
             return True
@@ -401,11 +407,11 @@ class PodWorker:
         if fields := unenforced(pod["spec"], made.enforces):
             text = f"this node does not enforce {', '.join(fields)}"
             self._events.record(entry, "Warning", "NotEnforced", text)
-        if (text := self._runtime.shortcoming()) != self._shortcoming:
-            self._shortcoming = text
+        if (text := self._runtime.shortcoming()) != self._isolation_warning:
+            self._isolation_warning = text
             name = self._config.node_name
             about = {"kind": "Node", "apiVersion": "v1", "name": name, "uid": name}
-            self._events.tell(about, "Warning", "NotIsolated", text)
+            self._events.record_for_object(about, "Warning", "NotIsolated", text)
 
     def _sandbox_failed(self, entry: PodEntry, reason: str, message: str) -> None:
         retry_at = self._clock.now() + self._config.retry_s
@@ -418,7 +424,7 @@ class PodWorker:
         runs = [run for run in self._runtime.containers(entry.uid) if run.name == name]
         for run in runs[:-RUNS_KEPT]:
             await self._runtime.remove_container(run.id)
-            for by_id in (entry.stopping, entry.unsignalled, entry.hooking):
+            for by_id in (entry.stopping, entry.unsignalled, entry.pending_post_start):
                 if by_id is not None:
                     by_id.pop(run.id, None)
 
@@ -437,7 +443,7 @@ class PodWorker:
             if hook is not None:
                 self._tasks.start_soon(self._pre_stop, entry, pod, action, hook)
         if not action.why:
-            entry.ending_since = entry.ending_since or now
+            entry.terminating_since = entry.terminating_since or now
         if run_id not in (entry.unsignalled or ()):
             await self._runtime.stop_container(run_id, max(action.grace_s, GRACE_S_MIN), now)
 
@@ -450,7 +456,7 @@ class PodWorker:
             await self._starter.run_hook(entry, pod, action.name, run_id, hook, "preStop")
         if entry.unsignalled and run_id in entry.unsignalled:
             entry.unsignalled[run_id] = False
-            self._queue.look(entry.uid)
+            self._queue.enqueue(entry.uid)
 
     async def _finish(self, entry: PodEntry) -> bool:
         """Clean up and delete a terminated pod; return False while waiting for the API server."""
@@ -459,7 +465,7 @@ class PodWorker:
             await self._clean_up(entry)
             self._forget(entry)
             return True
-        if entry.wanted is not None:
+        if entry.pending_status is not None:
             return False
         if entry.finish_at > now:
             self._queue.enqueue_at(entry, entry.finish_at)
@@ -478,7 +484,7 @@ class PodWorker:
             pass
         else:
             # Finalizers may delay deletion indefinitely; the informer reports when it happens.
-            entry.finish_at = now + HELD_S
+            entry.finish_at = now + FINALIZER_RETRY_S
         self._queue.enqueue_at(entry, entry.finish_at)
         return False
 

@@ -10,16 +10,16 @@ from kube_actors._base.lazy import lazy_exports
 from kube_actors.node.probes.connections import ProbeErrored, ProbeFailed
 from kube_actors.node.probes.thresholds import (
     EAGER_S,
+    ProbeResults,
     ProbeSpec,
-    ProbeTrack,
-    ProbeView,
-    first_track,
+    ProbeState,
+    combine_probe_results,
+    initial_probe_state,
     is_early,
     is_settled,
     liveness_sees_start,
     probe_of,
-    record,
-    view,
+    record_result,
 )
 
 if TYPE_CHECKING:
@@ -34,15 +34,15 @@ __all__ = [
     "ProbeErrored",
     "ProbeFailed",
     "ProbeSpec",
-    "ProbeTrack",
-    "ProbeView",
-    "first_track",
+    "ProbeState",
+    "ProbeResults",
+    "initial_probe_state",
     "is_early",
     "is_settled",
     "liveness_sees_start",
     "probe_of",
-    "record",
+    "record_result",
     "run_hook",
     "run_probe",
-    "view",
+    "combine_probe_results",
 ]

@@ -1,6 +1,6 @@
 """Probe scheduling and success and failure thresholds.
 
-One ``ProbeTrack`` follows one probe of one container run: it counts successes and failures in a row
+One ``ProbeState`` follows one probe of one container run: it counts successes and failures in a row
 and turns them into a verdict by the probe's thresholds. Pure: results and times are given.
 Readiness starts False, liveness starts True, startup is undecided until it succeeds or fails.
 """
@@ -31,7 +31,7 @@ class ProbeSpec:
 
 
 @frozen
-class ProbeTrack:
+class ProbeState:
     """The state of one container probe: its consecutive successes or failures, and its next run.
 
     ``verdict`` is True once the success threshold is met, False once the failure threshold is, and
@@ -41,7 +41,7 @@ class ProbeTrack:
     next_at: float
     verdict: bool | None = None
     last: bool | None = None
-    in_a_row: int = 0
+    consecutive: int = 0
 
 
 _FIELDS = {
@@ -56,7 +56,7 @@ def probe_of(container: dict[str, Any], kind: ProbeKind) -> ProbeSpec | None:
     probe = container.get(_FIELDS[kind])
     if not probe:
         return None
-    _, port, _ = _question(probe, container)
+    _, port, _ = _probe_target(probe, container)
     return ProbeSpec(
         kind=kind,
         action=probe,
@@ -80,11 +80,11 @@ def liveness_sees_start(spec: dict[str, Any], container: dict[str, Any]) -> bool
         return False
     if not (readiness := container.get("readinessProbe")):
         return not any(each.get("readinessProbe") for each in spec["containers"])
-    live, ready = _question(liveness, container), _question(readiness, container)
+    live, ready = _probe_target(liveness, container), _probe_target(readiness, container)
     return live == ready or ready == ("tcpSocket", live[1], None)
 
 
-def _question(probe: dict[str, Any], container: dict[str, Any]) -> tuple[str, object, object]:
+def _probe_target(probe: dict[str, Any], container: dict[str, Any]) -> tuple[str, object, object]:
     """Return a probe's handler, its port number, and its path, command or gRPC service."""
     name = next((key for key in ("httpGet", "tcpSocket", "grpc") if probe.get(key)), "exec")
     handler = probe.get(name) or {}
@@ -96,7 +96,7 @@ def _question(probe: dict[str, Any], container: dict[str, Any]) -> tuple[str, ob
 EAGER_S = 0.02
 
 
-def first_track(spec: ProbeSpec, running_since: float, now: float) -> ProbeTrack:
+def initial_probe_state(spec: ProbeSpec, running_since: float, now: float) -> ProbeState:
     """Return the initial state of a probe for a container that started at ``running_since``.
 
     A liveness probe without an initial delay first runs after one period, because right at the
@@ -105,10 +105,10 @@ def first_track(spec: ProbeSpec, running_since: float, now: float) -> ProbeTrack
     delay_s = spec.initial_delay_s
     if spec.kind is ProbeKind.LIVENESS and not delay_s:
         delay_s = spec.period_s
-    return ProbeTrack(next_at=max(running_since + delay_s, now))
+    return ProbeState(next_at=max(running_since + delay_s, now))
 
 
-def is_early(track: ProbeTrack, spec: ProbeSpec) -> bool:
+def is_early(state: ProbeState, spec: ProbeSpec) -> bool:
     """Check whether the next probe is an extra, early attempt whose failure is to be ignored.
 
     The upstream kubelet's probe timer is independent of the container's start, so a container
@@ -118,39 +118,41 @@ def is_early(track: ProbeTrack, spec: ProbeSpec) -> bool:
     reported.
     """
     if spec.kind is ProbeKind.STARTUP:
-        return track.last is None and not spec.initial_delay_s
-    never_ready = spec.kind is ProbeKind.READINESS and track.verdict is None
-    return never_ready and _eager_s(track) < spec.period_s
+        return state.last is None and not spec.initial_delay_s
+    never_ready = spec.kind is ProbeKind.READINESS and state.verdict is None
+    return never_ready and _eager_s(state) < spec.period_s
 
 
-def _eager_s(track: ProbeTrack) -> float:
-    failures = track.in_a_row if track.last is False else 0
+def _eager_s(state: ProbeState) -> float:
+    failures = state.consecutive if state.last is False else 0
     return EAGER_S * 2.0 ** min(failures + 1, 20)
 
 
-def record(track: ProbeTrack, spec: ProbeSpec, success: bool, began_at: float) -> ProbeTrack:
+def record_result(state: ProbeState, spec: ProbeSpec, success: bool, began_at: float) -> ProbeState:
     """Return a probe's state after one more result, with its next run scheduled.
 
     The next run is normally one period after ``began_at``, the start of this one.
     """
-    in_a_row = track.in_a_row + 1 if track.last is success else 1
+    consecutive = state.consecutive + 1 if state.last is success else 1
     next_at = began_at + spec.period_s
-    if not success and is_early(track, spec):
+    if not success and is_early(state, spec):
         if spec.kind is ProbeKind.STARTUP:
-            return evolve(track, next_at=next_at, last=False)
-        return evolve(track, next_at=began_at + _eager_s(track), last=False, in_a_row=in_a_row)
+            return evolve(state, next_at=next_at, last=False)
+        return evolve(
+            state, next_at=began_at + _eager_s(state), last=False, consecutive=consecutive
+        )
     threshold = spec.success_threshold if success else spec.failure_threshold
-    verdict = success if in_a_row >= threshold else track.verdict
-    return evolve(track, next_at=next_at, verdict=verdict, last=success, in_a_row=in_a_row)
+    verdict = success if consecutive >= threshold else state.verdict
+    return evolve(state, next_at=next_at, verdict=verdict, last=success, consecutive=consecutive)
 
 
-def is_settled(track: ProbeTrack) -> bool:
+def is_settled(state: ProbeState) -> bool:
     """Check whether repeating the last probe result would leave the verdict unchanged."""
-    return track.verdict is not None and track.verdict is track.last
+    return state.verdict is not None and state.verdict is state.last
 
 
 @frozen
-class ProbeView:
+class ProbeResults:
     """The combined result of a container's probes: started, ready, and which probe failed."""
 
     started: bool
@@ -158,24 +160,24 @@ class ProbeView:
     failed: ProbeKind | None = None
 
 
-def view(
-    container: dict[str, Any], tracks: dict[ProbeKind, ProbeTrack], running: bool
-) -> ProbeView:
+def combine_probe_results(
+    container: dict[str, Any], states: dict[ProbeKind, ProbeState], running: bool
+) -> ProbeResults:
     """Combine a container's probe verdicts; a probe that is not defined counts as passed.
 
     Liveness and readiness count only after the startup probe has succeeded.
     """
     if not running:
-        return ProbeView(False, False)
-    startup = tracks.get(ProbeKind.STARTUP)
+        return ProbeResults(False, False)
+    startup = states.get(ProbeKind.STARTUP)
     has_startup = bool(container.get("startupProbe"))
     if has_startup and (startup is None or startup.verdict is None):
-        return ProbeView(False, False)
+        return ProbeResults(False, False)
     if startup is not None and startup.verdict is False:
-        return ProbeView(False, False, ProbeKind.STARTUP)
-    liveness = tracks.get(ProbeKind.LIVENESS)
+        return ProbeResults(False, False, ProbeKind.STARTUP)
+    liveness = states.get(ProbeKind.LIVENESS)
     failed = ProbeKind.LIVENESS if liveness is not None and liveness.verdict is False else None
     if not container.get("readinessProbe"):
-        return ProbeView(True, True, failed)
-    readiness = tracks.get(ProbeKind.READINESS)
-    return ProbeView(True, readiness is not None and readiness.verdict is True, failed)
+        return ProbeResults(True, True, failed)
+    readiness = states.get(ProbeKind.READINESS)
+    return ProbeResults(True, readiness is not None and readiness.verdict is True, failed)

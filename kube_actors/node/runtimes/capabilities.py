@@ -75,14 +75,14 @@ class VolumeWatch(NamedTuple):
         phase: A name for the time from now on, which each report repeats.
         stops: The points at which to stop, each as the ``operation``, ``previous`` and
             ``survivors`` of a ``DiskPoint``. If several occur at once, the first one counts.
-        hear: Called with the target name of a volume's pod, and with one of these reports:
+        on_report: Called with the target name of a volume's pod, and with one of these reports:
             ``"seen", phase, operation, previous, survivors, count``; ``"reached", *stop``;
             ``"half full"``; ``"full"``; or ``"first writer ended"``.
     """
 
     phase: str
     stops: tuple[tuple[str, str, str], ...]
-    hear: Callable[..., None]
+    on_report: Callable[..., None]
 
 
 class VolumeFaults(NamedTuple):

@@ -64,7 +64,7 @@ class LogServer:
             listed = {"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items}
             delivery.reply(ApiResponse(200, Blob(orjson.dumps(listed))))
         elif isinstance(delivery.message, ReadUsage):
-            self._tasks.start_soon(self._tell_usage, delivery)
+            self._tasks.start_soon(self._reply_with_usage, delivery)
         elif isinstance(delivery.message, OpenSession):
             self._tasks.start_soon(self._sessions.serve, delivery, delivery.message)
         elif isinstance(delivery.message, SessionInput | SessionSize):
@@ -78,7 +78,7 @@ class LogServer:
             self._streams += 1
             self._tasks.start_soon(self._serve, delivery, delivery.message)
 
-    async def _tell_usage(self, delivery: Delivery) -> None:
+    async def _reply_with_usage(self, delivery: Delivery) -> None:
         delivery.reply(await self._usage.read())
 
     async def _serve(self, delivery: Delivery, request: ReadLog) -> None:

@@ -17,7 +17,7 @@ from kube_actors.node.runtimes import ContainerStats
 _BLOCK_BYTES = 512
 
 
-def left_of(resource: str, directory: Path) -> tuple[int, int]:
+def available_and_capacity(resource: str, directory: Path) -> tuple[int, int]:
     """Return the available and total amount of PIDs, or of a file system's bytes or inodes.
 
     A file system without inode counts gives (0, 0). Raises OSError.
@@ -31,7 +31,7 @@ def left_of(resource: str, directory: Path) -> tuple[int, int]:
     return disk.f_ffree, disk.f_files
 
 
-def written_in(directory: Path, elsewhere: Mapping[str, ContainerStats]) -> DiskUsage:
+def disk_usage_of(directory: Path, elsewhere: Mapping[str, ContainerStats]) -> DiskUsage:
     """Measure a pod's disk usage by walking its directory.
 
     A CRI engine also stores container data outside that directory. Its size is taken from

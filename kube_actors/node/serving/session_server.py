@@ -28,7 +28,7 @@ _OVER = KubeletRefused("NotFound", "the session is over")
 
 
 @frozen(eq=False)
-class _Held:
+class _OpenSession:
     session: Session
     tasks: Tasks
 
@@ -42,7 +42,7 @@ class SessionServer:
     def __init__(self, runtime: ContainerRuntime, find: Callable[[OpenSession], str]) -> None:
         self._runtime = runtime
         self._find = find
-        self._held: dict[tuple[str, int], _Held] = {}
+        self._held: dict[tuple[str, int], _OpenSession] = {}
         self._opened = 0
 
     async def serve(self, delivery: Delivery, request: OpenSession) -> None:
@@ -55,7 +55,7 @@ class SessionServer:
                 )
             found = self._find(request)
             if request.only_look:
-                await _say(writer, SessionOpened(0))
+                await _send_messages(writer, SessionOpened(0))
                 writer.close()
                 return
             async with self._open(found, request) as session:
@@ -65,7 +65,7 @@ class SessionServer:
                 writer.close(not_found(request))
             else:
                 # The container exists but the command failed: report that as the session's result.
-                await _say(writer, SessionOpened(0), SessionEnded(-1, refusal.message))
+                await _send_messages(writer, SessionOpened(0), SessionEnded(-1, refusal.message))
         except KubeletRefused as refusal:
             writer.close(refusal)
         writer.close()
@@ -80,10 +80,10 @@ class SessionServer:
         self._opened += 1
         key = (str(delivery.source), self._opened)
         async with anyio.create_task_group() as tasks:
-            self._held[key] = _Held(session, tasks)
+            self._held[key] = _OpenSession(session, tasks)
             try:
                 tasks.start_soon(stop_when_unread, delivery, tasks.cancel_scope)
-                await _tell(session, delivery.open(), request, self._opened)
+                await _stream_output(session, delivery.open(), request, self._opened)
                 tasks.cancel_scope.cancel()
             finally:
                 del self._held[key]
@@ -102,13 +102,15 @@ class SessionServer:
             held.tasks.start_soon(_write, held.session, delivery, message)
 
 
-async def _say(writer: StreamWriter, *messages: object) -> None:
+async def _send_messages(writer: StreamWriter, *messages: object) -> None:
     with suppress(anyio.BrokenResourceError):
         for message in messages:
             await writer.send(message)
 
 
-async def _tell(session: Session, writer: StreamWriter, request: OpenSession, number: int) -> None:
+async def _stream_output(
+    session: Session, writer: StreamWriter, request: OpenSession, number: int
+) -> None:
     """Stream a session's output to the client, with backpressure, and then its exit code."""
     wanted = {"stdout": request.stdout, "stderr": request.stderr}
     with suppress(anyio.BrokenResourceError):

@@ -27,11 +27,11 @@ WINDOW_S_MIN = 1.0
 WINDOW_S = 10.0
 """The minimum interval between stored usage samples."""
 WINDOW_S_MAX = 60.0
-_SAYS_MEMORY = f"{ANNOTATION_PREFIX}memory".encode()
+_MEMORY_ANNOTATION = f"{ANNOTATION_PREFIX}memory".encode()
 
 
 @frozen
-class _Look:
+class _Sample:
     at: float
     stats: Mapping[str, ContainerStats] = field(repr=False)
 
@@ -45,17 +45,17 @@ class UsageMeter:
         self._runtime = runtime
         self._pods = pods
         self._clock = clock
-        self._looks: list[_Look] = []
+        self._samples: list[_Sample] = []
 
     async def read(self) -> NodeUsage:
         """Return the usage of each running pod; this may take ``WINDOW_S_MIN`` seconds."""
         if not self._runtime.uses_files:
-            return NodeUsage(self._clock.now(), tuple(self._made_up()))
+            return NodeUsage(self._clock.now(), tuple(self._simulated_usage()))
         since = self._since()
         await anyio.sleep(max(0.0, since.at + WINDOW_S_MIN - self._clock.now()))
-        look = self._look()
-        if look.at - self._looks[-1].at >= WINDOW_S:
-            self._looks.append(look)
+        look = self._sample()
+        if look.at - self._samples[-1].at >= WINDOW_S:
+            self._samples.append(look)
         return NodeUsage(look.at, tuple(self._measured(since, look)))
 
     def memory(self) -> dict[str, int]:
@@ -69,40 +69,40 @@ class UsageMeter:
                 uid: sum(each.memory_bytes for each in its.values())
                 for uid, its in self.stats().items()
             }
-        if not any(_SAYS_MEMORY in bytes(entry.record.blob) for entry in self._pods.values()):
+        if not any(_MEMORY_ANNOTATION in bytes(entry.record.blob) for entry in self._pods.values()):
             return {}
         return {
             pod.pod_uid: sum(each.memory_bytes for each in pod.containers)
-            for pod in self._made_up()
+            for pod in self._simulated_usage()
         }
 
     def stats(self) -> dict[str, dict[str, ContainerStats]]:
         """Return the current usage of real running containers, by pod UID and container name."""
-        stats = self._look().stats if self._pods else {}
+        stats = self._sample().stats if self._pods else {}
         return {
             uid: {run.name: stats[run.id] for run in self._running(uid) if run.id in stats}
             for uid in self._pods
         }
 
-    def _since(self) -> _Look:
+    def _since(self) -> _Sample:
         """Return the CPU baseline: the newest sample ``WINDOW_S`` old, else the oldest one."""
         now = self._clock.now()
-        self._looks = [each for each in self._looks if now - each.at <= WINDOW_S_MAX]
-        if not self._looks:
-            self._looks.append(self._look())
-        old = [each for each in self._looks if now - each.at >= WINDOW_S]
-        return old[-1] if old else self._looks[0]
+        self._samples = [each for each in self._samples if now - each.at <= WINDOW_S_MAX]
+        if not self._samples:
+            self._samples.append(self._sample())
+        old = [each for each in self._samples if now - each.at >= WINDOW_S]
+        return old[-1] if old else self._samples[0]
 
-    def _look(self) -> _Look:
+    def _sample(self) -> _Sample:
         ids = [run.id for uid in self._pods for run in self._running(uid)]
-        return _Look(self._clock.now(), self._runtime.stats(ids))
+        return _Sample(self._clock.now(), self._runtime.stats(ids))
 
     def _running(self, uid: str) -> Iterator[ContainerStatus]:
         for run in self._runtime.containers(uid):
             if run.state is ContainerState.RUNNING:
                 yield run
 
-    def _measured(self, since: _Look, look: _Look) -> Iterator[PodUsage]:
+    def _measured(self, since: _Sample, look: _Sample) -> Iterator[PodUsage]:
         for uid in self._pods:
             found, window_s = [], look.at - since.at
             for run in self._running(uid):
@@ -118,7 +118,7 @@ class UsageMeter:
             if found:
                 yield PodUsage(uid, max(window_s, 0.0), tuple(found))
 
-    def _made_up(self) -> Iterator[PodUsage]:
+    def _simulated_usage(self) -> Iterator[PodUsage]:
         for uid, entry in self._pods.items():
             running = [run.name for run in self._running(uid)]
             if running:

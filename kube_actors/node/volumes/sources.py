@@ -116,13 +116,13 @@ def contents(
         files.update(_of_source(pod, source, sources, mode))
     for token in tokens(volume):
         if issued is not None and token in issued:
-            files[token.path] = _guarded(
+            files[token.path] = _credential_file(
                 pod, issued[token].encode(), (projected or {}).get("defaultMode")
             )
-    return _placed(files, volume.get("name", ""))
+    return _with_validated_paths(files, volume.get("name", ""))
 
 
-def _guarded(pod: Object, data: bytes, mode: int | None) -> File:
+def _credential_file(pod: Object, data: bytes, mode: int | None) -> File:
     """Build a token or trust bundle file, with mode 0600 if its readers are known.
 
     They are known if all containers have the same ``runAsUser``, or if the pod has an ``fsGroup``
@@ -138,7 +138,7 @@ def _guarded(pod: Object, data: bytes, mode: int | None) -> File:
     return File(data, 0o600 if known else _first(mode, DEFAULT_MODE), owner)
 
 
-def _placed(files: Mapping[str, File], volume: str) -> dict[str, File]:
+def _with_validated_paths(files: Mapping[str, File], volume: str) -> dict[str, File]:
     """Normalize and validate file paths; the last duplicate wins. Raises ValueError."""
     placed: dict[str, File] = {}
     for path, file in files.items():
@@ -168,16 +168,16 @@ def _of_source(
         if source.get(key) is not None:
             return _of_object(source[key], kind, sources, mode)
     if source.get("downwardAPI") is not None:
-        return _of_pod(pod, source["downwardAPI"], sources, mode)
+        return _downward_api_files(pod, source["downwardAPI"], sources, mode)
     if (trusted := source.get("clusterTrustBundle")) is not None:
-        return {trusted["path"]: _guarded(pod, _anchors(trusted, sources), mode)}
+        return {trusted["path"]: _credential_file(pod, _trust_anchors_pem(trusted, sources), mode)}
     return {}
 
 
-def _anchors(source: dict[str, Any], sources: Sources) -> bytes:
+def _trust_anchors_pem(source: dict[str, Any], sources: Sources) -> bytes:
     """Return the distinct certificates of the selected ClusterTrustBundles, as PEM."""
     selector = from_label_selector(source.get("labelSelector"))
-    meant = [
+    selected = [
         bundle
         for bundle in sources.bundles
         if bundle["metadata"]["name"] == source.get("name")
@@ -186,13 +186,13 @@ def _anchors(source: dict[str, Any], sources: Sources) -> bytes:
             and selector.matches(bundle["metadata"].get("labels") or {})
         )
     ]
-    if not meant and not source.get("optional"):
+    if not selected and not source.get("optional"):
         raise MissingReference(
             f'clustertrustbundle "{source["name"]}" not found'
             if "name" in source
             else "combination of signerName and labelSelector matched zero ClusterTrustBundles"
         )
-    anchors = {anchor for bundle in meant for anchor in anchors_of(bundle)}
+    anchors = {anchor for bundle in selected for anchor in anchors_of(bundle)}
     return "".join(map(ssl.DER_cert_to_PEM_cert, sorted(anchors))).encode()
 
 
@@ -218,7 +218,7 @@ def _of_object(
     return files
 
 
-def _of_pod(
+def _downward_api_files(
     pod: Object, source: dict[str, Any], sources: Sources, mode: int | None
 ) -> dict[str, File]:
     default = _first(mode, source.get("defaultMode"), DEFAULT_MODE)

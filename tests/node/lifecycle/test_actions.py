@@ -12,10 +12,10 @@ from kube_actors.node.lifecycle.actions import (
     Start,
     Stop,
     StopSandbox,
-    decide,
+    compute_pod_actions,
 )
 from kube_actors.node.lifecycle.observation import Observed, Problem, Rejection
-from kube_actors.node.probes import ProbeView
+from kube_actors.node.probes import ProbeResults
 from kube_actors.node.runtimes import ContainerState, ImageSpec, ImageState, ImageStatus, ProbeKind
 from tests.node.objects import NOW, PATIENCE, a_pod, a_run, deleted, exited, seen
 
@@ -30,7 +30,7 @@ OVERDUE = a_pod(activeDeadlineSeconds=60)
 
 
 def actions(pod: Object, observed: Observed) -> tuple[Action, ...]:
-    return decide(pod, observed, PATIENCE, NOW).actions
+    return compute_pod_actions(pod, observed, PATIENCE, NOW).actions
 
 
 def kill(name: str = "web", grace_s: float = 30.0, probe: ProbeKind | str = "") -> Stop:
@@ -52,7 +52,7 @@ TABLE: dict[str, tuple[Object, Observed, tuple[Action, ...]]] = {
     ),
     "nor while that hook runs": (
         a_pod(containers=[HOOKED, SECOND]),
-        seen(a_run(), hooking=frozenset({"test://web-0"})),
+        seen(a_run(), pending_post_start=frozenset({"test://web-0"})),
         (),
     ),
     "but after it": (a_pod(containers=[HOOKED, SECOND]), seen(a_run()), (Start("second", 0),)),
@@ -150,7 +150,7 @@ TABLE: dict[str, tuple[Object, Observed, tuple[Action, ...]]] = {
     ),
     "the app waits until a sidecar has started": (
         a_pod(init=(SIDE,)),
-        seen(a_run("side"), probes={"side": ProbeView(False, False)}),
+        seen(a_run("side"), probes={"side": ProbeResults(False, False)}),
         (),
     ),
     "the app starts beside a started sidecar": (
@@ -170,14 +170,14 @@ TABLE: dict[str, tuple[Object, Observed, tuple[Action, ...]]] = {
     ),
     "a failed liveness probe ends the run": (
         a_pod(),
-        seen(a_run(), probes={"web": ProbeView(True, True, ProbeKind.LIVENESS)}),
+        seen(a_run(), probes={"web": ProbeResults(True, True, ProbeKind.LIVENESS)}),
         (kill(probe=ProbeKind.LIVENESS),),
     ),
     "a run that was told to end is not told again": (
         a_pod(),
         seen(
             a_run(),
-            probes={"web": ProbeView(True, True, ProbeKind.LIVENESS)},
+            probes={"web": ProbeResults(True, True, ProbeKind.LIVENESS)},
             stopping={"test://web-0": NOW + 9},
         ),
         (),
@@ -192,7 +192,7 @@ TABLE: dict[str, tuple[Object, Observed, tuple[Action, ...]]] = {
                 }
             ]
         ),
-        seen(a_run(), probes={"web": ProbeView(True, True, ProbeKind.LIVENESS)}),
+        seen(a_run(), probes={"web": ProbeResults(True, True, ProbeKind.LIVENESS)}),
         (kill(grace_s=3.0, probe=ProbeKind.LIVENESS),),
     ),
     "deletion ends every container with the grace it was given": (
@@ -257,12 +257,12 @@ def test_the_lifecycle(sentence: str) -> None:
     ],
 )
 def test_a_plan_says_when_to_look_again(more: dict[str, Any], wake_at: float) -> None:
-    assert decide(a_pod(), seen(**more), PATIENCE, NOW).wake_at == wake_at
+    assert compute_pod_actions(a_pod(), seen(**more), PATIENCE, NOW).wake_at == wake_at
 
 
 def test_a_deadline_is_a_reason_to_look_again() -> None:
     pod = a_pod(activeDeadlineSeconds=130)
-    assert decide(pod, seen(a_run()), PATIENCE, NOW).wake_at == NOW + 30
+    assert compute_pod_actions(pod, seen(a_run()), PATIENCE, NOW).wake_at == NOW + 30
 
 
 def test_a_decision_once_carried_out_is_not_made_again() -> None:

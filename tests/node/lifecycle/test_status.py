@@ -13,7 +13,7 @@ from kube_actors.node.lifecycle.observation import (
     recover_runs,
 )
 from kube_actors.node.lifecycle.status import compute_status
-from kube_actors.node.probes import ProbeView
+from kube_actors.node.probes import ProbeResults
 from kube_actors.node.runtimes import ContainerState, ImageState, ImageStatus
 from kube_actors.node.timestamps import format_timestamp
 from tests.node.objects import NOW, PATIENCE, UID, a_pod, a_run, deleted, exited, seen
@@ -138,7 +138,7 @@ def test_a_ready_pod_says_so_in_every_condition() -> None:
 
 
 def test_an_unready_container_is_named() -> None:
-    observed = seen(a_run("a"), a_run("b"), probes={"a": ProbeView(True, True)})
+    observed = seen(a_run("a"), a_run("b"), probes={"a": ProbeResults(True, True)})
     status = status_of(a_pod("a", "b"), observed)
     ready = condition(status, "Ready")
     assert ready["status"] == "False"
@@ -172,7 +172,7 @@ def test_readiness_gates_are_asked_and_kept() -> None:
 
 
 def test_a_container_behind_its_post_start_hook_is_not_running_yet() -> None:
-    observed = seen(a_run(), hooking=frozenset({"test://web-0"}))
+    observed = seen(a_run(), pending_post_start=frozenset({"test://web-0"}))
     entry = status_of(a_pod(), observed)["containerStatuses"][0]
     assert entry["state"] == {"waiting": {"reason": "ContainerCreating"}}
 
@@ -243,7 +243,7 @@ def test_no_app_container_waits_in_a_finished_pod(how: str) -> None:
 
 def test_a_pod_is_not_initialized_until_its_sidecars_have_started() -> None:
     pod = a_pod(init=({**FIRST, "restartPolicy": "Always"},))
-    status = status_of(pod, seen(a_run("first"), probes={"first": ProbeView(False, False)}))
+    status = status_of(pod, seen(a_run("first"), probes={"first": ProbeResults(False, False)}))
     assert condition(status, "Initialized")["status"] == "False"
     assert condition(status_of(pod, seen(a_run("first"))), "Initialized")["status"] == "True"
 

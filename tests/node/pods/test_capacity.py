@@ -82,7 +82,7 @@ async def test_a_resize_waits_for_room_also_when_its_kubelet_starts_anew() -> No
 
 
 async def test_a_resize_that_never_can_be_keeps_nobody_off_the_node() -> None:
-    async def offer(cpu: str) -> None:
+    async def node_info(cpu: str) -> None:
         status = {"status": {"allocatable": {"cpu": cpu}}}
         await cluster.client.patch("nodes", "node-1", status, subresource="status")
 
@@ -90,9 +90,9 @@ async def test_a_resize_that_never_can_be_keeps_nobody_off_the_node() -> None:
         await run(cluster, pod("a", asking(cpu="1")))
         # It is admitted while the Node says more than it does when its kubelet looks.
         cluster.faults.pause("kubelet/node-1")
-        await offer("100")
+        await node_info("100")
         await resize(cluster, "a", cpu="100")
-        await offer("4")
+        await node_info("4")
         cluster.faults.crash("kubelet/node-1")
         cluster.faults.resume("kubelet/node-1")
         found = await cluster.wait_for("pod/a", "PodResizePending")

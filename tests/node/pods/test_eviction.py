@@ -11,7 +11,7 @@ from kube_actors import Cluster, InvalidConfig, NodeSpec, Timings
 from kube_actors.node import evictor, read_thresholds
 from kube_actors.node.lifecycle import DiskUsage, eviction_rank, exceeded_limit
 from kube_actors.node.runtimes import ContainerStats
-from kube_actors.node.serving import left_of, written_in
+from kube_actors.node.serving import available_and_capacity, disk_usage_of
 from tests.node.whole import condition, container, pod, run, until
 
 MIB = 1 << 20
@@ -72,14 +72,14 @@ def test_a_file_counts_once_and_neither_holes_nor_what_links_lead_to(tmp_path: P
     (volume / "out").symlink_to(tmp_path)
     with (volume / "holes").open("wb") as file:
         file.truncate(99 * MIB)
-    written = written_in(tmp_path / "pod", {"c": ContainerStats(written_bytes=MIB)})
+    written = disk_usage_of(tmp_path / "pod", {"c": ContainerStats(written_bytes=MIB)})
     assert (written.in_volumes["v"] // MIB, written.size_bytes // MIB, written.inodes) == (1, 2, 4)
 
 
 @pytest.mark.parametrize("resource", ["ephemeral-storage", "inodes", "pids"])
 @pytest.mark.linux("real pods")
 def test_the_machine_says_what_is_left(resource: str, tmp_path: Path) -> None:
-    left, capacity = left_of(resource, tmp_path / "not/yet")
+    left, capacity = available_and_capacity(resource, tmp_path / "not/yet")
     assert 0 < left < capacity or (resource, capacity) == ("inodes", 0)
 
 
@@ -108,7 +108,7 @@ async def test_of_the_least_important_the_greediest_goes_and_is_enough(
     def until_it_is_cleared_away(_: str, root: Path) -> tuple[int, int]:
         return (1 if len(list(root.glob("pods/*/volumes/v/done"))) == 3 else 50), 100
 
-    monkeypatch.setattr(evictor, "left_of", until_it_is_cleared_away)
+    monkeypatch.setattr(evictor, "available_and_capacity", until_it_is_cleared_away)
     nodes, timings = [NodeSpec(eviction_hard=f"{signal}<10%")], Timings(node_heartbeat_s=0.2)
     async with Cluster(1, nodes, listen=None, timings=timings) as cluster:
         await cluster.client.create({**HIGH, "metadata": {"name": "high"}})
@@ -153,7 +153,7 @@ async def test_a_soft_threshold_evicts_when_it_has_lasted_and_leaves_time_to_end
         short_s.append(time.monotonic())
         return (50 if len(short_s) == 3 else 1), 100
 
-    monkeypatch.setattr(evictor, "left_of", short_but_for_the_third_look)
+    monkeypatch.setattr(evictor, "available_and_capacity", short_but_for_the_third_look)
     node = NodeSpec(
         eviction_soft="pid.available<10%",
         eviction_soft_grace_period="pid.available=1500ms",

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kube_actors.node.lifecycle import PreemptionCandidate, preempted
+from kube_actors.node.lifecycle import PreemptionCandidate, pods_to_preempt
 from tests.node.whole import asking, cluster_of, condition, events, pod, run, until
 
 TENANTS = (
@@ -28,7 +28,7 @@ TENANTS = (
 def test_as_few_go_as_will_do_and_of_the_lowest_class(
     lacking: dict[str, int], going: list[str]
 ) -> None:
-    assert [each.uid for each in preempted(lacking, TENANTS)] == going
+    assert [each.uid for each in pods_to_preempt(lacking, TENANTS)] == going
 
 
 @pytest.mark.anyio

@@ -31,11 +31,11 @@ class Node:
         self.advanced_to = now
 
     async def step(self, entry: PodEntry) -> None:
-        while entry.again:
-            entry.again = False
+        while entry.needs_sync:
+            entry.needs_sync = False
             self.decided_at.append(self.advanced_to)
             await anyio.sleep(1)
-        entry.busy = False
+        entry.is_syncing = False
 
 
 @asynccontextmanager
@@ -52,7 +52,7 @@ async def node() -> AsyncIterator[tuple[Node, float]]:
 
 async def test_nothing_is_decided_before_the_queue_is_open_and_then_on_the_facts_of_now() -> None:
     async with node() as (it, began):
-        it.queue.look("uid")
+        it.queue.enqueue("uid")
         await anyio.sleep(5)
         assert it.decided_at == []
         it.queue.open(it.step)
@@ -64,7 +64,7 @@ async def test_whatever_happens_during_a_decision_leads_to_one_more() -> None:
         it.queue.open(it.step)
         await anyio.sleep(0.5)
         for _ in range(3):
-            it.queue.look("uid")
+            it.queue.enqueue("uid")
     assert len(it.decided_at) == 2
 
 

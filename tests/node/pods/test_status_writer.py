@@ -70,7 +70,7 @@ async def test_a_written_status_is_news_unless_the_pod_runs_on_as_it_says(
             if meanwhile == "withdrawn":
                 writer.withdraw(entry)
             if meanwhile == "changed":
-                entry.seen(evolve(entry.record, resource_version=2))
+                entry.apply_update(evolve(entry.record, resource_version=2))
             return orjson.loads(orjson.dumps(given))
 
     told: list[str] = []
@@ -110,5 +110,5 @@ async def test_a_pod_that_is_not_found_is_not_decided_on_again_before_the_view_h
     async with anyio.create_task_group() as tasks:
         writer = StatusWriter(Api().with_timeouts(0), tasks, told.append)
         writer.submit(entry, orjson.dumps({"phase": "Running"}), 1)
-    assert (told, entry.wanted) == ([], None)
+    assert (told, entry.pending_status) == ([], None)
     assert [each - asked_at[0] for each in asked_at[1:]] == pytest.approx([RETRY_S] * is_there)

@@ -92,7 +92,7 @@ async def serving(directory: pytest.TempPathFactory, **answers: Any) -> AsyncIte
 @pytest.fixture(autouse=True)
 def hurried(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runtime, "CHECK_S", 1.0)
-    monkeypatch.setattr(runtime, "_AGAIN_S", 0.1)
+    monkeypatch.setattr(runtime, "_RETRY_S", 0.1)
 
 
 def lines(caplog: pytest.LogCaptureFixture) -> list[str]:

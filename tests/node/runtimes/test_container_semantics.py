@@ -21,7 +21,7 @@ from kube_actors.node.runtimes import (
     namespaces_unavailable,
 )
 from kube_actors.node.runtimes.process.sandbox import launching
-from kube_actors.node.serving import written_in
+from kube_actors.node.serving import disk_usage_of
 from tests.node.runtimes.test_process import IP, UID, Bench, open_bench
 from tests.node.runtimes.test_sandboxes import said, volume
 
@@ -107,7 +107,7 @@ async def test_the_layer_counts_as_ephemeral_storage_until_the_restart(tmp_path:
         used = []
         for attempt, script in enumerate((f"head -c 2M /dev/urandom > /var/log/{NAME}", "true")):
             await bench.ended(await bench.start("sh", "-c", script, attempt=attempt))
-            used.append(written_in(tmp_path / "pods" / UID, {}).size_bytes >> 20)
+            used.append(disk_usage_of(tmp_path / "pods" / UID, {}).size_bytes >> 20)
         assert used == [2, 0]
 
 

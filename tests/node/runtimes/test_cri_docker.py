@@ -99,14 +99,14 @@ async def test_a_pod_is_routed_by_its_sandbox_container_or_gets_an_event(
 ):
     routed = []
 
-    async def tether(pid, address, block):
+    async def link_to_host(pid, address, block):
         routed.append((pid, address))
 
     async def has_event():
         if not await events(cluster, "ServicesUnreachable"):
             raise NotYet
 
-    monkeypatch.setattr(network, "tether", tether)
+    monkeypatch.setattr(network, "link_to_host", link_to_host)
     info = [{"key": "info", "value": '{"sandboxID":"","pid":4711}'}] if reports_pid else []
     answers = {"ContainerStatus": pb.AboutContainer(status={"state": 1}, info=info)}
     async with serving(tmp_path_factory, **answers) as engine, engine.cluster() as cluster:

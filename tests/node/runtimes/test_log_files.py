@@ -7,7 +7,12 @@ from hypothesis import strategies as st
 
 from kube_actors.node.runtimes import ContainerState, ContainerStatus, LogQuery
 from kube_actors.node.runtimes.process import log_files
-from kube_actors.node.runtimes.process.log_files import LogFile, last_words, parse_line, read_log
+from kube_actors.node.runtimes.process.log_files import (
+    LogFile,
+    parse_line,
+    read_log,
+    termination_message_from_log,
+)
 from kube_actors.node.runtimes.simulated.log import log_lines
 from tests.store.member.test_resource_exhaustion import no_descriptors
 
@@ -110,7 +115,7 @@ def test_termination_message_skips_a_line_that_a_power_cut_damaged(tmp_path):
     log = LogFile(tmp_path / "0.log", lambda: NOW)
     log.path.write_bytes(b"2027-01\n")
     log.write("stdout", b"bye\n")
-    assert last_words(log) == "bye\n"
+    assert termination_message_from_log(log) == "bye\n"
 
 
 def test_scripted_log_stops_at_limit_bytes():

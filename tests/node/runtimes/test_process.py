@@ -293,7 +293,7 @@ async def test_leaving_kills_even_what_fled_its_group(tmp_path: Path) -> None:
     for pid in fled:
         await gone(pid)
     assert marked_processes(f"KUBE_ACTORS_NODE_DIR={tmp_path}") == []
-    assert bench.runtime._watch._keeper.pid is None
+    assert bench.runtime._watch._reaper.pid is None
 
 
 @pytest.mark.parametrize("after_s", [0.0, 0.001, 0.003, 0.01, 0.03])

@@ -8,13 +8,13 @@ from attrs import define, evolve
 
 from kube_actors.node.runtimes.cri.engine import Engine, EngineError
 from kube_actors.node.runtimes.cri.messages import pb
-from kube_actors.node.runtimes.process import FILE_BYTES_MAX, Volumes, last_words
+from kube_actors.node.runtimes.process import FILE_BYTES_MAX, Volumes, termination_message_from_log
 from kube_actors.node.runtimes.protocol import ContainerConfig, ContainerState, ContainerStatus
 from kube_actors.node.runtimes.security import User
 
 RUNNING, EXITED, UNKNOWN = 1, 2, 3
-_WORDS_MAX = 4096
-_LOOK_S = 0.1
+_MESSAGE_CHARACTERS_MAX = 4096
+_LOG_POLL_S = 0.1
 
 
 @define
@@ -52,7 +52,7 @@ class CriContainer:
 
     async def wait_changed(self) -> None:
         """Sleep for one poll interval: the engine does not signal new log lines."""
-        await anyio.sleep(_LOOK_S)
+        await anyio.sleep(_LOG_POLL_S)
 
     async def read_user(self, engine: Engine) -> None:
         """Record the container's user, if the engine reports it (containerd 2.0 and later)."""
@@ -62,7 +62,7 @@ class CriContainer:
                 found = User(user.linux.uid, user.linux.gid, tuple(user.linux.supplemental_groups))
                 self.status = evolve(self.status, user=found)
 
-    async def look(self, engine: Engine, now: float) -> None:
+    async def refresh_status(self, engine: Engine, now: float) -> None:
         """Poll the engine, and mark the container as exited if it has exited or is lost.
 
         Raises EngineError.
@@ -86,10 +86,10 @@ class CriContainer:
 
     def end(self, code: int, reason: str, message: str, now: float) -> None:
         """Mark the container as exited, with its exit code, reason and termination message."""
-        code, reason = self.faked_exit or (code, reason[:_WORDS_MAX])
-        message = message[:_WORDS_MAX] or self.volumes.termination_message()
+        code, reason = self.faked_exit or (code, reason[:_MESSAGE_CHARACTERS_MAX])
+        message = message[:_MESSAGE_CHARACTERS_MAX] or self.volumes.termination_message()
         if not message and code and self.config.message_from_log:
-            message = last_words(self)
+            message = termination_message_from_log(self)
         self.status = self.status.exited(code, now, reason, message)
 
     async def rotate(self, engine: Engine) -> None:

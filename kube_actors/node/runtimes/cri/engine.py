@@ -16,7 +16,7 @@ from kube_actors.grpc import Channel, Endpoint, GrpcError
 from kube_actors.node.runtimes.cri.messages import pb
 
 CALL_S = 120.0
-_ANSWER_BYTES_MAX = 16 << 20
+_RESPONSE_BYTES_MAX = 16 << 20
 
 
 def _anything(_: Any) -> bool:
@@ -28,14 +28,14 @@ def _is_address(text: str) -> bool:
         found = ip_address(text)
     except ValueError:
         return False
-    is_nobodys = found.is_unspecified or found.is_multicast
-    return not ("%" in text or is_nobodys or getattr(found, "ipv4_mapped", None))
+    is_unusable = found.is_unspecified or found.is_multicast
+    return not ("%" in text or is_unusable or getattr(found, "ipv4_mapped", None))
 
 
 # Almost any bytes decode as protobuf, so check the responses. The runtime's name must be a valid
 # label value; a host-network sandbox has no IP address.
 _is_name = re.compile(r"[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?", re.ASCII).fullmatch
-_MAKES_SENSE: dict[str, Callable[[Any], object]] = {
+_RESPONSE_CHECKS: dict[str, Callable[[Any], object]] = {
     "Version": lambda response: (
         _is_name(response.runtime_name) and len(response.runtime_version) < 256
     ),
@@ -71,18 +71,18 @@ class Engine:
 
     def __init__(self, path: str) -> None:
         self._path = path
-        self._waits: dict[anyio.CancelScope, None] = {}
+        self._calls_in_flight: dict[anyio.CancelScope, None] = {}
         self._deadline = math.inf
 
-    def give_up(self) -> None:
+    def fail_calls_in_flight(self) -> None:
         """Fail all calls in flight, even those whose callers are shielded from cancellation."""
-        for wait in self._waits:
+        for wait in self._calls_in_flight:
             wait.cancel()
 
     def end_calls_in(self, seconds: float) -> None:
         """Set a deadline for all current and future calls; ``inf`` removes it."""
         self._deadline = anyio.current_time() + seconds
-        for wait in self._waits:
+        for wait in self._calls_in_flight:
             wait.deadline = self._deadline
 
     async def call(
@@ -97,40 +97,42 @@ class Engine:
 
         async def ask(channel: Channel, path: str) -> Any:
             response = answer.FromString(await channel.unary(path, data, timeout_s))
-            if not _MAKES_SENSE.get(method, _anything)(response):
+            if not _RESPONSE_CHECKS.get(method, _anything)(response):
                 raise DecodeError
             return response
 
         with anyio.CancelScope(deadline=self._deadline) as wait:
-            self._waits[wait] = None
+            self._calls_in_flight[wait] = None
             try:
                 return await self._connected(method, ask)
             finally:
-                del self._waits[wait]
+                del self._calls_in_flight[wait]
         raise EngineError("UNAVAILABLE", f"{method}: gave up waiting for {self._path}")
 
     async def listen(self, on_event: Callable[[Any], None]) -> None:
         """Pass each ``ContainerEvent`` of the stream to ``on_event``. Raises EngineError."""
 
-        async def hear(channel: Channel, path: str) -> None:
+        async def receive_events(channel: Channel, path: str) -> None:
             async with channel.stream(path) as call:
                 call.send_nowait(b"", end=True)
                 while (message := await call.receive()) is not None:
                     on_event(pb.ContainerEvent.FromString(message))
 
-        await self._connected("GetContainerEvents", hear)
+        await self._connected("GetContainerEvents", receive_events)
 
-    async def _connected(self, method: str, talk: Callable[[Channel, str], Awaitable[Any]]) -> Any:
+    async def _connected(
+        self, method: str, exchange: Callable[[Channel, str], Awaitable[Any]]
+    ) -> Any:
         path = f"/runtime.v1.{'Image' if 'Image' in method else 'Runtime'}Service/{method}"
         async with anyio.create_task_group() as tasks:
             channel = Channel(
                 (Endpoint("localhost", 0),),
                 tasks.start_soon,
                 dial=lambda _: _dial(self._path),
-                message_bytes_max=_ANSWER_BYTES_MAX,
+                message_bytes_max=_RESPONSE_BYTES_MAX,
             )
             try:
-                return await talk(channel, path)
+                return await exchange(channel, path)
             except GrpcError as error:
                 code, text = error.code.name, error.text.replace(str(channel.endpoint), self._path)
             except DecodeError:

@@ -7,7 +7,7 @@ from typing import Any
 
 import orjson
 
-from kube_actors.network import tether
+from kube_actors.network import link_to_host
 from kube_actors.node.runtimes.cri.engine import Engine, EngineError
 from kube_actors.node.runtimes.cri.messages import pb
 from kube_actors.node.runtimes.protocol import SandboxConfig
@@ -28,7 +28,7 @@ async def route_to_services(
         raise OSError("the CRI engine does not report the process ID of the pod's sandbox")
     block = ip_network(f"{config.ip}/16", strict=False)
     try:
-        await tether(pid, status.status.network.text, str(block))
+        await link_to_host(pid, status.status.network.text, str(block))
     except OSError as error:
         if os.geteuid():
             remedy = "run the node as root, or use the runtime oci"

@@ -24,7 +24,7 @@ from kube_actors.node.runtimes.protocol import (
 )
 
 RELIST_S = 0.25
-_RELISTS_PER_SURVEY = 8
+_RELISTS_PER_FULL_POLL = 8
 """Sandboxes and resource usage are polled only once per this many relists."""
 _LISTEN_AGAIN_S = 5.0
 _STOPPED = 2
@@ -47,10 +47,10 @@ class Relister:
         containers: Mapping[str, CriContainer],
         stop: Callable[[str], Awaitable[None]],
     ) -> None:
-        self._engine, self._ours, self._stop = engine, ours, stop
+        self._engine, self._node_filter, self._stop = engine, ours, stop
         self._pods, self._containers = pods, containers
         self._stopped: set[str] = set()
-        self._rest: anyio.CancelScope | None = None
+        self._sleep_scope: anyio.CancelScope | None = None
         self.stats: dict[str, ContainerStats] = {}
 
     async def run(self, changed: Listener, now: Callable[[], float]) -> None:
@@ -59,14 +59,14 @@ class Relister:
             tasks.start_soon(self._listen)
             turn = 0
             while True:
-                with anyio.CancelScope() as self._rest:
+                with anyio.CancelScope() as self._sleep_scope:
                     await anyio.sleep(0 if self._stopped else RELIST_S)
                 stopped, self._stopped = self._stopped, set()
-                survey, turn = turn % _RELISTS_PER_SURVEY == 0, turn + 1
+                is_full_poll, turn = turn % _RELISTS_PER_FULL_POLL == 0, turn + 1
                 with suppress(EngineError):
-                    if survey or any(each.id in stopped for each in self._pods.values()):
+                    if is_full_poll or any(each.id in stopped for each in self._pods.values()):
                         await self._relist_sandboxes(changed)
-                    await self._relist_containers(changed, now, stats=survey)
+                    await self._relist_containers(changed, now, stats=is_full_poll)
 
     async def _listen(self) -> None:
         while True:
@@ -84,18 +84,18 @@ class Relister:
         ours: tuple[CriPod | CriContainer, ...] = (*self._containers.values(), *self._pods.values())
         if any(each.id == event.container_id for each in ours):
             self._stopped.add(event.container_id)
-            if self._rest is not None:
-                self._rest.cancel()
+            if self._sleep_scope is not None:
+                self._sleep_scope.cancel()
 
     async def _relist_sandboxes(self, changed: Listener) -> None:
         """Find sandboxes that have died, stop their remaining containers, and mark them dead."""
-        believed = [p for p in self._pods.values() if p.status.state is SandboxState.READY]
-        if not believed:
+        expected_running = [p for p in self._pods.values() if p.status.state is SandboxState.READY]
+        if not expected_running:
             return
-        request = pb.Filtered(filter={**self._ours, "state": {"value": 0}})
+        request = pb.Filtered(filter={**self._node_filter, "state": {"value": 0}})
         listed = await self._engine.call("ListPodSandbox", request, pb.Listed)
         ready = {each.text for each in listed.items}
-        for pod in (each for each in believed if each.id not in ready):
+        for pod in (each for each in expected_running if each.id not in ready):
             await self._stop(pod.id)
             if pod.status.state is SandboxState.READY:
                 pod.status = evolve(pod.status, state=SandboxState.DEAD)
@@ -105,20 +105,22 @@ class Relister:
         self, changed: Listener, now: Callable[[], float], *, stats: bool
     ) -> None:
         engine = self._engine
-        believed = [
+        expected_running = [
             c for c in self._containers.values() if c.status.state is ContainerState.RUNNING
         ]
-        if not believed:
+        if not expected_running:
             return
-        request = pb.ListContainers(filter={**self._ours, "state": {"value": RUNNING}})
+        request = pb.ListContainers(filter={**self._node_filter, "state": {"value": RUNNING}})
         running = {e.text for e in (await engine.call("ListContainers", request, pb.Listed)).items}
-        for run in believed:
+        for run in expected_running:
             await run.rotate(engine)
             if run.id not in running:
-                await run.look(engine, now())
+                await run.refresh_status(engine, now())
                 changed(run.config.pod_uid)
         if stats:
-            used = await engine.call("ListContainerStats", pb.Filtered(filter=self._ours), pb.Stats)
+            used = await engine.call(
+                "ListContainerStats", pb.Filtered(filter=self._node_filter), pb.Stats
+            )
             self.stats = {
                 e.attributes.text: ContainerStats(
                     e.cpu.amount.value / 1e9,

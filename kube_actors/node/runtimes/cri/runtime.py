@@ -46,11 +46,11 @@ from kube_actors.serialization import make_private_directory
 
 logger = logging.getLogger(__name__)
 
-_PULL_S, _AGAIN_S = 3600.0, 5.0
+_PULL_S, _RETRY_S = 3600.0, 5.0
 CHECK_S = 10.0
 """The timeout of each call of the health check; a slower engine counts as down."""
 _KUBELET_SECCOMP_ROOT = Path("/var/lib/kubelet/seccomp")
-_Errand = Callable[[], Awaitable[None]]
+_BackgroundJob = Callable[[], Awaitable[None]]
 
 
 class CriRuntime(BaseRuntime[CriPod]):
@@ -68,11 +68,11 @@ class CriRuntime(BaseRuntime[CriPod]):
         self.outage = self.network_outage = ""
         self._cleared = self._systemd = False
         self._labels = {"kube-actors.dev/node-directory": str(root_dir)}
-        self._ours = {"label_selector": configs.pairs(self._labels.items())}
+        self._node_filter = {"label_selector": configs.pairs(self._labels.items())}
         self._containers: dict[str, CriContainer] = {}
-        stop = partial(self._end, "Stop")
-        self._relister = Relister(engine, self._ours, self._pods, self._containers, stop)
-        self._errands: list[_Errand] = []
+        stop = partial(self._stop_or_remove_sandbox, "Stop")
+        self._relister = Relister(engine, self._node_filter, self._pods, self._containers, stop)
+        self._jobs: list[_BackgroundJob] = []
         self._tasks: TaskGroup | None = None
         self._tries = count()
 
@@ -80,11 +80,11 @@ class CriRuntime(BaseRuntime[CriPod]):
     async def open(cls, root_dir: Path, socket: str) -> "CriRuntime":
         """Create the runtime, setting ``outage`` if the engine is down. Raises OSError."""
         runtime = cls(root_dir, Engine(socket))
-        await runtime._check()
+        await runtime._check_health()
         clear_pod_files(root_dir, ("volumes",))
         return runtime
 
-    async def _check(self) -> bool:
+    async def _check_health(self) -> bool:
         """Query the engine's version and readiness, and return whether it answered.
 
         The first time that it is ready, this removes the node's leftover sandboxes.
@@ -94,7 +94,7 @@ class CriRuntime(BaseRuntime[CriPod]):
             outage, self.network_outage = await read_problems(self._engine, CHECK_S)
             if not self._cleared and not outage:
                 self._systemd = await uses_systemd(self._engine, CHECK_S)
-                await self._clear(CHECK_S)
+                await self._remove_all_sandboxes(CHECK_S)
                 self.name, self._cleared = response.runtime_name, True
             self.version, self.outage = response.runtime_version, outage
         except EngineError as error:
@@ -102,26 +102,26 @@ class CriRuntime(BaseRuntime[CriPod]):
             return False
         return True
 
-    async def _check_on(self, give_up: Callable[[], None]) -> None:
+    async def _monitor_health(self, on_outage: Callable[[], None]) -> None:
         while True:
-            await anyio.sleep(_AGAIN_S)
-            if not await self._check():
-                give_up()
+            await anyio.sleep(_RETRY_S)
+            if not await self._check_health():
+                on_outage()
 
-    async def _clear(self, timeout_s: float) -> None:
-        ours = pb.Filtered(filter=self._ours)
+    async def _remove_all_sandboxes(self, timeout_s: float) -> None:
+        ours = pb.Filtered(filter=self._node_filter)
         listed = await self._engine.call("ListPodSandbox", ours, pb.Sandboxes, timeout_s)
         for sandbox in listed.items:
-            await self._end("Stop", sandbox.id)
-            await self._end("Remove", sandbox.id, pod_uid=sandbox.metadata.uid)
+            await self._stop_or_remove_sandbox("Stop", sandbox.id)
+            await self._stop_or_remove_sandbox("Remove", sandbox.id, pod_uid=sandbox.metadata.uid)
 
     async def aclose(self) -> None:
         """Remove all sandboxes of this node, if the engine answers."""
         self._engine.end_calls_in(math.inf)
         async with anyio.create_task_group() as tasks:
-            tasks.start_soon(self._check_on, tasks.cancel_scope.cancel)
+            tasks.start_soon(self._monitor_health, tasks.cancel_scope.cancel)
             with suppress(EngineError):
-                await self._clear(CHECK_S / 10 if self.outage else 3 * CHECK_S)
+                await self._remove_all_sandboxes(CHECK_S / 10 if self.outage else 3 * CHECK_S)
             tasks.cancel_scope.cancel()
         with suppress(OSError):
             clear_pod_files(self.root_dir, ("volumes",))
@@ -134,7 +134,9 @@ class CriRuntime(BaseRuntime[CriPod]):
 
     def stats(self, container_ids: Iterable[str]) -> Mapping[str, protocol.ContainerStats]:
         """Return the containers' resource usage from the last poll, at most a few seconds old."""
-        known = {f"{self.name}://{its}": used for its, used in self._relister.stats.items()}
+        known = {
+            f"{self.name}://{engine_id}": used for engine_id, used in self._relister.stats.items()
+        }
         return {each: known[each] for each in container_ids if each in known}
 
     def read_log(self, container_id: str, query: protocol.LogQuery) -> AsyncGenerator[bytes]:
@@ -186,7 +188,7 @@ class CriRuntime(BaseRuntime[CriPod]):
             self._changed(pod.config.pod_uid)
 
         pod.images[name] = ImageStatus(ImageState.PULLING)
-        self._begin(find)
+        self._start_job(find)
 
     async def _image(self, name: str) -> Any:
         request = pb.AskImage(image={"text": name})
@@ -214,7 +216,9 @@ class CriRuntime(BaseRuntime[CriPod]):
             try:
                 about = await self._engine.call("PodSandboxStatus", verbose, pb.AboutSandbox)
             except EngineError:
-                self._begin(partial(self._end, "Remove", made, pod_uid=config.pod_uid))
+                self._start_job(
+                    partial(self._stop_or_remove_sandbox, "Remove", made, pod_uid=config.pod_uid)
+                )
                 raise
             route_error = ""
             try:
@@ -227,7 +231,7 @@ class CriRuntime(BaseRuntime[CriPod]):
         status = protocol.SandboxStatus.of(config, protocol.SandboxState.READY, now)
         status = evolve(status, enforces=configs.ENFORCED, route_error=route_error)
         if dead := self._pods.get(config.pod_uid):
-            self._begin(partial(self._end, "Remove", dead.id))
+            self._start_job(partial(self._stop_or_remove_sandbox, "Remove", dead.id))
             status = evolve(status, former=tuple(run.id for run in self.containers(config.pod_uid)))
         self._pods[config.pod_uid] = CriPod(made, config, status)
 
@@ -244,7 +248,7 @@ class CriRuntime(BaseRuntime[CriPod]):
         if (
             pod := self._pods.get(pod_uid)
         ) and pod.status.state is not protocol.SandboxState.STOPPED:
-            await self._end("Stop", pod.id)
+            await self._stop_or_remove_sandbox("Stop", pod.id)
             pod.status = evolve(pod.status, state=protocol.SandboxState.STOPPED)
 
     async def remove_sandbox(self, pod_uid: str) -> None:
@@ -253,9 +257,11 @@ class CriRuntime(BaseRuntime[CriPod]):
         if pod := self._pods.pop(pod_uid, None):
             for each in self.containers(pod_uid):
                 self._containers.pop(each.id).end(137, "Error", "", self._clock())
-            await self._end("Remove", pod.id, pod_uid=pod_uid)
+            await self._stop_or_remove_sandbox("Remove", pod.id, pod_uid=pod_uid)
 
-    async def _end(self, verb: str, sandbox: str, after_s: float = 0.0, pod_uid: str = "") -> None:
+    async def _stop_or_remove_sandbox(
+        self, verb: str, sandbox: str, after_s: float = 0.0, pod_uid: str = ""
+    ) -> None:
         """Stop or remove a sandbox, retrying in the background until the engine succeeds.
 
         With ``pod_uid``, that pod's cgroup is removed too.
@@ -267,7 +273,9 @@ class CriRuntime(BaseRuntime[CriPod]):
             await self._engine.call(f"{verb}PodSandbox", sandbox)
         except EngineError as error:
             if error.code != "NOT_FOUND":
-                self._begin(partial(self._end, verb, sandbox, _AGAIN_S, pod_uid))
+                self._start_job(
+                    partial(self._stop_or_remove_sandbox, verb, sandbox, _RETRY_S, pod_uid)
+                )
         if pod_uid:
             cgroups.remove(pod_uid)
 
@@ -299,13 +307,15 @@ class CriRuntime(BaseRuntime[CriPod]):
             made = configs.container_config(
                 config, pod.config, image, volumes.mounts, target, self._seccomp_root()
             )
-            made.labels.extend(self._ours["label_selector"])
-            around = self._sandbox_config(pod.config)
-            request = pb.CreateContainer(pod_sandbox_id=pod.id, config=made, sandbox_config=around)
-            its = (await self._engine.call("CreateContainer", request)).text
+            made.labels.extend(self._node_filter["label_selector"])
+            sandbox_config = self._sandbox_config(pod.config)
+            request = pb.CreateContainer(
+                pod_sandbox_id=pod.id, config=made, sandbox_config=sandbox_config
+            )
+            engine_id = (await self._engine.call("CreateContainer", request)).text
             await run_in_thread(log.touch)
-        status = protocol.ContainerStatus.of(config, f"{self.name}://{its}", image.id, now)
-        self._containers[status.id] = CriContainer(its, config, status, volumes, log)
+        status = protocol.ContainerStatus.of(config, f"{self.name}://{engine_id}", image.id, now)
+        self._containers[status.id] = CriContainer(engine_id, config, status, volumes, log)
         return status.id
 
     async def start_container(self, container_id: str, now: float) -> None:
@@ -351,7 +361,7 @@ class CriRuntime(BaseRuntime[CriPod]):
                 await anyio.sleep(2 * RELIST_S)
 
         if container_id in self._containers:
-            self._begin(partial(stop, self._containers[container_id]))
+            self._start_job(partial(stop, self._containers[container_id]))
 
     async def remove_container(self, container_id: str) -> None:
         """Remove an exited container and its log files."""
@@ -366,8 +376,8 @@ class CriRuntime(BaseRuntime[CriPod]):
         self, container_id: str, argv: Sequence[str], timeout_s: float
     ) -> protocol.ExecResult:
         """Run a command in the container to completion."""
-        its = container_id.partition("://")[2]
-        request = pb.ExecSync(container_id=its, cmd=argv, timeout=math.ceil(timeout_s))
+        engine_id = container_id.partition("://")[2]
+        request = pb.ExecSync(container_id=engine_id, cmd=argv, timeout=math.ceil(timeout_s))
         try:
             done = await self._engine.call("ExecSync", request, pb.Executed, timeout_s + CALL_S)
         except EngineError as error:
@@ -411,20 +421,20 @@ class CriRuntime(BaseRuntime[CriPod]):
             self._tasks = tasks
             self._engine.end_calls_in(math.inf)
             try:
-                tasks.start_soon(self._check_on, self._engine.give_up)
-                for errand in self._errands:
-                    tasks.start_soon(self._do, errand)
+                tasks.start_soon(self._monitor_health, self._engine.fail_calls_in_flight)
+                for job in self._jobs:
+                    tasks.start_soon(self._run_job, job)
                 await self._relister.run(self._changed, self._clock)
             finally:
                 self._tasks = None
                 # Limit the shielded calls, because the kubelet's shutdown waits for them.
                 self._engine.end_calls_in(CHECK_S)
 
-    def _begin(self, errand: _Errand) -> None:
-        self._errands.append(errand)
+    def _start_job(self, job: _BackgroundJob) -> None:
+        self._jobs.append(job)
         if self._tasks is not None:
-            self._tasks.start_soon(self._do, errand)
+            self._tasks.start_soon(self._run_job, job)
 
-    async def _do(self, errand: _Errand) -> None:
-        await errand()
-        self._errands.remove(errand)
+    async def _run_job(self, job: _BackgroundJob) -> None:
+        await job()
+        self._jobs.remove(job)

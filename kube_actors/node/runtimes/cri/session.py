@@ -75,7 +75,7 @@ class _Streams:
         self._numbers = {role: 2 * place + 1 for place, role in enumerate(("error", *roles))}
         self._pending_events: list[spdy.Event | None] = []
         self._unsent: list[bytes] = []
-        self._news, self._sent = anyio.Event(), anyio.Event()
+        self._frames_queued, self._sent = anyio.Event(), anyio.Event()
         self._has_input_in_flight = False
         self.exit_code = -1
 
@@ -99,8 +99,8 @@ class _Streams:
     async def send(self) -> None:
         """Send queued frames to the engine, until cancelled."""
         while True:
-            await self._news.wait()
-            self._news = anyio.Event()
+            await self._frames_queued.wait()
+            self._frames_queued = anyio.Event()
             while self._unsent:
                 with suppress(*_BROKEN):
                     await self._stream.send(self._unsent[0])
@@ -119,7 +119,7 @@ class _Streams:
         while self._unsent:
             self._sent = anyio.Event()
             await self._sent.wait()
-        self._say(self._input, data)
+        self._queue_data_frame(self._input, data)
         self._has_input_in_flight = True
         return len(data)
 
@@ -132,7 +132,7 @@ class _Streams:
         if not self._has_input_in_flight:
             return
         self._unsent.append(spdy.PING)
-        self._news.set()
+        self._frames_queued.set()
         answer = spdy.Pinged(spdy.PING)
         with suppress(*_BROKEN), anyio.move_on_after(_FINISH_S):
             while answer not in self._framer.feed(await self._incoming.receive()):
@@ -140,16 +140,16 @@ class _Streams:
 
     def end_input(self) -> None:
         """Close the input stream."""
-        self._say(self._input, b"", last=True)
+        self._queue_data_frame(self._input, b"", last=True)
 
     def resize(self, columns: int, rows: int) -> None:
         """Send the new terminal size."""
-        self._say("resize", orjson.dumps({"Width": columns, "Height": rows}))
+        self._queue_data_frame("resize", orjson.dumps({"Width": columns, "Height": rows}))
 
-    def _say(self, role: str, data: bytes, *, last: bool = False) -> None:
+    def _queue_data_frame(self, role: str, data: bytes, *, last: bool = False) -> None:
         if role in self._numbers:
             self._unsent.append(spdy.data_frame(self._numbers[role], data, last=last))
-            self._news.set()
+            self._frames_queued.set()
 
 
 class CommandSession(_Streams):

@@ -17,7 +17,11 @@ if TYPE_CHECKING:
         group_members,
     )
     from kube_actors.node.runtimes.process.leftovers import clear_pod_files
-    from kube_actors.node.runtimes.process.log_files import FILE_BYTES_MAX, last_words, read_log
+    from kube_actors.node.runtimes.process.log_files import (
+        FILE_BYTES_MAX,
+        read_log,
+        termination_message_from_log,
+    )
     from kube_actors.node.runtimes.process.runtime import ProcessRuntime
     from kube_actors.node.runtimes.process.sandbox import (
         Volumes,
@@ -44,7 +48,7 @@ else:
             "kube_actors.node.runtimes.process.leftovers": ["clear_pod_files"],
             "kube_actors.node.runtimes.process.log_files": [
                 "FILE_BYTES_MAX",
-                "last_words",
+                "termination_message_from_log",
                 "read_log",
             ],
             "kube_actors.node.runtimes.process.runtime": ["ProcessRuntime"],
@@ -78,7 +82,7 @@ __all__ = [
     "cpu_waits",
     "disks_unavailable",
     "group_members",
-    "last_words",
+    "termination_message_from_log",
     "namespaces_unavailable",
     "oci_program",
     "read_log",

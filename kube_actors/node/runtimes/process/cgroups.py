@@ -28,47 +28,49 @@ class Cgroup:
     """One container's cgroup, created only when limits are first set."""
 
     def __init__(self, parents: Iterable[Path], pod: str, name: str) -> None:
-        self._places = [each / f"kube-actors.{os.getpid()}.pods/{pod}/{name}" for each in parents]
+        self._directories = [
+            each / f"kube-actors.{os.getpid()}.pods/{pod}/{name}" for each in parents
+        ]
         self._made: list[Path] = []
         self.limits = Limits()
 
     def limit(self, limits: Limits) -> None:
         """Apply the limits. Raises OSError, e.g. for a memory limit below current usage."""
-        if limits == self.limits or not self._places:
+        if limits == self.limits or not self._directories:
             return
-        self._made = self._places
+        self._made = self._directories
         with _SHARED:
-            for place in self._places:
+            for place in self._directories:
                 place.mkdir(parents=True, exist_ok=True)
-        if len(self._places) == 1:
+        if len(self._directories) == 1:
             # Enable the controllers, as runc does: systemd delegates only those requested.
-            for above in reversed(self._places[0].parents[:3]):
+            for above in reversed(self._directories[0].parents[:3]):
                 (above / "cgroup.subtree_control").write_text("+memory +cpu")
         every = Limits(request_m=1000 * (os.cpu_count() or 1))
-        _weigh([each.parents[1] for each in self._places], every)
+        _set_cpu_weight([each.parents[1] for each in self._directories], every)
         # In v1 a child's CPU quota cannot exceed its parent's. Set the pod's both before (for an
         # increase) and after (for a decrease) the container's.
         self._limit_pod(limits.pod)
-        _write(self._places, limits)
-        if len(self._places) == 1:
+        _write(self._directories, limits)
+        if len(self._directories) == 1:
             # As in the kubelet since 1.28, an OOM kill terminates all of a container's processes.
-            (self._places[0] / "memory.oom.group").write_text("1")
+            (self._directories[0] / "memory.oom.group").write_text("1")
         self._limit_pod(limits.pod)
         self.limits = limits
 
-    def seen(self, limits: Limits) -> list[Mount]:
+    def read_only_mounts(self, limits: Limits) -> list[Mount]:
         """Return the read-only mounts that let a container see its own cgroup in /sys/fs/cgroup.
 
         The result is empty if ``limits`` sets nothing, since the container then gets no cgroup.
         """
-        names = CONTROLLERS if self._places[1:] else ("",)
-        found = zip(names, self._places, strict=False) if limits != Limits() else ()
+        names = CONTROLLERS if self._directories[1:] else ("",)
+        found = zip(names, self._directories, strict=False) if limits != Limits() else ()
         return [Mount(f"{CGROUP_ROOT}/{name}", place, True) for name, place in found]
 
     def _limit_pod(self, limits: Limits | None) -> None:
         try:
             if limits:
-                _write([each.parent for each in self._places], limits)
+                _write([each.parent for each in self._directories], limits)
         except OSError as error:
             if error.errno != errno.EINVAL:
                 raise
@@ -82,13 +84,13 @@ class Cgroup:
             with suppress(OSError):
                 (cpu / "cpu.cfs_quota_us").write_text("-1")
 
-    def take(self, pid: int) -> None:
+    def add_process(self, pid: int) -> None:
         """Move a process, and thus its future children, into the cgroup. Raises OSError."""
         for place in self._made:
             with suppress(ProcessLookupError):
                 (place / "cgroup.procs").write_text(str(pid))
 
-    def has_killed(self) -> bool:
+    def was_oom_killed(self) -> bool:
         """Check whether a process in this cgroup was OOM-killed."""
         name = "memory.events" if len(self._made) == 1 else "memory.oom_control"
         with suppress(OSError, IndexError):
@@ -103,14 +105,14 @@ class Cgroup:
                     group.rmdir()
 
 
-def _weigh(places: Sequence[Path], limits: Limits) -> None:
+def _set_cpu_weight(places: Sequence[Path], limits: Limits) -> None:
     name, value = ("cpu.shares", limits.shares) if places[1:] else ("cpu.weight", limits.weight)
     (places[-1] / name).write_text(str(value))
 
 
 def _write(places: Sequence[Path], limits: Limits) -> None:
     memory, cpu = places[0], places[-1]
-    _weigh(places, limits)
+    _set_cpu_weight(places, limits)
     if memory == cpu:
         (memory / "memory.max").write_text(str(limits.memory_bytes or "max"))
         (cpu / "cpu.max").write_text(f"{limits.quota_us or 'max'} {CPU_PERIOD_US}")

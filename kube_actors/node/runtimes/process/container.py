@@ -10,7 +10,7 @@ from kube_actors.node.env import expand_all, valid_utf8
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process.cgroups import Cgroup
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, family
-from kube_actors.node.runtimes.process.log_files import LogFile, last_words
+from kube_actors.node.runtimes.process.log_files import LogFile, termination_message_from_log
 from kube_actors.node.runtimes.process.sandbox import BundleSandbox, ContainerSandbox
 from kube_actors.node.runtimes.process.session import AttachedSession
 from kube_actors.node.runtimes.process.watch import REAP_S_MAX
@@ -24,7 +24,7 @@ from kube_actors.node.runtimes.protocol import (
 from kube_actors.node.runtimes.security import Limits
 
 START_FAILED = 128
-_LOOK_S, _MAKING_S_MAX = 0.002, 120.0
+_POLL_S, _CREATE_S_MAX = 0.002, 120.0
 
 
 class ProcessContainer:
@@ -73,14 +73,19 @@ class ProcessContainer:
     def argv(self) -> list[str]:
         """Return the command line to execute. Raises RuntimeRefused if there is no command."""
         config, image = self.config, self.image
-        command = expand_all(config.command, self.env) or self._its(image.entrypoint)
+        command = expand_all(config.command, self.env) or self._expand_image_command(
+            image.entrypoint
+        )
         given = expand_all(config.args, self.env)
-        argv = [*command, *(given or (() if config.command else self._its(image.arguments)))]
+        argv = [
+            *command,
+            *(given or (() if config.command else self._expand_image_command(image.arguments))),
+        ]
         if not argv:
             raise RuntimeRefused("RunContainerError", "no command specified")
         return argv
 
-    def _its(self, words: tuple[str, ...]) -> Sequence[str]:
+    def _expand_image_command(self, words: tuple[str, ...]) -> Sequence[str]:
         """Expand ``$(NAME)`` in a catalogue image's command, but not in an OCI image's."""
         return words if self.status.id.startswith("oci:") else expand_all(words, self.env)
 
@@ -93,7 +98,7 @@ class ProcessContainer:
         stdin = Stdin.of(is_open=self.config.stdin, tty=self.config.tty)
         self.cgroup.limit(self.config.limits)
         _reject_nul(argv := self.argv(), self.env)
-        with self._kept(self.place.start(argv, self._env(stdin), stdin)) as group:
+        with self._in_cgroup(self.place.start(argv, self._env(stdin), stdin)) as group:
             inode = self.pid_file.parent.stat().st_ino
             self.pid_file.write_text(f"{group.pid} {group.started_ticks} {inode}\n")
         self.group, group.stop_signal = group, self.image.stop_signal
@@ -109,7 +114,7 @@ class ProcessContainer:
         if self.group is None:
             raise RuntimeRefused("ExecError", "container is not running")
         _reject_nul(argv, {})
-        with self._kept(
+        with self._in_cgroup(
             self.place.start_beside(argv, self._env(stdin), self.group, stdin)
         ) as group:
             return group
@@ -119,13 +124,13 @@ class ProcessContainer:
         group, had_none = self.group, self.cgroup.limits == Limits()
         self.cgroup.limit(limits)
         for pid in family(group.pid) if group and had_none else ():
-            self.cgroup.take(pid)
+            self.cgroup.add_process(pid)
 
     @contextmanager
-    def _kept(self, group: ProcessGroup) -> Iterator[ProcessGroup]:
+    def _in_cgroup(self, group: ProcessGroup) -> Iterator[ProcessGroup]:
         """Move a new, still untracked process group into the cgroup; kill it on OSError."""
         try:
-            self.cgroup.take(group.pid)
+            self.cgroup.add_process(group.pid)
             yield group
         except OSError:
             group.kill_and_reap(REAP_S_MAX)
@@ -139,36 +144,38 @@ class ProcessContainer:
         """Write the program's output to the log and to all attached sessions."""
         self.log.write(stream, data)
         for session in self.attached:
-            session.hear(stream, data)
+            session.on_output(stream, data)
 
-    async def begin(self, now: float, tell: Callable[[], None]) -> None:
+    async def begin(self, now: float, on_started: Callable[[], None]) -> None:
         """Wait until the container's program has started, and mark the container as running.
 
-        ``now`` is recorded as the start time, and the callback ``tell`` announces the change.
+        ``now`` is recorded as the start time, and the callback ``on_started`` announces the change.
         Raises RuntimeRefused if an OCI runtime could not start the program.
         """
         try:
-            await self._wait_made(_MAKING_S_MAX)
+            await self._wait_until_created(_CREATE_S_MAX)
         finally:
             # Wait briefly even if cancelled: nothing else would mark it as running.
             with anyio.CancelScope(shield=True):
-                await self._wait_made(REAP_S_MAX)
-            if self.group is not None and not self._is_given_up():
+                await self._wait_until_created(REAP_S_MAX)
+            if self.group is not None and not self._has_failed_to_start():
                 self.status = evolve(self.status, state=ContainerState.RUNNING, started_at=now)
-                tell()
-        while self.group is not None and self._is_given_up():  # noqa: ASYNC110
-            await anyio.sleep(_LOOK_S)
+                on_started()
+        while self.group is not None and self._has_failed_to_start():  # noqa: ASYNC110
+            await anyio.sleep(_POLL_S)
         if self.status.reason == "StartError":
             raise RuntimeRefused("RunContainerError", self.status.message)
 
-    async def _wait_made(self, patience_s: float) -> None:
-        place, pause_s = self.place, _LOOK_S
-        with anyio.move_on_after(patience_s):
-            while isinstance(place, BundleSandbox) and not (place.is_made() or self._is_given_up()):
+    async def _wait_until_created(self, timeout_s: float) -> None:
+        place, pause_s = self.place, _POLL_S
+        with anyio.move_on_after(timeout_s):
+            while isinstance(place, BundleSandbox) and not (
+                place.is_made() or self._has_failed_to_start()
+            ):
                 await anyio.sleep(pause_s)
                 pause_s = min(pause_s * 1.2, 0.1)
 
-    def _is_given_up(self) -> bool:
+    def _has_failed_to_start(self) -> bool:
         """Check whether the OCI runtime exited without starting the container's program."""
         place, group = self.place, self.group
         if not isinstance(place, BundleSandbox):
@@ -180,11 +187,11 @@ class ProcessContainer:
         self.log.end()
         if isinstance(self.place, BundleSandbox) and (failure := self.place.failure()):
             exit_code, reason, message = START_FAILED, "StartError", failure
-        reason = reason or ("OOMKilled" if exit_code and self.cgroup.has_killed() else "")
+        reason = reason or ("OOMKilled" if exit_code and self.cgroup.was_oom_killed() else "")
         self.cgroup.ended()
         message = message or self.place.termination_message()
         if not message and exit_code and self.config.message_from_log:
-            message = last_words(self.log)
+            message = termination_message_from_log(self.log)
         self.status = self.status.exited(exit_code, now, reason, valid_utf8(message))
         self.pid_file.unlink(missing_ok=True)
         for session in self.attached:

@@ -11,7 +11,7 @@ from kube_actors.node.runtimes.process.container import ProcessContainer
 from kube_actors.node.runtimes.process.group import kill_marked, signal_group, start_ticks
 from kube_actors.serialization import make_private_directory, remove_tree
 
-LOOK_S = 0.25
+SWEEP_INTERVAL_S = 0.25
 
 
 def clear_leftovers(root_dir: Path) -> None:
@@ -51,7 +51,7 @@ def _is_directory(path: Path) -> bool:
     return path.is_dir() and not path.is_symlink()
 
 
-class Stragglers:
+class OrphanKiller:
     """Kills the processes that remain after a container's main program has exited.
 
     The kernel does this for a container with its own PID namespace. For other containers the
@@ -82,5 +82,5 @@ class Stragglers:
             self._more = anyio.Event()
             while self._followed:
                 await self.sweep()
-                await anyio.sleep(LOOK_S)
+                await anyio.sleep(SWEEP_INTERVAL_S)
             await self._more.wait()

@@ -219,7 +219,7 @@ async def read_log(log: Log, query: LogQuery) -> AsyncGenerator[bytes]:
         kept.extend(line for line in fresh if render.selects(line))
 
 
-def last_words(log: Log) -> str:
+def termination_message_from_log(log: Log) -> str:
     """Return the log's tail as a termination message: at most 80 lines and 2,048 bytes."""
     try:
         offset = max(0, log.path.stat().st_size - CHUNK_BYTES)

@@ -120,19 +120,21 @@ class ProcessPod:
             elif not is_oci and catalogue.is_busybox(config.image):
                 image, config = self._applets(image, config)
             config = evolve(config, security=_security(config.security, image, stored))
-            config = evolve(config, mounts=tuple(map(self._located, config.mounts)))
+            config = evolve(config, mounts=tuple(map(self._resolve_image_volume, config.mounts)))
             ours = hashlib.sha256(str(self.config.directory).encode()).hexdigest()
             cgroup = Cgroup(cgroups, ours[:16], digest[:16])
             if self.namespaces is not None:
-                config = evolve(config, managed=(*cgroup.seen(config.limits), *config.managed))
+                config = evolve(
+                    config, managed=(*cgroup.read_only_mounts(config.limits), *config.managed)
+                )
             if missing_names() and not is_oci:
                 links = Mount(_LINKS, self._link_python(), True)
                 config = evolve(config, managed=(links, *config.managed))
             if isinstance(image, PythonImage) or do_all_containers_report(self.node_dir):
-                config = self._reporting(config, digest)
+                config = self._with_report_folder(config, digest)
             if isinstance(image, PythonImage):
                 image, config = self._python(image, config)
-            place = self._place(config, image, stored)
+            place = self._container_sandbox(config, image, stored)
             return ProcessContainer(
                 config, self.config, image, place, self._env(is_oci=is_oci), status, cgroup, clock
             )
@@ -163,7 +165,7 @@ class ProcessPod:
             with suppress(OSError):
                 ImageStore().collect()
 
-    def _located(self, mount: Mount) -> Mount:
+    def _resolve_image_volume(self, mount: Mount) -> Mount:
         if not mount.image:
             return mount
         if self.namespaces is None:
@@ -174,7 +176,7 @@ class ProcessPod:
             raise OSError(f'image "{mount.image}" has no "{mount.host_path}"')
         return Mount(mount.container_path, part, True, stored.root)
 
-    def _reporting(self, config: ContainerConfig, digest: str) -> ContainerConfig:
+    def _with_report_folder(self, config: ContainerConfig, digest: str) -> ContainerConfig:
         """Give a container a folder for its properties and its history, which outlives the pod."""
         name = f"{self.config.namespace}_{self.config.name[:100]}_{config.name}_{digest[:16]}"
         folder = self.node_dir / "reports" / name
@@ -216,7 +218,7 @@ class ProcessPod:
         path, has_namespaces = self._env()["PATH"], self.namespaces is not None
         return add_applets(image, config, self.node_dir, path, has_namespaces=has_namespaces)
 
-    def _place(
+    def _container_sandbox(
         self, config: ContainerConfig, image: Image, stored: StoredImage | None
     ) -> ContainerSandbox:
         assert self.config.directory is not None

@@ -62,7 +62,7 @@ class Pulls:
         in the catalogue or the container gives a command.
         """
         name = spec.image
-        if pod and self._must_look(pod, spec):
+        if pod and self._must_query_engines(pod, spec):
             pod.looked_up.add(name)
             self._queue(pod, name, None)
         may_be_real = pod is not None and (pod.oci or spec.volume) and name not in pod.pulls
@@ -92,7 +92,7 @@ class Pulls:
         is_image = pod.runs_image(spec.image) and (pod.stored(spec.image) or not stands_in)
         return bool(spec.volume or is_image)
 
-    def _must_look(self, pod: ProcessPod, spec: ImageSpec) -> bool:
+    def _must_query_engines(self, pod: ProcessPod, spec: ImageSpec) -> bool:
         """Each pod asks the local engines once, whatever its pull policy: they are the node's."""
         name, is_ready = spec.image, pod.status.state is SandboxState.READY
         is_new = name not in pod.looked_up and name not in self._fetched

@@ -46,13 +46,13 @@ class Reaper:
         if self._popen is None:
             self._start()
         else:
-            self._tell(f"+ {pgid}\n")
+            self._send_line(f"+ {pgid}\n")
 
     def discard(self, pgid: int) -> None:
         """Unregister a process group that has exited, since its ID may be reused."""
         if pgid in self._groups:
             del self._groups[pgid]
-            self._tell(f"- {pgid}\n")
+            self._send_line(f"- {pgid}\n")
 
     def close(self) -> None:
         """Stop the reaper before closing its pipe, so that it kills nothing."""
@@ -80,7 +80,7 @@ class Reaper:
         for pgid in self._groups:
             os.write(self._pipe, f"+ {pgid}\n".encode())
 
-    def _tell(self, line: str) -> None:
+    def _send_line(self, line: str) -> None:
         try:
             os.write(self._pipe, line.encode())
         except BrokenPipeError:

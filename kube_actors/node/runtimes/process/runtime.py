@@ -29,7 +29,7 @@ from kube_actors.node.runtimes.process.clocks import PodClocks
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
 from kube_actors.node.runtimes.process.disks import DiskVolumes
 from kube_actors.node.runtimes.process.group import Stdin, kill_marked
-from kube_actors.node.runtimes.process.leftovers import Stragglers, clear_leftovers
+from kube_actors.node.runtimes.process.leftovers import OrphanKiller, clear_leftovers
 from kube_actors.node.runtimes.process.log_files import read_log
 from kube_actors.node.runtimes.process.pod import ProcessPod
 from kube_actors.node.runtimes.process.pulls import Pulls
@@ -39,7 +39,7 @@ from kube_actors.node.runtimes.process.sandbox import (
     oci_program,
     oci_version,
 )
-from kube_actors.node.runtimes.process.sessions import attach, collect, talk
+from kube_actors.node.runtimes.process.sessions import attach, collect, exec_session
 from kube_actors.node.runtimes.process.stats import tree_stats
 from kube_actors.node.runtimes.process.watch import REAP_S_MAX, GroupWatch
 from kube_actors.node.runtimes.protocol import (
@@ -110,7 +110,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         self._pulls = Pulls(self.catalogue, policy, by_default=handler != "process")
         self.list_images = self._pulls.held
         self._cgroups = find_parents()
-        self._watch, self._stragglers = GroupWatch(), Stragglers()
+        self._watch, self._orphan_killer = GroupWatch(), OrphanKiller()
         # Many threads that create or delete files at once would starve the event loop of the GIL.
         self._deleting = anyio.CapacityLimiter(1)
         self._creating, self._has_applets = anyio.CapacityLimiter(1), False
@@ -287,7 +287,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
     async def _start(self, container: ProcessContainer) -> None:
         pod = self._pods[container.config.pod_uid]
         namespaces = pod.namespaces
-        await self._stragglers.sweep()
+        await self._orphan_killer.sweep()
         # Only the logs of earlier runs are kept, so that their files count against no limit.
         for earlier in list(pod.containers):
             if earlier.config.name == container.config.name and earlier.status.finished_at:
@@ -305,7 +305,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
             while namespaces and namespaces.unwatched:
                 self._watch.admit(namespaces.unwatched.pop(0))
         if namespaces and not (namespaces.has_pids and namespaces.is_alone(container.config)):
-            self._stragglers.follow(container)
+            self._orphan_killer.follow(container)
         self._watch.admit(group, container.write, partial(self._ended, container))
 
     async def limit(self, container_id: str, limits: Limits) -> None:
@@ -367,7 +367,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
             stdin = Stdin.of(is_open=config.stdin, tty=config.tty)
             with refused_as("ExecError"):
                 group = await run_in_thread(container.spawn_beside, config.command, stdin)
-            with talk(group, running, self._watch) as command:
+            with exec_session(group, running, self._watch) as command:
                 yield command
         else:
             with attach(container, stdin=config.stdin) as attached:
@@ -427,7 +427,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         """Copy container output, record exits and pull images, until cancelled."""
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(self._pulls.run, self._changed, self._clock)
-            tasks.start_soon(self._stragglers.run)
+            tasks.start_soon(self._orphan_killer.run)
             tasks.start_soon(self._clocks.run)
             await self._watch.run()
 

@@ -187,7 +187,7 @@ class AttachedSession(ProcessInput):
         self._once = once
         self._pending_output: deque[tuple[str, bytes]] = deque()
         self._size = 0
-        self._news = anyio.Event()
+        self._output_ready = anyio.Event()
         self._over = False
 
     def end_input(self) -> None:
@@ -197,24 +197,24 @@ class AttachedSession(ProcessInput):
         else:
             self.ended()
 
-    def hear(self, stream: str, data: bytes) -> None:
+    def on_output(self, stream: str, data: bytes) -> None:
         """Buffer the program's output until the client reads it."""
         if self._size <= BEHIND_BYTES_MAX:
             self._pending_output.append((stream, data))
             self._size += len(data)
-        self._news.set()
+        self._output_ready.set()
 
     def ended(self) -> None:
         """Mark the session as finished, and wake its reader."""
         self._over = True
-        self._news.set()
+        self._output_ready.set()
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes]]:
         """Yield the buffered output; raises RuntimeRefused if the client falls too far behind."""
         while self._pending_output or not self._over:
             if not self._pending_output:
-                self._news = anyio.Event()
-                await self._news.wait()
+                self._output_ready = anyio.Event()
+                await self._output_ready.wait()
                 continue
             if self._size > BEHIND_BYTES_MAX:
                 text = f"more than {BEHIND_BYTES_MAX} bytes of output were not read in time"

@@ -40,7 +40,9 @@ async def collect(
 
 
 @contextmanager
-def talk(group: ProcessGroup, beside: ProcessGroup, watch: GroupWatch) -> Iterator[CommandSession]:
+def exec_session(
+    group: ProcessGroup, beside: ProcessGroup, watch: GroupWatch
+) -> Iterator[CommandSession]:
     """Let a spawned ``kubectl exec`` command run, and yield the session for its input and output.
 
     A command that is still running when the ``with`` block ends runs on.

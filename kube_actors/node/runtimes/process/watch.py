@@ -50,7 +50,7 @@ class GroupWatch:
         self._remnants: dict[int, ProcessGroup] = {}
         self._detached: dict[ProcessGroup, list[int]] = {}
         self._unblock_at = 0.0
-        self._keeper = Reaper()
+        self._reaper = Reaper()
         self._poller = new_epoll()
         self._waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         self._poller.register(self._waker, select.EPOLLIN)
@@ -69,7 +69,7 @@ class GroupWatch:
         piece, the callback ``ended`` gets the exit code. A command ``beside`` a container's group,
         and what it leaves in the background, lives at most until that group ends.
         """
-        self._keeper.add(group.pid)
+        self._reaper.add(group.pid)
         watched = _Watched(group, write, ended, anyio.current_time(), beside)
         for end in (group.pidfd, *group.outputs):
             self._ends[end] = watched
@@ -177,7 +177,7 @@ class GroupWatch:
     def close(self) -> None:
         """Kill and reap every group, then stop the reaper and close the descriptors."""
         self.kill_all()
-        self._keeper.close()
+        self._reaper.close()
         self._poller.close()
         os.close(self._waker)
 
@@ -212,7 +212,7 @@ class GroupWatch:
 
     def _forget_remnant(self, remnant: int) -> None:
         self._remnants.pop(remnant).remnants.remove(remnant)
-        self._keeper.discard(remnant)
+        self._reaper.discard(remnant)
 
     def _end_members(self, group: ProcessGroup, beside: ProcessGroup | None) -> None:
         """Kill what is left of a group, unless it may live on beside a running container."""
@@ -228,7 +228,7 @@ class GroupWatch:
             beside.remnants.append(group.pid)
         else:
             group.signal(signal.SIGKILL)
-            self._keeper.discard(group.pid)
+            self._reaper.discard(group.pid)
 
     def _finish(self, watched: _Watched, code: int) -> None:
         """Handle a leader's exit: end the rest of its group, drain its output, call ``ended``."""

@@ -175,16 +175,16 @@ class FuseVolume:
                         case ("open files", paths):
                             tasks.start_soon(self._drop_cached_pages, paths)
                         case ("point", *report):
-                            self._pass_on(*report)
+                            self._forward_report(*report)
                         case _:
                             break
 
-    def _pass_on(self, news: str, *details: object) -> None:
+    def _forward_report(self, report_kind: str, *details: object) -> None:
         """Tell the volume's watcher what the server has reported."""
         if self._watch and (user := next(iter(self._users), None)):
-            if news == "reached":
+            if report_kind == "reached":
                 self.survivors = str(details[-1]) or "random"
-            self._watch.hear(user.pod, news, *details)
+            self._watch.on_report(user.pod, report_kind, *details)
 
     async def _drop_cached_pages(self, paths: list[str]) -> None:
         def drop() -> None:

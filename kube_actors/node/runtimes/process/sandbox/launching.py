@@ -57,7 +57,7 @@ class Launcher:
         self._orders: socket.socket | None = None
         self._opening = anyio.Lock()
         self._ready = False
-        self._asking = threading.Lock()
+        self._request_lock = threading.Lock()
         self._lifeline = -1
 
     @property
@@ -130,7 +130,7 @@ class Launcher:
 
         Each opens it anew, so that they share no file status flags.
         """
-        with self._asking:
+        with self._request_lock:
             if self._lifeline < 0:
                 unused, self._lifeline = os.pipe()
                 os.close(unused)
@@ -185,7 +185,7 @@ class Launcher:
 
     def ask(self, order: Mapping[str, Any], descriptors: Sequence[int] = ()) -> list[int]:
         """Send one request and return the PIDs that it forked. Raises OSError if it fails."""
-        with self._asking:
+        with self._request_lock:
             return self._ask(order, descriptors)
 
     def _ask(self, order: Mapping[str, Any], descriptors: Sequence[int]) -> list[int]:
@@ -233,13 +233,13 @@ class Launcher:
             with open(source, "rb", buffering=0) as no_input:
                 stdin = streams.gate if streams.stdin is Stdin.PIPE else no_input.fileno()
                 given = [streams.gate, report_write_end, stdin, streams.out, streams.err, *beside]
-                *forebears, pid = self.ask(order, given)
+                *intermediate_pids, pid = self.ask(order, given)
         except BaseException:
             os.close(report)
             raise
         finally:
             os.close(report_write_end)
-        for each in forebears:
+        for each in intermediate_pids:
             with suppress(ChildProcessError):
                 os.waitpid(each, 0)
         return LaunchedProcess(pid, report)

@@ -38,7 +38,7 @@ class PodNamespaces:
         self._ipc = ("ipc",) if "ipc" not in config.of_node else ()
         self._pid = ("pid",) if self.has_pids else ()
         self._in_network = {"network": network} if network else {}
-        self._holders: dict[str, ProcessGroup] = {}
+        self._pause_processes: dict[str, ProcessGroup] = {}
         self._inits: dict[str, ProcessGroup] = {}
         self._ipc_descriptor = -1
         self._ipc_lock = threading.Lock()  # Containers start in a thread, and end on the loop.
@@ -48,10 +48,10 @@ class PodNamespaces:
         self.hostname = config.hostname or config.name
         shm = MemoryVolume(config.directory / "shm", _SHARED_BYTES)
         self._memory = (*config.memory, shm)
-        self._remembered, self._empty = 0, config.directory / "empty"
+        self._mounted_in_launcher, self._empty = 0, config.directory / "empty"
         self.shared_memory = Mount("/dev/shm", shm.place)
 
-    def _remember(self) -> None:
+    def _mount_memory_volumes(self) -> None:
         """Mount the pod's tmpfs volumes; a restarted launcher mounts new, empty ones."""
         group = self._config.fs_group if "users" in self.launcher.can else None
         for volume in self._memory:
@@ -59,7 +59,7 @@ class PodNamespaces:
             options = "mode=0777" if group is None else f"mode=2777,gid={group}"
             options += f",size={volume.bytes_max}" if volume.bytes_max else ""
             self.launcher.ask({"memory": (str(volume.place), options)})
-        self._remembered = self.launcher.lives
+        self._mounted_in_launcher = self.launcher.lives
 
     def forget(self) -> None:
         """Unmount the pod's tmpfs volumes."""
@@ -73,15 +73,15 @@ class PodNamespaces:
 
         A pause process is the last to exit in its PID namespace.
         """
-        return any(each.pidfd >= 0 for each in self._holders.values())
+        return any(each.pidfd >= 0 for each in self._pause_processes.values())
 
     def start(self, config: ContainerConfig, order: dict[str, Any], stdin: Stdin) -> ProcessGroup:
         """Spawn a container in its namespaces, creating those that do not exist yet.
 
         A new pause process is set up concurrently. Raises RuntimeRefused, OSError.
         """
-        if self._remembered != self.launcher.lives:
-            self._remember()
+        if self._mounted_in_launcher != self.launcher.lives:
+            self._mount_memory_volumes()
         # Share only the pod's own volumes: elsewhere, a mount would be visible to every pod and
         # would outlive this one.
         for each in config.mounts:
@@ -92,21 +92,24 @@ class PodNamespaces:
             ):
                 self.launcher.ask({"share": str(each.volume)})
         if self.has_pids and not self._config.shares_processes:
-            runs = [name for name in self._holders if name.startswith(f"{config.target}/")]
-            name, living = _run(config), self._living(runs[-1]) if runs else None
+            runs = [name for name in self._pause_processes if name.startswith(f"{config.target}/")]
+            name, living = (
+                _instance_key(config),
+                self._live_pause_process(runs[-1]) if runs else None,
+            )
             if (target := self._inits.get(config.target)) and target.pidfd >= 0:
                 living = target
         else:
-            name, living = "", self._living("")
+            name, living = "", self._live_pause_process("")
         self._open_ipc()
-        holder, new = (living, None) if living else self._hold(name)
+        pause_process, new = (living, None) if living else self._start_pause_process(name)
         try:
             # Use the IPC descriptor: a new pause process may still be in the host's namespace.
-            joined = ((self._ipc_descriptor, self._ipc), (holder.pidfd, self._pid))
+            joined = ((self._ipc_descriptor, self._ipc), (pause_process.pidfd, self._pid))
             group = self.launcher.start(order | self._in_network, stdin, joined, new)
         except OSError, RuntimeRefused:
             if new and new.refusal():
-                holder.kill()
+                pause_process.kill()
                 raise RuntimeRefused("RunContainerError", new.refusal()) from None
             raise
         if order.get("is_init"):
@@ -126,11 +129,11 @@ class PodNamespaces:
 
     def end(self, config: ContainerConfig | None = None) -> None:
         """Kill the remaining processes of one container, or by default of the whole pod."""
-        for name, holder in list(self._holders.items()):
-            if config is None or name == _run(config):
+        for name, pause_process in list(self._pause_processes.items()):
+            if config is None or name == _instance_key(config):
                 with suppress(OSError):
                     self._open_ipc()
-                holder.kill()
+                pause_process.kill()
         if config is None:
             self.close()
 
@@ -144,10 +147,12 @@ class PodNamespaces:
         with self._ipc_lock:
             if self._is_closed or not self._ipc:
                 return
-            for holder in self._holders.values():
-                if self._ipc_descriptor < 0 <= holder.pidfd:
+            for pause_process in self._pause_processes.values():
+                if self._ipc_descriptor < 0 <= pause_process.pidfd:
                     with suppress(FileNotFoundError, PermissionError, ProcessLookupError):
-                        self._ipc_descriptor = os.open(f"/proc/{holder.pid}/ns/ipc", os.O_RDONLY)
+                        self._ipc_descriptor = os.open(
+                            f"/proc/{pause_process.pid}/ns/ipc", os.O_RDONLY
+                        )
 
     def _close_ipc(self) -> None:
         with self._ipc_lock:
@@ -163,15 +168,15 @@ class PodNamespaces:
             each for each in requested if (own_net if each[0].startswith("net.") else self._ipc)
         ]
 
-    def _living(self, name: str) -> ProcessGroup | None:
-        holder = self._holders.get(name)
-        return holder if holder is not None and holder.pidfd >= 0 else None
+    def _live_pause_process(self, name: str) -> ProcessGroup | None:
+        pause_process = self._pause_processes.get(name)
+        return pause_process if pause_process is not None and pause_process.pidfd >= 0 else None
 
-    def _hold(self, name: str) -> tuple[ProcessGroup, LaunchedProcess | None]:
+    def _start_pause_process(self, name: str) -> tuple[ProcessGroup, LaunchedProcess | None]:
         """Start a pause process; the pod's first creates the IPC namespace and sets sysctls."""
         # If the pause processes were killed from outside, the IPC namespace has ended with them.
         has_lost_ipc = bool(self._ipc) and self._ipc_descriptor < 0 and not self._is_closed
-        is_first = not self._holders or has_lost_ipc
+        is_first = not self._pause_processes or has_lost_ipc
         self._empty.mkdir(exist_ok=True)
         order = {
             "holds": str(self._empty),
@@ -185,24 +190,26 @@ class PodNamespaces:
         if order["sysctls"]:
             # Wait for the result: if a failed one counted as first, the next would skip the
             # sysctls.
-            holder, new = self.launcher.start(order, Stdin.NOTHING, joined), None
+            pause_process, new = self.launcher.start(order, Stdin.NOTHING, joined), None
         else:
-            holder, new = self.launcher.begin(order, Stdin.NOTHING, joined)
-        for end in list(holder.outputs):
-            holder.close_output(end)
-        self.unwatched.append(holder)
+            pause_process, new = self.launcher.begin(order, Stdin.NOTHING, joined)
+        for end in list(pause_process.outputs):
+            pause_process.close_output(end)
+        self.unwatched.append(pause_process)
         if is_first and self._ipc:
             try:
-                self._ipc_descriptor = os.open(f"/proc/{holder.pid}/ns/ipc", os.O_RDONLY)
+                self._ipc_descriptor = os.open(f"/proc/{pause_process.pid}/ns/ipc", os.O_RDONLY)
             except OSError:
                 # Wait for its setup first: until then it may have no process group to kill.
                 if new:
                     new.refusal()
-                holder.kill()
+                pause_process.kill()
                 raise
-        self._holders = {n: h for n, h in self._holders.items() if h.pidfd >= 0} | {name: holder}
-        return holder, new
+        self._pause_processes = {n: h for n, h in self._pause_processes.items() if h.pidfd >= 0} | {
+            name: pause_process
+        }
+        return pause_process, new
 
 
-def _run(config: ContainerConfig) -> str:
+def _instance_key(config: ContainerConfig) -> str:
     return f"{config.name}/{config.attempt}"
