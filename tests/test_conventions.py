@@ -247,9 +247,8 @@ RAW_WRITERS = {
     "lab/maelstrom/process.py": {"open"},
     # A pod chooses the names, so no link is followed.
     "client/streaming/archives.py": {"link", "open_replacement", "unlink"},
-    # These take no path.
+    # This takes no path.
     "lab/experiments/plots.py": {"savefig"},
-    "scheduler/cache/snapshot.py": {"touch"},
 }
 """The other places that may write or delete without ``write_output`` and its relatives."""
 

@@ -47,7 +47,7 @@ COVERAGE_POINTS: Final[CoveragePoints] = {
     ),
     "pod bound": CoveragePoint("the scheduler binds a pod", "scheduler.pod_writer:PodWriter.bind"),
     "pod without a node": CoveragePoint(
-        "a pod is unschedulable", "scheduler.pod_writer:PodWriter.say_why"
+        "a pod is unschedulable", "scheduler.pod_writer:PodWriter.report_failure"
     ),
     "dependent deleted": CoveragePoint(
         "the garbage collector deletes a dependent", "controllers.garbage:_delete"
