@@ -16,7 +16,7 @@ import attrs
 from benchmarks.harness.control_plane import CONFIG_MAPS, plane
 from benchmarks.harness.report import Row, publish
 from kube_actors.apiserver.audit import AuditConfig, MemoryLog, read_policy
-from kube_actors.apiserver.endpoints import create_app
+from kube_actors.apiserver.endpoints.asgi import create_app
 
 JSON, YAML, PROTOBUF = "application/json", "application/yaml", "application/vnd.kubernetes.protobuf"
 JSON_PATCH = "application/json-patch+json"

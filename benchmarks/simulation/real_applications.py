@@ -30,10 +30,10 @@ from attrs import evolve
 from benchmarks.harness.report import Row, median, publish
 from kube_actors import faults
 from kube_actors.chaos import Plan, read_requests
-from kube_actors.chaos.judge import reads_left_s
+from kube_actors.chaos.judge.writes import reads_left_s
 from kube_actors.chaos.plan import Experiment
 from kube_actors.chaos.record import Record
-from kube_actors.chaos.run import ChaosRun
+from kube_actors.chaos.run.runner import ChaosRun
 from kube_actors.chaos.search import conclude
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.client import read_manifest

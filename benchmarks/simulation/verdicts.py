@@ -37,10 +37,10 @@ from benchmarks.harness.report import Row, publish
 from kube_actors import faults
 from kube_actors.campaign.runner import Forks
 from kube_actors.chaos import Limits, Plan, Probe, Result
-from kube_actors.chaos.judge import reads_left_s
+from kube_actors.chaos.judge.writes import reads_left_s
 from kube_actors.chaos.plan import Experiment
 from kube_actors.chaos.record import Record
-from kube_actors.chaos.run import ChaosRun
+from kube_actors.chaos.run.runner import ChaosRun
 from kube_actors.chaos.search import conclude
 from kube_actors.cluster import Timings
 from kube_actors.node.images import Image

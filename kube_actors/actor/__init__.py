@@ -41,23 +41,22 @@ from kube_actors.actor.messaging import (
 )
 from kube_actors.actor.metrics import Histogram, Metrics, MetricsText, ReadMetrics, read_help_texts
 from kube_actors.actor.restricted_network import ForbiddenAddress, RestrictedNetwork
-from kube_actors.actor.supervision import (
-    Actor,
-    ActorSystem,
+from kube_actors.actor.supervision.actor import Actor
+from kube_actors.actor.supervision.child import (
     Child,
     ChildStatistics,
-    Escalated,
-    InjectedCrash,
-    OnDemandHandler,
     Restart,
     State,
-    Strategy,
-    Supervisor,
     SupervisorStatistics,
-    Tasks,
-    Workers,
-    serve_metrics,
 )
+from kube_actors.actor.supervision.metrics_endpoint import serve_metrics
+from kube_actors.actor.supervision.on_demand import OnDemandHandler
+from kube_actors.actor.supervision.passivation import Tasks
+from kube_actors.actor.supervision.record import InjectedCrash
+from kube_actors.actor.supervision.restarts import Strategy
+from kube_actors.actor.supervision.supervisor import Escalated, Supervisor
+from kube_actors.actor.supervision.system import ActorSystem
+from kube_actors.actor.supervision.workers import Workers
 
 if TYPE_CHECKING:
     from kube_actors.actor.tcp import TcpConfig, TcpNetwork, Tls, mutual_tls

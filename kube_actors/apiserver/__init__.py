@@ -14,7 +14,7 @@ from kube_actors.apiserver.admission_functions import (
 )
 from kube_actors.apiserver.config import EVENT_TTL_S, ApiServerConfig, StaticToken
 from kube_actors.apiserver.decoding import decode_body
-from kube_actors.apiserver.endpoints import create_app
+from kube_actors.apiserver.endpoints.asgi import create_app
 from kube_actors.apiserver.request import Request
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import parse_target

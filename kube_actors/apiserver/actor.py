@@ -13,8 +13,9 @@ import anyio
 
 from kube_actors.actor import Actor, Clock, Metrics
 from kube_actors.api import Kind, errors
-from kube_actors.apiserver.admission.webhooks import AdmissionWebhooks
-from kube_actors.apiserver.aggregation import ApiServices, Forwarder
+from kube_actors.apiserver.admission.webhooks.registered import AdmissionWebhooks
+from kube_actors.apiserver.aggregation.forwarding import Forwarder
+from kube_actors.apiserver.aggregation.registered import ApiServices
 from kube_actors.apiserver.audit import AuditWriter
 from kube_actors.apiserver.auth import (
     NodeAuthorizer,
@@ -35,11 +36,12 @@ from kube_actors.apiserver.bootstrap import (
 )
 from kube_actors.apiserver.cache import ReadIndex, WatchCache, run_feed
 from kube_actors.apiserver.config import ApiServerConfig
-from kube_actors.apiserver.custom import ServedKinds
-from kube_actors.apiserver.endpoints import ChannelServer
+from kube_actors.apiserver.custom.served import ServedKinds
+from kube_actors.apiserver.endpoints.channel import ChannelServer
 from kube_actors.apiserver.event_expiry import run_event_expiry
 from kube_actors.apiserver.housekeeping import run_bookmarks, run_compaction
-from kube_actors.apiserver.metrics import MEANINGS, MeasuredStore, RequestCounts
+from kube_actors.apiserver.metrics.requests import MEANINGS, RequestCounts
+from kube_actors.apiserver.metrics.store import MeasuredStore
 from kube_actors.apiserver.oidc import id_tokens
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.simulated_addresses import SimulatedAddresses

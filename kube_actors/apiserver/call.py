@@ -9,10 +9,12 @@ from kube_actors._base.frozen import define
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.cel import InlineBudgetExceeded, run_within_budget
 from kube_actors.apiserver.cache import Entry, Form, ResourceCache, as_of
-from kube_actors.apiserver.custom import Conversion
-from kube_actors.apiserver.metrics import WaitTimer
+from kube_actors.apiserver.custom.conversion import Conversion
+from kube_actors.apiserver.metrics.requests import WaitTimer
 from kube_actors.apiserver.objects import encode_value, to_served, to_stored
-from kube_actors.apiserver.output import PROTOBUF, Output, binary_form, form, recorded
+from kube_actors.apiserver.output.formats import Output, binary_form, form
+from kube_actors.apiserver.output.negotiation import PROTOBUF
+from kube_actors.apiserver.output.warnings import recorded
 from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, Request, User
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target

@@ -24,9 +24,11 @@ from kube_actors.apiserver.auditing import Audit, begin_audit, is_secret
 from kube_actors.apiserver.auth import Attributes, authenticate, impersonate
 from kube_actors.apiserver.call import Call, Handler, discard_annotation
 from kube_actors.apiserver.decoding import check_size, is_heavy_body, media_type
-from kube_actors.apiserver.metrics import WaitTimer
+from kube_actors.apiserver.metrics.requests import WaitTimer
 from kube_actors.apiserver.non_resource import routes
-from kube_actors.apiserver.output import encode, negotiate, plain_type, recorded
+from kube_actors.apiserver.output.formats import encode, negotiate
+from kube_actors.apiserver.output.negotiation import plain_type
+from kube_actors.apiserver.output.warnings import recorded
 from kube_actors.apiserver.request import (
     JSON,
     AnyAnswer,
@@ -38,27 +40,20 @@ from kube_actors.apiserver.request import (
     error_response,
 )
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.subresources import bind, find_review, find_subresource
+from kube_actors.apiserver.subresources.binding import bind
+from kube_actors.apiserver.subresources.reviews import find_review
+from kube_actors.apiserver.subresources.table import find_subresource
 from kube_actors.apiserver.target import Target, check_served, parse_target
 from kube_actors.apiserver.transaction import KindChanged, is_too_large, unchanged
-from kube_actors.apiserver.verbs import (
-    APPLY,
-    apply,
-    create,
-    delete,
-    delete_collection,
-    get,
-    get_component,
-    get_usage,
-    is_dry_run,
-    list_components,
-    list_objects,
-    list_usage,
-    patch,
-    timeout_s,
-    update,
-    watch,
-)
+from kube_actors.apiserver.verbs.components import get_component, list_components
+from kube_actors.apiserver.verbs.creation import create
+from kube_actors.apiserver.verbs.deletion import delete, delete_collection
+from kube_actors.apiserver.verbs.options import APPLY, is_dry_run, timeout_s
+from kube_actors.apiserver.verbs.reads import get, list_objects
+from kube_actors.apiserver.verbs.server_side_apply import apply
+from kube_actors.apiserver.verbs.updates import patch, update
+from kube_actors.apiserver.verbs.usage import get_usage, list_usage
+from kube_actors.apiserver.verbs.watches import watch
 from kube_actors.apiserver.worker_thread import GROUPS_WITH_CEL, is_heavy
 from kube_actors.store.messages import (
     Compacted,

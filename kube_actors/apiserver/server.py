@@ -13,15 +13,17 @@ from kube_actors.actor import Clock, Metrics, StreamReader
 from kube_actors.api import Kind, Kinds
 from kube_actors.apiserver.admission import KeyedLock
 from kube_actors.apiserver.admission.policies import Policies
-from kube_actors.apiserver.admission.webhooks import AdmissionWebhooks
-from kube_actors.apiserver.aggregation import ApiServices, Forwarder
+from kube_actors.apiserver.admission.webhooks.registered import AdmissionWebhooks
+from kube_actors.apiserver.aggregation.forwarding import Forwarder
+from kube_actors.apiserver.aggregation.registered import ApiServices
 from kube_actors.apiserver.apply_cache import NoOpApplyCache
 from kube_actors.apiserver.audit import AuditWriter
 from kube_actors.apiserver.auth import NodeAuthorizer, Tokens
 from kube_actors.apiserver.cache import ReadIndex, ResourceCache, WatchCache
 from kube_actors.apiserver.config import ApiServerConfig
-from kube_actors.apiserver.custom import Conversion, ServedKinds
-from kube_actors.apiserver.metrics import RequestCounts
+from kube_actors.apiserver.custom.conversion import Conversion
+from kube_actors.apiserver.custom.served import ServedKinds
+from kube_actors.apiserver.metrics.requests import RequestCounts
 from kube_actors.apiserver.request import BufferedChunks
 from kube_actors.apiserver.webhooks import WebhookClient
 from kube_actors.apiserver.worker_thread import WorkerThread

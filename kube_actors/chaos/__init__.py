@@ -38,7 +38,7 @@ from kube_actors.chaos.report import (
     worst_rows,
     write_report,
 )
-from kube_actors.chaos.run import BrokenClient
+from kube_actors.chaos.run.clients.copies import BrokenClient
 from kube_actors.chaos.search import (
     Interrupted,
     check_disks,

@@ -12,7 +12,8 @@ import click
 from kube_actors.actor.loop import short_collections
 from kube_actors.api import StatusError, UnknownKind
 from kube_actors.cli.errors import as_failure, as_usage_error, server_errors
-from kube_actors.cli.etcd import listen_of, serve_cluster, store_engine
+from kube_actors.cli.etcd.engine import store_engine
+from kube_actors.cli.etcd.listener import listen_of, serve_cluster
 from kube_actors.cli.flags import NODE_OPTIONS
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.image_notices import reporting_images

@@ -25,7 +25,7 @@ from kube_actors.cli.pki import pki
 from kube_actors.cli.sections import SectionedGroup
 from kube_actors.cli.servers import master, node, run, serve, up
 from kube_actors.cli.setup import completion, schema
-from kube_actors.cli.sim import sim
+from kube_actors.cli.sim.group import sim
 from kube_actors.cli.store import store
 from kube_actors.cli.top import top
 
@@ -115,7 +115,7 @@ def main() -> None:
 )
 def demo(backend: str, manifest: Path | None) -> None:
     """Run a real application on three masters and three nodes, break it, watch it heal."""
-    from kube_actors.cli.demo import run_demo
+    from kube_actors.cli.demo.scenario import run_demo
 
     run_demo(backend=backend, manifest=manifest)
 

@@ -8,7 +8,7 @@ import click
 
 from kube_actors.cli.default_directory import kubeconfig_advice
 from kube_actors.cli.errors import as_usage_error
-from kube_actors.cli.etcd import listen_of, serve_master
+from kube_actors.cli.etcd.listener import listen_of, serve_master
 from kube_actors.cli.foreground import run_until_signal, serve_dashboard, wait_with_notices
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of, scheduler_of

@@ -7,7 +7,8 @@ import anyio
 
 from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
 from kube_actors.cli.errors import as_failure
-from kube_actors.cli.etcd import load_etcd, usage_lines
+from kube_actors.cli.etcd.extra import load_etcd
+from kube_actors.cli.etcd.listener import usage_lines
 from kube_actors.cli.foreground import run_until_signal
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import quota_of

@@ -9,18 +9,15 @@ The checks ``always`` and ``eventually`` are here too.
 from kube_actors.cluster.addresses import NoFreeBlock, claim_block, hosts_and_subnets_in
 from kube_actors.cluster.checks import Condition
 from kube_actors.cluster.cluster import Cluster
-from kube_actors.cluster.config import (
-    NODES_MAX,
+from kube_actors.cluster.config.cluster import (
     ClusterConfig,
-    InvalidConfig,
     IpFamily,
-    Isolation,
-    NodeSpec,
     PodNetworkName,
     PreferPrivate,
-    RuntimeName,
-    Timings,
 )
+from kube_actors.cluster.config.nodes import NODES_MAX, Isolation, NodeSpec, RuntimeName
+from kube_actors.cluster.config.timings import Timings
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.config_file import (
     cluster_arguments,
     cluster_schema,
@@ -42,7 +39,7 @@ from kube_actors.cluster.entry_point import run
 from kube_actors.cluster.faults import FaultHandle, Faults, UnknownTarget
 from kube_actors.cluster.host_loop import FORKED, NotRunning, fork_with_loop
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number
-from kube_actors.cluster.kubeconfig import (
+from kube_actors.cluster.kubeconfig.file import (
     check_kubeconfig,
     has_one_cluster,
     in_kubeconfig,

@@ -28,9 +28,7 @@ from kube_actors.api import with_port
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.cluster.addresses import open_pod_network
-from kube_actors.cluster.config import (
-    ClusterConfig,
-)
+from kube_actors.cluster.config.cluster import ClusterConfig
 from kube_actors.cluster.data_layout import check_store_layout, record_nodes
 from kube_actors.cluster.directory import cluster_directory, record_master_count
 from kube_actors.cluster.host_loop import CheckedLibrary, HostLoop

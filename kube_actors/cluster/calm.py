@@ -10,7 +10,7 @@ import anyio
 from kube_actors.actor import Actor, ActorError, Address
 from kube_actors.api import StatusError
 from kube_actors.client import Client, LazyLeases, Renewal
-from kube_actors.cluster.config import ClusterConfig
+from kube_actors.cluster.config.cluster import ClusterConfig
 from kube_actors.cluster.faults import FaultHandle, Faults
 
 SETTLE_S: Final = 60.0

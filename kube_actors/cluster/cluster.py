@@ -35,28 +35,25 @@ from kube_actors.client import (
 from kube_actors.cluster.addresses import PodNetwork
 from kube_actors.cluster.assembly import run_cluster
 from kube_actors.cluster.checks import Condition, always, eventually
-from kube_actors.cluster.config import (
+from kube_actors.cluster.config.cluster import (
     QUOTA_BYTES,
     ClusterConfig,
-    InvalidConfig,
     IpFamily,
-    Isolation,
-    NodeSpec,
     PodNetworkName,
     PreferPrivate,
-    RuntimeName,
-    Timings,
-    node_specs,
     pod_network_settings,
     scheduler_with,
-    split_images,
 )
+from kube_actors.cluster.config.images import split_images
+from kube_actors.cluster.config.nodes import Isolation, NodeSpec, RuntimeName, node_specs
+from kube_actors.cluster.config.timings import Timings
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.config_file import cluster_arguments
 from kube_actors.cluster.dashboard import DashboardApp
 from kube_actors.cluster.faults import Faults
-from kube_actors.cluster.health import Health
+from kube_actors.cluster.health.health import Health
 from kube_actors.cluster.keys import ClusterKeys
-from kube_actors.cluster.kubeconfig import in_kubeconfig, write_kubeconfig
+from kube_actors.cluster.kubeconfig.file import in_kubeconfig, write_kubeconfig
 from kube_actors.cluster.lifecycle import Lifecycle, OfRun
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.cluster.master import Engine

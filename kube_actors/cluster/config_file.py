@@ -9,17 +9,14 @@ import attrs
 from attrs import field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.cluster.config import (
+from kube_actors.cluster.config.cluster import (
     MASTER_COUNTS,
-    NODES_MAX,
     IpFamily,
-    Isolation,
-    NodeSpec,
     PodNetworkName,
-    RuntimeName,
-    Timings,
     master_count_error,
 )
+from kube_actors.cluster.config.nodes import NODES_MAX, Isolation, NodeSpec, RuntimeName
+from kube_actors.cluster.config.timings import Timings
 from kube_actors.cluster.simulated import default_runtime
 from kube_actors.controllers import enabled_controllers
 from kube_actors.node import ExtraMount

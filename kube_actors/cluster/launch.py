@@ -13,9 +13,7 @@ from kube_actors.actor import (
 from kube_actors.api import BUILTIN
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.client import LazyLeases
-from kube_actors.cluster.config import (
-    NodeSpec,
-)
+from kube_actors.cluster.config.nodes import NodeSpec
 from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.master import MasterPlan, api_config, run_master
 from kube_actors.cluster.node import plan_node, run_node

@@ -24,7 +24,8 @@ from kube_actors.apiserver import ApiServerConfig, Server, StaticToken, create_a
 from kube_actors.apiserver.auth import KeyPair, Signer, load_key, sign_request, sign_secret_token
 from kube_actors.client import ElectionTimes
 from kube_actors.cluster.addresses import PodNetwork
-from kube_actors.cluster.config import QUOTA_BYTES, ClusterConfig, Timings
+from kube_actors.cluster.config.cluster import QUOTA_BYTES, ClusterConfig
+from kube_actors.cluster.config.timings import Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys
 from kube_actors.cluster.load_balancer import ApiLoadBalancer

@@ -25,7 +25,9 @@ from kube_actors.api import CNI_LABEL, StatusError
 from kube_actors.client import Client, LazyLeases, ShutDown, read_manifest
 from kube_actors.cluster.address_rules import node_may_reach, node_of
 from kube_actors.cluster.addresses import PodNetwork, pods_dns
-from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
+from kube_actors.cluster.config.nodes import NodeSpec
+from kube_actors.cluster.config.timings import Timings
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.faults import Machine, machine_of
 from kube_actors.net.namespaces import NodeNetwork
 from kube_actors.node import ExtraMount, KubeletConfig, run_kubelet

@@ -12,10 +12,8 @@ from kube_actors.actor import (
     Clock,
     MemoryNetwork,
 )
-from kube_actors.cluster.config import (
-    ClusterConfig,
-    InvalidConfig,
-)
+from kube_actors.cluster.config.cluster import ClusterConfig
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.node import kwok_child

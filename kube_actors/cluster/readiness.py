@@ -19,10 +19,10 @@ from kube_actors.actor.loop import growing
 from kube_actors.api import Object, StatusError
 from kube_actors.client import STORED, Client
 from kube_actors.client.admin_api import MasterState, NodeState
-from kube_actors.cluster.config import ClusterConfig
+from kube_actors.cluster.config.cluster import ClusterConfig
 from kube_actors.cluster.data_layout import LOST_MAJORITY, describe_lost_majority
 from kube_actors.cluster.faults import Faults, cached, most_stores_failed
-from kube_actors.cluster.health import Health
+from kube_actors.cluster.health.health import Health
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
 
 READY_POLL_S = 0.02

@@ -25,7 +25,7 @@ from kube_actors.client.admin_api import REQUESTS, ChaosVerb, ClusterStatus, Fau
 from kube_actors.cluster.addresses import PodNetwork, dns_endpoint
 from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
 from kube_actors.cluster.faults import Faults, cached, change_faults, run_verb
-from kube_actors.cluster.health import Health
+from kube_actors.cluster.health.health import Health
 from kube_actors.cluster.keys import (
     ADMIN_GROUP,
     ADMIN_USER,

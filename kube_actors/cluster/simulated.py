@@ -15,7 +15,8 @@ import anyio
 from anyio.abc import TaskGroup
 
 from kube_actors.actor import Clock
-from kube_actors.cluster.config import InvalidConfig, Isolation, NodeSpec, RuntimeName
+from kube_actors.cluster.config.nodes import Isolation, NodeSpec, RuntimeName
+from kube_actors.cluster.config.validators import InvalidConfig
 
 if TYPE_CHECKING:
     from kube_actors.apiserver.http import AsgiApp

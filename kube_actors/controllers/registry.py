@@ -4,31 +4,25 @@ from collections.abc import Sequence
 from functools import cache
 from typing import Any
 
-from kube_actors.controllers.access import (
-    BOOTSTRAP_SIGNER,
-    CLUSTERROLE_AGGREGATION,
-    POLICY_TYPES,
-    TOKEN_CLEANER,
-    secret_tokens,
-)
-from kube_actors.controllers.autoscaling import AUTOSCALER
-from kube_actors.controllers.certificates import certificate_requests
+from kube_actors.controllers.access.bootstrap_tokens import BOOTSTRAP_SIGNER, TOKEN_CLEANER
+from kube_actors.controllers.access.clusterrole_aggregation import CLUSTERROLE_AGGREGATION
+from kube_actors.controllers.access.policy_types import POLICY_TYPES
+from kube_actors.controllers.access.secret_tokens import secret_tokens
+from kube_actors.controllers.autoscaling.autoscaler import AUTOSCALER
+from kube_actors.controllers.certificates.requests import certificate_requests
 from kube_actors.controllers.config import ControllersConfig
 from kube_actors.controllers.custom import CustomController
-from kube_actors.controllers.definitions import (
-    DEFINITION_CLEANUP,
-    DEFINITION_NAMING,
-    STORAGE_MIGRATION,
-)
-from kube_actors.controllers.devices import DEVICE_CLAIMS, DEVICE_RESERVATIONS
+from kube_actors.controllers.definitions.cleanup import DEFINITION_CLEANUP
+from kube_actors.controllers.definitions.migration import STORAGE_MIGRATION
+from kube_actors.controllers.definitions.naming import DEFINITION_NAMING
+from kube_actors.controllers.devices.reservations import DEVICE_RESERVATIONS
+from kube_actors.controllers.devices.templates import DEVICE_CLAIMS
 from kube_actors.controllers.garbage import GARBAGE_COLLECTOR, paced_collector
 from kube_actors.controllers.loop import Controller
-from kube_actors.controllers.namespaces import (
-    NAMESPACE,
-    RESOURCE_QUOTA,
-    SERVICE_ACCOUNT,
-    root_ca_publisher,
-)
+from kube_actors.controllers.namespaces.deletion import NAMESPACE
+from kube_actors.controllers.namespaces.quota import RESOURCE_QUOTA
+from kube_actors.controllers.namespaces.root_ca import root_ca_publisher
+from kube_actors.controllers.namespaces.serviceaccount import SERVICE_ACCOUNT
 from kube_actors.controllers.nodes import (
     NODE_EVICTION,
     NODE_TTL,
@@ -38,33 +32,24 @@ from kube_actors.controllers.nodes import (
     node_lifecycle,
     pod_garbage_collector,
 )
-from kube_actors.controllers.services import (
-    ENDPOINTS,
-    ENDPOINTSLICE,
-    ENDPOINTSLICE_MIRRORING,
-    SERVICE_CIDRS,
-)
-from kube_actors.controllers.storage import (
-    ATTACH_DETACH,
-    EPHEMERAL_VOLUMES,
-    PV_PROTECTION,
-    PVC_PROTECTION,
-    VAC_PROTECTION,
-    VOLUME_BINDER,
-)
+from kube_actors.controllers.services.endpoints import ENDPOINTS
+from kube_actors.controllers.services.endpointslice import ENDPOINTSLICE
+from kube_actors.controllers.services.mirroring import ENDPOINTSLICE_MIRRORING
+from kube_actors.controllers.services.service_cidrs import SERVICE_CIDRS
+from kube_actors.controllers.storage.attachment import ATTACH_DETACH
+from kube_actors.controllers.storage.binder import VOLUME_BINDER
+from kube_actors.controllers.storage.ephemeral import EPHEMERAL_VOLUMES
+from kube_actors.controllers.storage.protection import PV_PROTECTION, PVC_PROTECTION, VAC_PROTECTION
 from kube_actors.controllers.switches import LOAD_BALANCER, switched_on
-from kube_actors.controllers.workloads import (
-    CRONJOB,
-    DAEMONSET,
-    DISRUPTION,
-    JOB,
-    JOB_TRACKING,
-    REPLICASET,
-    REPLICATION,
-    STATEFULSET,
-    TTL_AFTER_FINISHED,
-)
-from kube_actors.controllers.workloads.deployment import DEPLOYMENT
+from kube_actors.controllers.workloads.cronjob import CRONJOB
+from kube_actors.controllers.workloads.daemonset.daemonset import DAEMONSET
+from kube_actors.controllers.workloads.deployment.deployment import DEPLOYMENT
+from kube_actors.controllers.workloads.disruption import DISRUPTION
+from kube_actors.controllers.workloads.job.job import JOB
+from kube_actors.controllers.workloads.job.tracking import JOB_TRACKING
+from kube_actors.controllers.workloads.job.ttl_after_finished import TTL_AFTER_FINISHED
+from kube_actors.controllers.workloads.replicaset import REPLICASET, REPLICATION
+from kube_actors.controllers.workloads.statefulset.statefulset import STATEFULSET
 
 
 def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:

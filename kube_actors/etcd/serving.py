@@ -11,23 +11,20 @@ from anyio.abc import ByteStream, Listener
 from kube_actors.actor import Actor, Address
 from kube_actors.etcd.client_certificates import ClientCertificates
 from kube_actors.etcd.failures import to_grpc
-from kube_actors.etcd.gateway import Gateway
-from kube_actors.etcd.services import (
-    CLUSTER_ID,
-    Administration,
-    Authenticator,
-    AuthService,
-    ClusterService,
-    ConcurrencyService,
-    Entropy,
-    HealthService,
-    KvService,
-    LeaderGuard,
-    LeaseService,
-    MaintenanceService,
-    Origin,
-    WatchService,
-)
+from kube_actors.etcd.gateway.app import Gateway
+from kube_actors.etcd.services.administration import Administration
+from kube_actors.etcd.services.auth import AuthService
+from kube_actors.etcd.services.authenticator import Authenticator
+from kube_actors.etcd.services.cluster import ClusterService
+from kube_actors.etcd.services.concurrency import ConcurrencyService
+from kube_actors.etcd.services.health import HealthService
+from kube_actors.etcd.services.kv import KvService
+from kube_actors.etcd.services.leader_guard import LeaderGuard
+from kube_actors.etcd.services.lease import LeaseService
+from kube_actors.etcd.services.maintenance import MaintenanceService
+from kube_actors.etcd.services.origin import CLUSTER_ID, Origin
+from kube_actors.etcd.services.passwords import Entropy
+from kube_actors.etcd.services.watch import WatchService
 from kube_actors.net.grpc import GrpcServer
 from kube_actors.store import StoreClient
 

@@ -15,17 +15,13 @@ import anyio
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import parse_quantity
 from kube_actors.node.confinement import segment
-from kube_actors.node.lifecycle import (
-    STORAGE,
-    SYSTEM_CRITICAL_PRIORITY,
-    DiskUsage,
-    Eviction,
-    eviction_rank,
-    exceeded_limit,
-    shutdown_eviction,
-)
+from kube_actors.node.lifecycle.eviction import STORAGE, DiskUsage, eviction_rank, exceeded_limit
+from kube_actors.node.lifecycle.observation import Eviction
+from kube_actors.node.lifecycle.preemption import SYSTEM_CRITICAL_PRIORITY
+from kube_actors.node.lifecycle.shutdown import shutdown_eviction
 from kube_actors.node.pods import NodeContext, PodEntry
-from kube_actors.node.serving import UsageMeter, available_and_capacity, disk_usage_of
+from kube_actors.node.serving.machine import available_and_capacity, disk_usage_of
+from kube_actors.node.serving.usage import UsageMeter
 from kube_actors.node.thresholds import Threshold
 
 _MONITORING_INTERVAL_S = 10.0

@@ -16,7 +16,8 @@ from kube_actors.client import CacheEntry, Client, Informer, ShutDown, StopConta
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.evictor import Evictor
-from kube_actors.node.lifecycle import fails_at_reboot, node_info_of, shutdown_eviction
+from kube_actors.node.lifecycle.admission import node_info_of
+from kube_actors.node.lifecycle.shutdown import fails_at_reboot, shutdown_eviction
 from kube_actors.node.metrics import HELP_TEXTS, update_node_metrics
 from kube_actors.node.node_reporter import NodeReporter
 from kube_actors.node.pods import (
@@ -30,7 +31,8 @@ from kube_actors.node.pods import (
     PodWorkerMetrics,
 )
 from kube_actors.node.runtimes import ContainerState, HostProcesses, ImageLister
-from kube_actors.node.serving import LogServer, UsageMeter
+from kube_actors.node.serving.log_server import LogServer
+from kube_actors.node.serving.usage import UsageMeter
 from kube_actors.serialization import remove_tree
 
 
@@ -160,7 +162,7 @@ class Kubelet:
             self._on_start()
         if self._runtime.uses_files and (root := self._runtime.root_dir):
             if isinstance(self._runtime, HostProcesses) and self._runtime.shares_ports:
-                from kube_actors.node.ports import PortMonitor
+                from kube_actors.node.ports.monitor import PortMonitor
 
                 monitor = PortMonitor(self._context, self._runtime, self._worker.services)
                 self._tasks.start_soon(monitor.run)

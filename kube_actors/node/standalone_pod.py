@@ -12,7 +12,7 @@ from kube_actors.host import has_other_ids
 from kube_actors.node import images, volumes
 from kube_actors.node.confinement import parts_below
 from kube_actors.node.env import Sources, environment, expand_all
-from kube_actors.node.lifecycle import security_of
+from kube_actors.node.lifecycle.security import security_of
 from kube_actors.node.runtimes import ContainerConfig, Mount, process
 
 _ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"

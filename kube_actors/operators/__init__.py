@@ -10,7 +10,7 @@ derives symptoms and exemptions from records, and ``report`` shows them.
 """
 
 from kube_actors.campaign import Check, check_failure, find_unknown_name, read_checks
-from kube_actors.operators.deployment import Deployment, read_deployment
+from kube_actors.operators.deployment.deployment import Deployment, read_deployment
 from kube_actors.operators.judge import JudgedRecord, Mask, Trigger
 from kube_actors.operators.plan import (
     FAULTS,
@@ -20,16 +20,9 @@ from kube_actors.operators.plan import (
     OperatorTest,
     StartFailure,
 )
-from kube_actors.operators.record import (
-    INVARIANTS,
-    NOISE,
-    Change,
-    Difference,
-    Key,
-    Moment,
-    Remark,
-    redact_secret,
-)
+from kube_actors.operators.record.events import Change, Key, Moment, Remark
+from kube_actors.operators.record.fields import Difference
+from kube_actors.operators.record.record import INVARIANTS, NOISE, redact_secret
 from kube_actors.operators.report import (
     Diagnosis,
     OperatorBroken,
@@ -39,10 +32,13 @@ from kube_actors.operators.report import (
     regression_tests,
     write_report,
 )
-from kube_actors.operators.run_cache import default_cache
-from kube_actors.operators.runners import Command, OperatorImage, Program
-from kube_actors.operators.scenario_recorder import Recording, record_scenario
-from kube_actors.operators.scenarios import Scenario, list_scenarios, search_scenarios
+from kube_actors.operators.run_cache.entries import default_cache
+from kube_actors.operators.runners.command import Command
+from kube_actors.operators.runners.image import OperatorImage
+from kube_actors.operators.runners.program import Program
+from kube_actors.operators.scenario_recorder.scenario import Recording, record_scenario
+from kube_actors.operators.scenarios.campaign import list_scenarios, search_scenarios
+from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.search import (
     draft_stand_ins,
     is_accepted,

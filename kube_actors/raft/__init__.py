@@ -132,17 +132,15 @@ from kube_actors.raft.rules import (
     decode_config,
 )
 from kube_actors.raft.sessions import ClientRequest, Sessions
-from kube_actors.raft.snapshots import (
+from kube_actors.raft.snapshots.chunks import (
     ChunkRejection,
-    ReceivedChunk,
-    SendingState,
     SnapshotBlocks,
     SnapshotChunk,
     SnapshotChunkReply,
-    SnapshotReceiving,
-    SnapshotSending,
     SnapshotSource,
 )
+from kube_actors.raft.snapshots.receiving import ReceivedChunk, SnapshotReceiving
+from kube_actors.raft.snapshots.sending import SendingState, SnapshotSending
 from kube_actors.raft.state import RaftState
 from kube_actors.raft.status import PeerStatus, Status
 from kube_actors.raft.transfers import Transfers

@@ -6,14 +6,9 @@ from typing import Any
 
 from kube_actors.raft.messages import InstallSnapshot
 from kube_actors.raft.raft import Raft
-from kube_actors.raft.snapshots import (
-    SendingState,
-    SnapshotBlocks,
-    SnapshotChunk,
-    SnapshotChunkReply,
-    SnapshotReceiving,
-    SnapshotSending,
-)
+from kube_actors.raft.snapshots.chunks import SnapshotBlocks, SnapshotChunk, SnapshotChunkReply
+from kube_actors.raft.snapshots.receiving import SnapshotReceiving
+from kube_actors.raft.snapshots.sending import SendingState, SnapshotSending
 
 
 class Transfers:

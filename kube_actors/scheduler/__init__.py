@@ -7,15 +7,17 @@ The top-level modules also hold queueing hints, watches, rate-limited writes and
 """
 
 from kube_actors.scheduler.actor import SchedulerConfig, run_scheduler
-from kube_actors.scheduler.cache import NodeState, Snapshot, project_node
-from kube_actors.scheduler.configuration import (
+from kube_actors.scheduler.cache.node import NodeState, project_node
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.configuration.file import (
     SchedulerConfiguration,
     load_scheduler,
     read_scheduler,
 )
 from kube_actors.scheduler.cycle import Placement, Unschedulable, schedule
-from kube_actors.scheduler.plugins import NodeView, Profile, SchedulerPlugin
-from kube_actors.scheduler.pods import project_pod
+from kube_actors.scheduler.plugins.custom import NodeView, SchedulerPlugin
+from kube_actors.scheduler.plugins.profile import Profile
+from kube_actors.scheduler.pods.pod import project_pod
 from kube_actors.scheduler.queue import QueueTimes, SchedulingFailure, SchedulingQueue
 
 __all__ = [

@@ -17,8 +17,9 @@ from anyio.streams.memory import MemoryObjectReceiveStream, MemoryObjectSendStre
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Actor, Address, Metrics, serve_metrics
 from kube_actors.client import Client, ElectionTimes, EventRecorder, LazyLeases, LeaderElector
-from kube_actors.scheduler.cache import FilterFailure, Snapshot
-from kube_actors.scheduler.configuration import Rate
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.configuration.process import Rate
 from kube_actors.scheduler.cycle import (
     Placement,
     Unschedulable,
@@ -31,22 +32,18 @@ from kube_actors.scheduler.device_writer import DeviceWriter
 from kube_actors.scheduler.event_handlers import EventHandlers
 from kube_actors.scheduler.extenders import ExtenderFailed, Extenders, open_extenders
 from kube_actors.scheduler.metrics import HELP_TEXTS, AttemptMetrics, Result
-from kube_actors.scheduler.plugins import (
-    DEFAULT_PROFILE,
-    VOLUME_PLUGINS,
+from kube_actors.scheduler.plugins.custom import (
     CustomPlugins,
-    DeviceChoice,
-    Extender,
     ObjectSource,
     PluginFailed,
-    Profile,
     Reservation,
-    VolumeChoice,
-    choose_devices,
-    choose_volumes,
 )
+from kube_actors.scheduler.plugins.dynamic_resources import DeviceChoice, choose_devices
+from kube_actors.scheduler.plugins.extender import Extender
+from kube_actors.scheduler.plugins.profile import DEFAULT_PROFILE, Profile
+from kube_actors.scheduler.plugins.volumes import VOLUME_PLUGINS, VolumeChoice, choose_volumes
 from kube_actors.scheduler.pod_writer import FAILED, UNSCHEDULABLE, Binding, PodWriter
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 from kube_actors.scheduler.preemption import NoPreemption, Preemption, pick_best_candidate, preempt
 from kube_actors.scheduler.queue import QueueTimes, SchedulingFailure, SchedulingQueue
 from kube_actors.scheduler.rate_limiter import rate_limited

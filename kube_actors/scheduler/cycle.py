@@ -13,24 +13,22 @@ from random import Random
 import attrs
 
 from kube_actors._base.frozen import frozen
-from kube_actors.scheduler.cache import FilterFailure, NodeResults, NodeState, Snapshot
-from kube_actors.scheduler.plugins import (
-    DEFAULT_PROFILE,
+from kube_actors.scheduler.cache.equivalence import FilterFailure, NodeResults
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.plugins.dynamic_resources import pre_filter_devices, rules_of_devices
+from kube_actors.scheduler.plugins.inter_pod import (
     INTER_POD_PLUGINS,
-    NOT_NAMED_BY_AFFINITY,
-    PerNodeFilter,
-    Profile,
-    Rule,
-    filter_and_score,
-    filter_node,
     inter_pod_rules,
     inter_pod_scores,
-    pre_filter_devices,
-    pre_filter_volumes,
-    rules_of_devices,
-    rules_of_volumes,
 )
-from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo
+from kube_actors.scheduler.plugins.node.affinity import NOT_NAMED_BY_AFFINITY
+from kube_actors.scheduler.plugins.node.runner import filter_and_score, filter_node
+from kube_actors.scheduler.plugins.profile import DEFAULT_PROFILE, Profile
+from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
+from kube_actors.scheduler.plugins.volumes import pre_filter_volumes, rules_of_volumes
+from kube_actors.scheduler.pods.pod import PodInfo
+from kube_actors.scheduler.pods.volumes import NO_VOLUMES
 
 MIN_FEASIBLE_NODES = 100
 NO_NODES = "no nodes"

@@ -13,9 +13,10 @@ import anyio
 from kube_actors.actor import ActorError
 from kube_actors.api import DEVICE_FINALIZER, Object, StatusError
 from kube_actors.client import Client
-from kube_actors.scheduler.devices import DeviceClaim, Inventory, project_claim
-from kube_actors.scheduler.plugins import DeviceChoice
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.devices.inventory import Inventory
+from kube_actors.scheduler.devices.records import DeviceClaim, project_claim
+from kube_actors.scheduler.plugins.dynamic_resources import DeviceChoice
+from kube_actors.scheduler.pods.pod import PodInfo
 
 _RETRY_S = 0.5
 _CONFLICT, _BUSY, _UNKNOWN = 409, 429, 500

@@ -16,16 +16,16 @@ from anyio.abc import TaskGroup
 from kube_actors.actor import Clock
 from kube_actors.api import Object
 from kube_actors.client import Client, Informer
-from kube_actors.scheduler.cache import (
-    NodeInfo,
-    Snapshot,
-    project_budget,
-    project_node,
-    project_service,
-)
-from kube_actors.scheduler.devices import DeviceClaim, project_claim, project_slice
-from kube_actors.scheduler.plugins import DEVICE_PLUGIN, VOLUME_PLUGINS, Extender, Profile
-from kube_actors.scheduler.pods import PodInfo, project_pod
+from kube_actors.scheduler.cache.budgets import project_budget
+from kube_actors.scheduler.cache.node import NodeInfo, project_node
+from kube_actors.scheduler.cache.services import project_service
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.devices.records import DeviceClaim, project_claim, project_slice
+from kube_actors.scheduler.plugins.dynamic_resources import DEVICE_PLUGIN
+from kube_actors.scheduler.plugins.extender import Extender
+from kube_actors.scheduler.plugins.profile import Profile
+from kube_actors.scheduler.plugins.volumes import VOLUME_PLUGINS
+from kube_actors.scheduler.pods.pod import PodInfo, project_pod
 from kube_actors.scheduler.queue import SchedulingQueue
 from kube_actors.scheduler.queueing_hints import QueueingHints
 from kube_actors.scheduler.storage_views import StorageViews

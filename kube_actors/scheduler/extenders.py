@@ -14,9 +14,10 @@ import orjson
 
 from kube_actors.api import Object
 from kube_actors.api.manifest import load_json
-from kube_actors.scheduler.cache import FilterFailure, Snapshot
-from kube_actors.scheduler.plugins import Extender
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.plugins.extender import Extender
+from kube_actors.scheduler.pods.pod import PodInfo
 from kube_actors.scheduler.preemption import Candidate
 
 if TYPE_CHECKING:

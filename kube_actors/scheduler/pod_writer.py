@@ -14,7 +14,7 @@ import anyio
 from kube_actors.actor import Actor, ActorError
 from kube_actors.api import StatusError
 from kube_actors.client import Client, EventRecorder
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 UNKNOWN_RETRY_S = 0.5
 UNSCHEDULABLE, FAILED = "Unschedulable", "SchedulerError"

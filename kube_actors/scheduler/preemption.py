@@ -12,10 +12,12 @@ from functools import reduce
 import attrs
 
 from kube_actors._base.frozen import frozen
-from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.cache.snapshot import Snapshot
 from kube_actors.scheduler.cycle import Unschedulable, failed_scheduling_message, filter_failure_of
-from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Profile
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.plugins.profile import DEFAULT_PROFILE, Profile
+from kube_actors.scheduler.pods.pod import PodInfo
 
 NOT_HELPFUL = "Preemption is not helpful for scheduling"
 NO_VICTIMS = "No preemption victims found for incoming pod"

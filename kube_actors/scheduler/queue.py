@@ -15,7 +15,7 @@ from typing import Protocol
 import attrs
 
 from kube_actors._base.frozen import define, frozen
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 
 @frozen

@@ -7,14 +7,13 @@ reads the changed object. Pods that an event cannot help are not retried for it.
 
 from collections.abc import Iterator
 
-from kube_actors.scheduler.cache import Snapshot
-from kube_actors.scheduler.plugins import (
-    DEVICE_PLUGIN,
-    INTER_POD_PLUGINS,
-    VOLUME_PLUGINS,
-    filter_node,
-)
-from kube_actors.scheduler.pods import InterPodConstraints, PodInfo, PodSelector
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.plugins.dynamic_resources import DEVICE_PLUGIN
+from kube_actors.scheduler.plugins.inter_pod import INTER_POD_PLUGINS
+from kube_actors.scheduler.plugins.node.runner import filter_node
+from kube_actors.scheduler.plugins.volumes import VOLUME_PLUGINS
+from kube_actors.scheduler.pods.affinity import InterPodConstraints, PodSelector
+from kube_actors.scheduler.pods.pod import PodInfo
 from kube_actors.scheduler.queue import SchedulingFailure
 
 CAPACITY_PLUGINS = frozenset(

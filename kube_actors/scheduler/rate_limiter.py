@@ -2,7 +2,7 @@
 
 from kube_actors.actor import Metrics
 from kube_actors.client import Client, RateLimitedTransport
-from kube_actors.scheduler.configuration import Rate
+from kube_actors.scheduler.configuration.process import Rate
 
 
 def rate_limited(client: Client, rate: Rate | None, metrics: Metrics) -> Client:

@@ -12,7 +12,7 @@ from kube_actors.api.storage import (
     project_volume,
 )
 from kube_actors.client import Client, Informer
-from kube_actors.scheduler.cache import (
+from kube_actors.scheduler.cache.storage import (
     Capacity,
     Storage,
     project_capacity,

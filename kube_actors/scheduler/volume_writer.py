@@ -13,9 +13,9 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.api.storage import SELECTED_NODE, Claim
 from kube_actors.client import Client
-from kube_actors.scheduler.cache import Snapshot
-from kube_actors.scheduler.plugins import VolumeChoice
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.plugins.volumes import VolumeChoice
+from kube_actors.scheduler.pods.pod import PodInfo
 
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
 BIND_TIMEOUT_S = 600.0

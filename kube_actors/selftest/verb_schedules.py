@@ -14,9 +14,10 @@ from kube_actors import faults
 from kube_actors.faults import ENTRIES_MAX, Entry, Schedule
 from kube_actors.selftest.cluster import ClusterScenario
 from kube_actors.selftest.cluster import faults as cluster
-from kube_actors.selftest.harness import Pattern
-from kube_actors.selftest.raft import RaftScenario, SwarmConfig
+from kube_actors.selftest.harness.patterns import Pattern
 from kube_actors.selftest.raft import faults as raft
+from kube_actors.selftest.raft.scenarios import RaftScenario
+from kube_actors.selftest.raft.swarm import SwarmConfig
 from kube_actors.selftest.scenario import Scenario
 from kube_actors.selftest.schedule import ScheduleError
 from kube_actors.selftest.store import StoreScenario

@@ -14,11 +14,7 @@ again to produce an error with its path.
 """
 
 from kube_actors.serialization import output_kinds
-from kube_actors.serialization.arguments import (
-    BadArgument,
-    checked,
-    checked_as,
-)
+from kube_actors.serialization.arguments.calls import BadArgument, checked, checked_as
 from kube_actors.serialization.converter import StrictConverter, camel_case
 from kube_actors.serialization.documents import (
     FILE_VALUES_MAX,

@@ -6,7 +6,7 @@ from typing import Any
 import anyio
 import pytest
 
-from kube_actors.apiserver.output import recorded
+from kube_actors.apiserver.output.warnings import recorded
 from kube_actors.apiserver.request import Query
 from kube_actors.apiserver.worker_thread import WorkerThread, is_heavy
 from tests.apiserver.world import JSON_PATCH, MERGE, STRATEGIC, world

@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import chaos, faults
-from kube_actors.chaos.judge import find_dead_ends
+from kube_actors.chaos.judge.reachability import find_dead_ends
 from kube_actors.chaos.plan import Application, Visit
 from kube_actors.chaos.record import Traffic
 from kube_actors.chaos.search import conclude

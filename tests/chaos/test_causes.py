@@ -5,9 +5,10 @@ import math
 import pytest
 
 from kube_actors import chaos, faults
-from kube_actors.chaos.judge import RunVerdict
-from kube_actors.chaos.judge.causes import Signal, diagnose, signals_of
 from kube_actors.chaos.judge.causes.obstacles import find_obstacles
+from kube_actors.chaos.judge.causes.signals import Signal, signals_of
+from kube_actors.chaos.judge.causes.workloads import diagnose
+from kube_actors.chaos.judge.findings import RunVerdict
 from kube_actors.chaos.plan.application import (
     READY,
     STARTING,

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kube_actors import chaos
-from kube_actors.chaos.judge import RunVerdict
+from kube_actors.chaos.judge.findings import RunVerdict
 from kube_actors.chaos.plan import Workload
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.report import remedies

@@ -7,7 +7,7 @@ from attrs import evolve
 
 from kube_actors import NodeSpec, chaos, faults
 from kube_actors.api.storage import DISK_PROVISIONER, FUSE_PROVISIONER, LOCAL_PROVISIONER
-from kube_actors.chaos.judge import is_damaged, judge_run
+from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.plan import Group, Limits, combination, sweep, with_members
 from kube_actors.chaos.record import NoDisks, RefusedStart, SparedVolume
 from kube_actors.chaos.run.damage import Damage

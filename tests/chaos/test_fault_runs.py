@@ -4,9 +4,10 @@ import anyio
 import pytest
 
 from kube_actors import chaos, faults
-from kube_actors.chaos.judge import reads_left_s
+from kube_actors.chaos.judge.writes import reads_left_s
 from kube_actors.chaos.plan import Experiment
-from kube_actors.chaos.run import ChaosRun, Series
+from kube_actors.chaos.run.runner import ChaosRun
+from kube_actors.chaos.run.series import Series
 from tests.chaos.test_verdict import app
 from tests.chaos.test_writer import REQUESTS, Store
 

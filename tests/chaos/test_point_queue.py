@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import faults
-from kube_actors.chaos.judge import judge_run
+from kube_actors.chaos.judge.verdict import judge_run
 from kube_actors.chaos.plan import (
     DiskActivity,
     OperationKind,

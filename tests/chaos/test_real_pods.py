@@ -7,7 +7,8 @@ import pytest
 from attrs import evolve
 
 from kube_actors import NodeSpec, chaos, faults
-from kube_actors.chaos.judge import RunVerdict, find_dependencies
+from kube_actors.chaos.judge.dependencies import find_dependencies
+from kube_actors.chaos.judge.findings import RunVerdict
 from kube_actors.chaos.plan.application import Application, state_of
 from kube_actors.chaos.plan.experiments import combination, sweep
 from kube_actors.chaos.plan.visits import Page, Visit

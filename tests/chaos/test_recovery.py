@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import NodeSpec, chaos, faults
-from kube_actors.chaos.judge import Lack, StuckRollout, Untested
+from kube_actors.chaos.judge.findings import Lack, StuckRollout, Untested
 from tests.chaos.test_verdict import PROBE, SLOW, app, plan_of
 
 ROLLOUT = faults.RolloutRestart("deployment/default/web")

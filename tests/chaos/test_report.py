@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import chaos
-from kube_actors.chaos.judge import unchecked_limit
+from kube_actors.chaos.judge.gaps import unchecked_limit
 from kube_actors.chaos.record import Read, WriteHistory
 from kube_actors.chaos.record.files import read_record
 from kube_actors.chaos.report import describe_gap

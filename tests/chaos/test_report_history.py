@@ -4,7 +4,7 @@ import re
 import zlib
 
 from kube_actors import chaos
-from kube_actors.chaos.judge import HistoryAudit, RunFinding, RunVerdict
+from kube_actors.chaos.judge.findings import HistoryAudit, RunFinding, RunVerdict
 from kube_actors.chaos.search import conclude
 from kube_actors.checkers.consistency import Anomaly, Call, write_history
 from tests.chaos.judge.records import PLAN, WEB, record

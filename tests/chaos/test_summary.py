@@ -4,7 +4,7 @@ from attrs import evolve
 
 from kube_actors import chaos, faults
 from kube_actors.campaign.report.templates import round_up, ticks
-from kube_actors.chaos.judge import RunVerdict
+from kube_actors.chaos.judge.findings import RunVerdict
 from kube_actors.chaos.record import Silence
 from kube_actors.chaos.record.traffic import Traffic
 from kube_actors.chaos.report.weaknesses import Weakness

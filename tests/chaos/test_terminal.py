@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import chaos, faults
-from kube_actors.chaos.judge import RunFinding, RunVerdict
+from kube_actors.chaos.judge.findings import RunFinding, RunVerdict
 from kube_actors.chaos.plan import Application, Page, Visit, Workload
 from kube_actors.chaos.record import CheckFails, Holdup, NotReady, Record, Stop, Traffic
 from kube_actors.chaos.report.remedies import Remedy

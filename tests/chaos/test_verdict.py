@@ -15,7 +15,7 @@ from kube_actors.chaos.judge.causes import kinds
 from kube_actors.chaos.plan.experiments import combination
 from kube_actors.chaos.record.traffic import Failure, Traffic
 from kube_actors.chaos.report import Outcome, verdict_of
-from kube_actors.chaos.run.workloads import Load
+from kube_actors.chaos.run.workloads.load import Load
 from kube_actors.cli import main
 from tests.support.programs import KUBECTL
 

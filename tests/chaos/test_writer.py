@@ -10,7 +10,7 @@ from attrs import evolve
 import kube_actors
 from kube_actors import chaos, faults
 from kube_actors.chaos.record import Record, Rejection
-from kube_actors.chaos.run.clients import Writer
+from kube_actors.chaos.run.clients.writer import Writer
 from tests.chaos.judge.records import PLAN
 from tests.chaos.test_verdict import app, plan_of
 

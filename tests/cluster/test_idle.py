@@ -8,7 +8,7 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.actor import Clock
 from kube_actors.actor.messaging import Envelope, decode
-from kube_actors.selftest.harness import LoggedNetwork
+from kube_actors.selftest.harness.network_log import LoggedNetwork
 
 pytestmark = [pytest.mark.anyio, pytest.mark.system]
 

@@ -12,7 +12,7 @@ import kube_actors
 from kube_actors import Cluster
 from kube_actors.api import Object
 from kube_actors.cluster.shutdown import ShutdownRecord
-from kube_actors.node.lifecycle import fails_at_reboot
+from kube_actors.node.lifecycle.shutdown import fails_at_reboot
 from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.anyio

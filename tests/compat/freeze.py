@@ -23,7 +23,8 @@ from kube_actors import Cluster
 from kube_actors.campaign import Recording
 from kube_actors.faults import Schedule, Topology, generate
 from kube_actors.operators import JudgedRecord
-from kube_actors.operators.stand_ins import read_script, skeleton
+from kube_actors.operators.stand_ins.script import read_script
+from kube_actors.operators.stand_ins.skeleton import skeleton
 from kube_actors.selftest import find_scenario
 
 HERE = Path(__file__).resolve().parent

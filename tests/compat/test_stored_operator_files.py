@@ -8,8 +8,7 @@ from click.testing import CliRunner
 
 from kube_actors.cli import main
 from kube_actors.operators import OperatorTest, Program, run_once
-from kube_actors.operators.stand_ins import read_script
-from kube_actors.operators.stand_ins.script import CONVERTER
+from kube_actors.operators.stand_ins.script import CONVERTER, read_script
 from tests.compat.conftest import since, unpack
 
 

@@ -29,8 +29,8 @@ from kube_actors.apiserver import ApiServerConfig, run_apiserver
 from kube_actors.client import Client, Informer
 from kube_actors.controllers import ControllersConfig, run_controllers
 from kube_actors.selftest.cluster import INVARIANTS
-from kube_actors.selftest.cluster.checkers import WithinRights
-from kube_actors.selftest.harness import LoggedNetwork
+from kube_actors.selftest.cluster.checkers.rights import WithinRights
+from kube_actors.selftest.harness.network_log import LoggedNetwork
 from kube_actors.store import MemberConfig, MemoryDisk, run_member
 
 EPOCH_S = 1_767_225_600.0

@@ -5,7 +5,7 @@ from typing import Any
 
 from kube_actors.api import BUILTIN
 from kube_actors.apiserver.auth import uncovered
-from kube_actors.apiserver.bootstrap.policy import policy_objects
+from kube_actors.apiserver.bootstrap.policy.objects import policy_objects
 from kube_actors.controllers.loop import (
     Controller,
     Create,

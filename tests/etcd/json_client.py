@@ -12,7 +12,7 @@ from anyio.abc import ByteStream
 from attrs import evolve, field, frozen
 
 from kube_actors.apiserver.http import serve_connection
-from kube_actors.etcd.gateway import Gateway
+from kube_actors.etcd.gateway.app import Gateway
 from kube_actors.store import member_address
 from tests.etcd.wires import EtcdWorld, etcd_world, pipe
 

@@ -4,7 +4,7 @@ from typing import Any
 
 from kube_actors.api import Object
 from kube_actors.node.backoff import BackoffPolicy
-from kube_actors.node.lifecycle import BackoffPolicies
+from kube_actors.node.lifecycle.assessment import BackoffPolicies
 from kube_actors.node.lifecycle.observation import Observed
 from kube_actors.node.probes import ProbeResults
 from kube_actors.node.runtimes import (

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from kube_actors.operators import Command, OperatorTest, Program, search
-from kube_actors.operators.record import OperatorRecord
-from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.record.record import OperatorRecord
+from kube_actors.operators.run_cache.entries import Cache
 from tests.operators.corpus import FOLDER, SETUP
 
 FILES = {

@@ -9,7 +9,8 @@ from kube_actors.campaign.checks import read_checks
 from kube_actors.faults import Traced
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.plan.checks import failure, unknown_name
-from kube_actors.operators.record import Change, Key, Moment, OperatorRecord
+from kube_actors.operators.record.events import Change, Key, Moment
+from kube_actors.operators.record.record import OperatorRecord
 
 READY, OTHER = {"type": "Ready", "status": "True"}, {"type": "Other", "status": "False"}
 

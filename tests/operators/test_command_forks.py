@@ -16,7 +16,7 @@ from kube_actors.operators import (
 )
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.plan import Step
-from kube_actors.operators.record import Timing
+from kube_actors.operators.record.record import Timing
 from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.scenarios.probe import Prober
 from kube_actors.operators.search import checkpoints, confirmation

@@ -34,20 +34,9 @@ from kube_actors.operators.judge.review import exempted_against, exempted_in
 from kube_actors.operators.plan.definition import given_values
 from kube_actors.operators.plan.ordering import PlannedRun
 from kube_actors.operators.plan.steps import Step
-from kube_actors.operators.record import (
-    VOLUME_FILES,
-    Change,
-    Incident,
-    IncidentType,
-    Key,
-    LogLine,
-    Moment,
-    SecretValue,
-    Started,
-    StepTaken,
-    Timing,
-    digest,
-)
+from kube_actors.operators.record.events import Change, Key, LogLine, Moment, Started, StepTaken
+from kube_actors.operators.record.incidents import Incident, IncidentType, SecretValue
+from kube_actors.operators.record.record import VOLUME_FILES, Timing, digest
 from kube_actors.operators.report import Verdict
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.supervisor import Supervisor

@@ -8,7 +8,7 @@ from attrs import evolve
 from kube_actors.faults import Traced
 from kube_actors.operators import InvalidTest, JudgedRecord, Mask, Moment, OperatorTest, search
 from kube_actors.operators.judge import Gap, Weight, review, schedules
-from kube_actors.operators.record import LogLine
+from kube_actors.operators.record.events import LogLine
 from kube_actors.testing.operator_search import OperatorSearch
 from tests.operators.corpus import short_test
 from tests.operators.never_run import never_run

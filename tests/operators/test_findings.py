@@ -21,7 +21,7 @@ from kube_actors.operators import (
 )
 from kube_actors.operators.judge.goal import unmet_goals
 from kube_actors.operators.plan.injection_points import parse_point
-from kube_actors.operators.record import last_error, split_log
+from kube_actors.operators.record.logs import last_error, split_log
 from kube_actors.operators.report.wording import describe_unmet
 from tests.operators.corpus import SETUP
 

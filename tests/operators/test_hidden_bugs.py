@@ -27,7 +27,7 @@ from kube_actors.operators.judge import (
     is_doubted,
 )
 from kube_actors.operators.judge.paths import compare_paths, update_differs
-from kube_actors.operators.record import COUNT
+from kube_actors.operators.record.fields import COUNT
 from kube_actors.operators.search import Baseline
 from tests.operators.findings import first_difference
 from tests.operators.never_run import never_run

@@ -4,7 +4,8 @@ import pytest
 
 from kube_actors.operators import Mask, OperatorTest, search
 from kube_actors.operators.plan.timing import learn_timing
-from kube_actors.operators.record import OUTSIDE_API, Change, Key, Moment, OperatorRecord, StepTaken
+from kube_actors.operators.record.events import Change, Key, Moment, StepTaken
+from kube_actors.operators.record.record import OUTSIDE_API, OperatorRecord
 from tests.operators.never_run import never_run
 from tests.operators.scripts import ORDER, QUICK, script
 

@@ -4,7 +4,8 @@ import pytest
 
 from kube_actors.faults import Traced
 from kube_actors.operators.judge.comparison import Mask
-from kube_actors.operators.record import Moment, Timing
+from kube_actors.operators.record.events import Moment
+from kube_actors.operators.record.record import Timing
 from kube_actors.operators.run.observer import lock_duration_s
 from kube_actors.operators.run.waiting import PendingWork
 

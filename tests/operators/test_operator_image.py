@@ -21,7 +21,7 @@ from kube_actors.operators import (
     read_deployment,
     run_once,
 )
-from kube_actors.operators.record import IncidentType
+from kube_actors.operators.record.incidents import IncidentType
 from kube_actors.operators.run_cache.fingerprint import fingerprint
 from tests.node.real.archives import busybox, layout, saved, tar
 from tests.support.ordinary_user import UID, as_user

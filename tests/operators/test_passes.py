@@ -23,7 +23,7 @@ from kube_actors.operators import (
 )
 from kube_actors.operators.judge import RunResult
 from kube_actors.operators.judge.review import Gap, find_gap, hides_all_work
-from kube_actors.operators.record import COUNT
+from kube_actors.operators.record.fields import COUNT
 from kube_actors.testing.operator_search import OperatorSearch
 from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, data, status, violate, writing

@@ -16,11 +16,11 @@ from kube_actors.operators import Command, InvalidTest, JudgedRecord, OperatorTe
 from kube_actors.operators.judge import Failure, Mask, UnmetType, outside_calls, unfinished_work
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.plan import ImageUnusable
-from kube_actors.operators.record import Change, Key, Moment, Remark, RestartRequested
+from kube_actors.operators.record.events import Change, Key, Moment, Remark, RestartRequested
 from kube_actors.operators.report import Verdict, regression_tests
 from kube_actors.operators.run.pod_states import image_problem, transition
 from kube_actors.operators.run.real_pods import RealPods
-from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.run_cache.entries import Cache
 from kube_actors.operators.run_cache.fingerprint import fingerprint
 from tests.node.real.archives import busybox, layout, saved, tar
 from tests.support.programs import KUBECTL

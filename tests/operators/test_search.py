@@ -23,7 +23,7 @@ from kube_actors.operators import (
 )
 from kube_actors.operators.judge import Unmet, UnmetType
 from kube_actors.operators.plan.injection_points import random_points
-from kube_actors.operators.record import COUNT
+from kube_actors.operators.record.fields import COUNT
 from kube_actors.operators.report import describe
 from kube_actors.testing.operator_search import OperatorSearch
 from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test, short_test

@@ -5,7 +5,7 @@ import pytest
 from kube_actors.host import skipping_obstacle
 from kube_actors.host.time_skipping import session
 from kube_actors.operators import Command, OperatorTest, run_once
-from kube_actors.operators.record import Remark
+from kube_actors.operators.record.events import Remark
 from tests.support.programs import KUBECTL, find_program
 
 LEASE = "{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: lock}, spec: %s}"

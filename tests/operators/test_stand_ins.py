@@ -7,8 +7,7 @@ from typing import Any
 import pytest
 
 from kube_actors.operators import Command, OperatorTest, draft_stand_ins, run_once, search
-from kube_actors.operators.stand_ins import read_script
-from kube_actors.operators.stand_ins.script import HttpRule
+from kube_actors.operators.stand_ins.script import HttpRule, read_script
 from kube_actors.serialization import parse_document
 from tests.operators.deployment.test_pod import as_process
 from tests.operators.scripts import ORDER, QUICK, script

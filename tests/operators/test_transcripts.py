@@ -30,14 +30,9 @@ from kube_actors.operators.judge import (
     updates,
 )
 from kube_actors.operators.judge.losses import Loss
-from kube_actors.operators.record import (
-    IncidentType,
-    Injected,
-    MachineNote,
-    Moment,
-    SecretValue,
-    Timing,
-)
+from kube_actors.operators.record.events import Injected, MachineNote, Moment
+from kube_actors.operators.record.incidents import IncidentType, SecretValue
+from kube_actors.operators.record.record import Timing
 from kube_actors.operators.report import describe, describe_unmet
 from tests.operators.corpus import FOLDER
 from tests.operators.never_run import never_run

@@ -21,7 +21,7 @@ from kube_actors.client import Client
 from kube_actors.client.remote import connect
 from kube_actors.operators import OperatorTest, Program, Verdict, run_once, search, write_report
 from kube_actors.operators.judge import SymptomType, UnmetType
-from kube_actors.operators.record import COUNT
+from kube_actors.operators.record.fields import COUNT
 from tests.operators.clusters import without_workloads
 from tests.operators.corpus import RESIZE, SETUP
 from tests.operators.findings import exempted, first_difference, first_goal

@@ -9,9 +9,9 @@ import pytest
 
 from kube_actors.api.manifest import InvalidConfiguration
 from kube_actors.scheduler import Profile, load_scheduler, read_scheduler
-from kube_actors.scheduler.configuration import Rate
+from kube_actors.scheduler.configuration.process import Rate
 from kube_actors.scheduler.cycle import Placement, schedule
-from kube_actors.scheduler.plugins import WEIGHTS
+from kube_actors.scheduler.plugins.profile import WEIGHTS
 from tests.scheduler.test_cycle import cluster, node, pod
 
 HEAD = b"apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"

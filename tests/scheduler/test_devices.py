@@ -10,13 +10,9 @@ from hypothesis import strategies as st
 
 from kube_actors import Cluster
 from kube_actors.api import Object
-from kube_actors.scheduler.devices import (
-    Inventory,
-    Unallocatable,
-    allocate,
-    project_claim,
-    project_slice,
-)
+from kube_actors.scheduler.devices.allocation import Unallocatable, allocate
+from kube_actors.scheduler.devices.inventory import Inventory
+from kube_actors.scheduler.devices.records import project_claim, project_slice
 from tests.api.objects import stored
 from tests.cluster.few_controllers import CLAIMS, small_cluster
 from tests.node.whole import events, pod, run, until

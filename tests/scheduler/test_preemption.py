@@ -5,7 +5,8 @@ from typing import Any
 import pytest
 
 from kube_actors.scheduler import Unschedulable, read_scheduler
-from kube_actors.scheduler.cache import Snapshot, project_budget
+from kube_actors.scheduler.cache.budgets import project_budget
+from kube_actors.scheduler.cache.snapshot import Snapshot
 from kube_actors.scheduler.preemption import Preemption, preempt
 from tests.scheduler.test_configuration import HEAD, configured
 from tests.scheduler.test_cycle import cluster, decide, node, pod

@@ -6,8 +6,10 @@ import pytest
 
 from kube_actors.api.selectors import LabelSelector
 from kube_actors.api.storage import project_claim, project_class, project_volume
-from kube_actors.scheduler.cache import FilterFailure, Snapshot, project_capacity, project_limits
-from kube_actors.scheduler.plugins import choose_volumes
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.cache.storage import project_capacity, project_limits
+from kube_actors.scheduler.plugins.volumes import choose_volumes
 from tests.scheduler.test_cycle import cluster, node, placed_on, pod, refusal
 
 ZONE = "topology.kubernetes.io/zone"

@@ -8,8 +8,8 @@ from attrs import evolve
 
 from kube_actors.faults import Schedule
 from kube_actors.selftest import Run, find_scenario, register
-from kube_actors.selftest.raft import RaftScenario
 from kube_actors.selftest.raft.mutants import AnswersBeforeTheDisk
+from kube_actors.selftest.raft.scenarios import RaftScenario
 
 
 class Broken:

@@ -7,7 +7,7 @@ import anyio
 from kube_actors import Cluster
 from kube_actors.actor import ActorError, Clock
 from kube_actors.api import StatusError
-from kube_actors.selftest.harness import LoggedNetwork
+from kube_actors.selftest.harness.network_log import LoggedNetwork
 from kube_actors.simulation import determinism
 
 SEED = 7

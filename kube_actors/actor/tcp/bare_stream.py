@@ -14,7 +14,7 @@ import anyio
 from anyio.abc import ByteStream, SocketAttribute
 from anyio.streams.tls import TLSAttribute
 
-from kube_actors.actor.tcp.events import ReadWaiter, create_read_waiter
+from kube_actors.actor.tcp.events.read_waiters import ReadWaiter, create_read_waiter
 
 SENDS_AT_ONCE = 8
 """Non-blocking sends allowed before yielding to other tasks."""

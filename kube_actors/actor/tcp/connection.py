@@ -15,7 +15,7 @@ from typing import Any, Final
 from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.messaging import REPLY, Envelope
 from kube_actors.actor.tcp.config import TcpConfig
-from kube_actors.actor.tcp.events import CallbackQueue, Events
+from kube_actors.actor.tcp.events.events import CallbackQueue, Events
 from kube_actors.actor.tcp.frames import FrameReader, pack, size_of
 
 READ_BYTES: Final = 1 << 18

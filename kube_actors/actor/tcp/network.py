@@ -36,7 +36,8 @@ from kube_actors.actor.tcp.config import Endpoint, TcpConfig, Tls
 from kube_actors.actor.tcp.connection import Connection
 from kube_actors.actor.tcp.control import address_announcement, close_duplicate, control
 from kube_actors.actor.tcp.dialling import Dialer
-from kube_actors.actor.tcp.events import CallbackQueue, Events, running_events
+from kube_actors.actor.tcp.events.events import CallbackQueue, Events
+from kube_actors.actor.tcp.events.running import running_events
 from kube_actors.actor.tcp.frames import GONE, HELD, HELLO, PING, REFUSED
 from kube_actors.actor.tcp.handshake import Hello, dns_names, read_addresses
 from kube_actors.actor.tcp.listening import listening

@@ -13,7 +13,7 @@ from kube_actors.actor.messaging import Envelope
 from kube_actors.actor.tcp.config import TcpConfig, Tls
 from kube_actors.actor.tcp.connection import Connection
 from kube_actors.actor.tcp.control import close_rejected, control, text_of
-from kube_actors.actor.tcp.events import CallbackQueue, Events
+from kube_actors.actor.tcp.events.events import CallbackQueue, Events
 from kube_actors.actor.tcp.frames import HELLO, REFUSED
 from kube_actors.actor.tcp.handshake import HandshakeRejected, Hello, certified_name, check_hello
 from kube_actors.actor.tcp.listening import accept

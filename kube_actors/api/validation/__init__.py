@@ -12,10 +12,11 @@ from kube_actors.api.validation.limits import is_extended, is_native
 from kube_actors.api.validation.metadata import SET_OPERATORS
 from kube_actors.api.validation.metadata import annotations as metadata_annotations
 from kube_actors.api.validation.metadata import labels as metadata_labels
-from kube_actors.api.validation.networking import is_exposed
+from kube_actors.api.validation.networking.services import is_exposed
 from kube_actors.api.validation.objects import validate_create, validate_update
-from kube_actors.api.validation.pods import APP_ARMOR, MIRROR, affinity, profile_of
-from kube_actors.api.validation.warnings import warnings_on_write
+from kube_actors.api.validation.pods.annotations import APP_ARMOR, MIRROR, profile_of
+from kube_actors.api.validation.pods.scheduling import affinity
+from kube_actors.api.validation.warnings.objects import warnings_on_write
 
 __all__ = [
     "SET_OPERATORS",

@@ -11,7 +11,8 @@ from kube_actors.api.validation.numbers import (
     repeated,
     unchanged,
 )
-from kube_actors.api.validation.pods import resources, taints, tolerations
+from kube_actors.api.validation.pods.resources import resources
+from kube_actors.api.validation.pods.scheduling import taints, tolerations
 
 _USER_PRIORITY_MAX = 1000000000
 _SYSTEM_PRIORITIES = {

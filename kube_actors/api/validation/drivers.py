@@ -15,7 +15,7 @@ from kube_actors.api.validation.numbers import (
     unchanged,
     unseen,
 )
-from kube_actors.api.validation.pods import token_lifetime
+from kube_actors.api.validation.pods.volumes import token_lifetime
 
 _DRIVER_NAME_MAX = 63
 

@@ -14,14 +14,10 @@ from kube_actors.api.validation.numbers import (
     required,
     unchanged,
 )
-from kube_actors.api.validation.pods import (
-    VOLUME_MODES,
-    access_modes,
-    claim_spec,
-    differences,
-    node_selector,
-    one_source,
-)
+from kube_actors.api.validation.pods.claims import VOLUME_MODES, access_modes, claim_spec
+from kube_actors.api.validation.pods.scheduling import node_selector
+from kube_actors.api.validation.pods.updates import differences
+from kube_actors.api.validation.pods.volumes import one_source
 
 _RECLAIM = ("Delete", "Recycle", "Retain")
 _BINDING = ("Immediate", "WaitForFirstConsumer")

@@ -17,7 +17,8 @@ from kube_actors.api.validation.numbers import (
     percent_of,
     spec_of,
 )
-from kube_actors.api.validation.pods import claim_spec, template
+from kube_actors.api.validation.pods.claims import claim_spec
+from kube_actors.api.validation.pods.pods import template
 
 UNMATCHED = "`selector` does not match template `labels`"
 _DEPLOYMENT_NUMBERS = (

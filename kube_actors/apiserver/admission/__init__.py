@@ -13,12 +13,12 @@ from kube_actors.apiserver.admission.keyed_lock import KeyedLock
 from kube_actors.apiserver.admission.limit_ranger import validate as validate_limits
 from kube_actors.apiserver.admission.matching import CONNECT, AdmissionRequest
 from kube_actors.apiserver.admission.namespace_lifecycle import refuse_immortal
-from kube_actors.apiserver.admission.node import (
+from kube_actors.apiserver.admission.node.restriction import (
     restrict_delete,
     restrict_subresource,
-    restrict_token,
     restrict_update,
 )
+from kube_actors.apiserver.admission.node.tokens import restrict_token
 from kube_actors.apiserver.admission.placement import resize, topology
 from kube_actors.apiserver.admission.service_account import lacks_default
 

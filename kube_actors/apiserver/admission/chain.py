@@ -19,7 +19,7 @@ from kube_actors.apiserver.admission import (
     storage,
 )
 from kube_actors.apiserver.admission.attributes import Admission
-from kube_actors.apiserver.admission.node import restrict_create
+from kube_actors.apiserver.admission.node.restriction import restrict_create
 from kube_actors.apiserver.admission.placement import (
     node_selector,
     node_taints,

@@ -7,31 +7,3 @@ only periodic discovery requests.
 
 The pod and Service proxy also uses ``exchange`` and ``links``.
 """
-
-from kube_actors.apiserver.aggregation import links
-from kube_actors.apiserver.aggregation.exchange import (
-    BackendUnreachable,
-    Response,
-    exchange,
-    forwarded_headers,
-    framing,
-    is_websocket,
-)
-from kube_actors.apiserver.aggregation.forwarding import Forwarder
-from kube_actors.apiserver.aggregation.registered import SIMULATED, ApiServices, Remote
-from kube_actors.apiserver.aggregation.swagger import part_below
-
-__all__ = [
-    "SIMULATED",
-    "ApiServices",
-    "BackendUnreachable",
-    "Forwarder",
-    "Remote",
-    "Response",
-    "exchange",
-    "framing",
-    "is_websocket",
-    "links",
-    "part_below",
-    "forwarded_headers",
-]

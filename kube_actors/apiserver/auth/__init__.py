@@ -16,7 +16,7 @@ from kube_actors.apiserver.auth.front_proxy import NAME as FRONT_PROXY
 from kube_actors.apiserver.auth.front_proxy import front_proxy_authority, front_proxy_client
 from kube_actors.apiserver.auth.impersonation import impersonate
 from kube_actors.apiserver.auth.kubeconfig import kubeconfig
-from kube_actors.apiserver.auth.node import NodeAuthorizer
+from kube_actors.apiserver.auth.node.authorizer import NodeAuthorizer
 from kube_actors.apiserver.auth.pki import (
     YEAR_S,
     Entropy,

@@ -16,7 +16,7 @@ from kube_actors.api import StatusError, names
 from kube_actors.apiserver.auth.accounts import account_groups
 from kube_actors.apiserver.auth.authentication import AUTHENTICATED
 from kube_actors.apiserver.auth.authorization import Attributes
-from kube_actors.apiserver.auth.node import NodeAuthorizer
+from kube_actors.apiserver.auth.node.authorizer import NodeAuthorizer
 from kube_actors.apiserver.request import ANONYMOUS, User
 
 _VERB = "impersonate"

@@ -21,10 +21,10 @@ from kube_actors._base.frozen import frozen
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import BUILTIN, Kinds, Object, errors
 from kube_actors.api.strategy import LOCALLY_AVAILABLE
-from kube_actors.apiserver.aggregation import SIMULATED, Remote
+from kube_actors.apiserver.aggregation.registered import SIMULATED, Remote
 from kube_actors.apiserver.bootstrap.change_notification import ChangeNotifier
 from kube_actors.apiserver.cache import Change, Entry
-from kube_actors.apiserver.custom import DEFINITIONS
+from kube_actors.apiserver.custom.served import DEFINITIONS
 from kube_actors.apiserver.objects import created, encode_value, object_key
 from kube_actors.apiserver.request import Credentials, Query, Request, User
 from kube_actors.apiserver.server import Server

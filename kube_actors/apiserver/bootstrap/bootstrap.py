@@ -19,12 +19,12 @@ from kube_actors.apiserver.bootstrap.objects import (
     kubernetes_service,
     trust_objects,
 )
-from kube_actors.apiserver.bootstrap.policy import (
+from kube_actors.apiserver.bootstrap.policy.reconciled import (
     binds_another,
     is_protected,
-    policy_templates,
     reconciled,
 )
+from kube_actors.apiserver.bootstrap.policy.template import policy_templates
 from kube_actors.apiserver.bootstrap.trust import publish_trust
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.objects import created, encode_value, object_key

@@ -13,8 +13,9 @@ from kube_actors.actor import ActorError, Blob
 from kube_actors.api import Object, errors
 from kube_actors.api.defaults import flow_control_objects
 from kube_actors.apiserver.bootstrap.change_notification import ChangeNotifier
-from kube_actors.apiserver.bootstrap.policy import Template, template_of
-from kube_actors.apiserver.flow_control import GROUP, dangling, revised
+from kube_actors.apiserver.bootstrap.policy.template import Template, template_of
+from kube_actors.apiserver.flow_control.configuration import GROUP
+from kube_actors.apiserver.flow_control.maintenance import dangling, revised
 from kube_actors.apiserver.objects import encode_value, updated
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.transaction import PlannedWrite, Stored, absent, change

@@ -7,8 +7,3 @@ a conversion webhook if the CRD names one.
 Custom resources are stored as written. An object written under an older schema, recognized by its
 revision, is pruned, defaulted and converted on read. Newer objects are passed on as bytes.
 """
-
-from kube_actors.apiserver.custom.conversion import Conversion
-from kube_actors.apiserver.custom.served import DEFINITIONS, ServedKinds
-
-__all__ = ["DEFINITIONS", "Conversion", "ServedKinds"]

@@ -4,8 +4,3 @@ Both convert their input to a ``Request`` and pass it to the same pipeline.
 
 The ``proxy`` subresource is served here, and ``priority_and_fairness`` holds queued requests.
 """
-
-from kube_actors.apiserver.endpoints.asgi import create_app
-from kube_actors.apiserver.endpoints.channel import ChannelServer
-
-__all__ = ["ChannelServer", "create_app"]

@@ -24,7 +24,7 @@ from kube_actors.apiserver.endpoints.json_layout import laid_out
 from kube_actors.apiserver.endpoints.messages import as_messages, offered_token, without_token
 from kube_actors.apiserver.endpoints.observed import show_request
 from kube_actors.apiserver.endpoints.relaying import relay
-from kube_actors.apiserver.endpoints.streaming import hold
+from kube_actors.apiserver.endpoints.streaming.negotiation import hold
 from kube_actors.apiserver.faults import (
     FaultRuleSet,
     Injector,

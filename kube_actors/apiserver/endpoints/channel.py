@@ -12,7 +12,7 @@ import attrs
 
 from kube_actors.actor import Actor, Blob, Delivery, MalformedMessage, StreamWriter, Workers
 from kube_actors.api import errors
-from kube_actors.apiserver.endpoints.streaming import ChannelSessions
+from kube_actors.apiserver.endpoints.streaming.actors import ChannelSessions
 from kube_actors.apiserver.endpoints.watches import ChannelWatches
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.request import (

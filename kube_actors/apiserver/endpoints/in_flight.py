@@ -13,7 +13,7 @@ from kube_actors.apiserver.asgi_types import Receive
 from kube_actors.apiserver.endpoints.fair_shares import FairShareLimiter
 from kube_actors.apiserver.endpoints.loop_budget import FlowPacer
 from kube_actors.apiserver.endpoints.priority_and_fairness import FlowController
-from kube_actors.apiserver.flow_control import QueueTicket
+from kube_actors.apiserver.flow_control.queues import QueueTicket
 from kube_actors.apiserver.request import ANONYMOUS, Request, User
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from kube_actors.apiserver.asgi_types import Message, Send
-from kube_actors.apiserver.endpoints.streaming import MESSAGE_BYTES_MAX
+from kube_actors.apiserver.endpoints.streaming.connection import MESSAGE_BYTES_MAX
 from kube_actors.apiserver.http import ONE_WAY
 from kube_actors.apiserver.request import JSON, AnyAnswer, StreamResponse, WatchResponse
 

@@ -9,14 +9,10 @@ import anyio
 
 from kube_actors.actor.loop import loop_time
 from kube_actors.api import errors
-from kube_actors.apiserver.flow_control import (
-    GROUP,
-    Flow,
-    FlowControlConfig,
-    QueueTicket,
-    Seats,
-    configured,
-)
+from kube_actors.apiserver.flow_control.configuration import GROUP, FlowControlConfig, configured
+from kube_actors.apiserver.flow_control.queues import QueueTicket
+from kube_actors.apiserver.flow_control.schemas import Flow
+from kube_actors.apiserver.flow_control.seats import Seats
 from kube_actors.apiserver.request import User
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target

@@ -15,7 +15,7 @@ from wsproto.connection import Connection, ConnectionType
 from wsproto.utilities import ProtocolError
 
 from kube_actors.apiserver.asgi_types import Message, Receive, Send
-from kube_actors.apiserver.endpoints.streaming import IDLE_S
+from kube_actors.apiserver.endpoints.streaming.connection import IDLE_S
 from kube_actors.apiserver.request import Relayed
 
 MESSAGE_BYTES_MAX = 16 << 20

@@ -6,20 +6,3 @@ does the waiting. Source: KEP-1040.
 
 Flows are assigned to queues by shuffle sharding.
 """
-
-from kube_actors.apiserver.flow_control.configuration import GROUP, FlowControlConfig, configured
-from kube_actors.apiserver.flow_control.maintenance import dangling, revised
-from kube_actors.apiserver.flow_control.queues import QueueTicket
-from kube_actors.apiserver.flow_control.schemas import Flow
-from kube_actors.apiserver.flow_control.seats import Seats
-
-__all__ = [
-    "GROUP",
-    "FlowControlConfig",
-    "Flow",
-    "Seats",
-    "QueueTicket",
-    "configured",
-    "dangling",
-    "revised",
-]

@@ -13,7 +13,8 @@ from kube_actors.api import Kinds, discovery, errors, with_port
 from kube_actors.api.openapi import additions, builtin_pieces, swagger
 from kube_actors.api.openapi import documents as openapi
 from kube_actors.apiserver import protobuf
-from kube_actors.apiserver.aggregation import Remote, part_below
+from kube_actors.apiserver.aggregation.registered import Remote
+from kube_actors.apiserver.aggregation.swagger import part_below
 from kube_actors.apiserver.request import (
     JSON,
     ApiServerResponse,

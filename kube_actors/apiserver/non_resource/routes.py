@@ -11,7 +11,8 @@ from kube_actors.actor import ActorError, ReadMetrics
 from kube_actors.api import errors
 from kube_actors.api import paths as discovery_paths
 from kube_actors.apiserver.non_resource import discovery, entity_tags, health, issuer
-from kube_actors.apiserver.output import encode, plain_type
+from kube_actors.apiserver.output.formats import encode
+from kube_actors.apiserver.output.negotiation import plain_type
 from kube_actors.apiserver.request import JSON, ApiServerResponse, Request, User, object_response
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target

@@ -17,7 +17,7 @@ from kube_actors.api.manifest import dump_yaml
 from kube_actors.api.tables import to_table
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.cache import SERVED, STORED, Form
-from kube_actors.apiserver.custom import Conversion
+from kube_actors.apiserver.custom.conversion import Conversion
 from kube_actors.apiserver.objects import decode_value, to_served
 from kube_actors.apiserver.output.negotiation import OFFERED, PROTOBUF, choose
 from kube_actors.apiserver.request import JSON, YAML

@@ -11,7 +11,8 @@ from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.objects import encode_value
 from kube_actors.apiserver.request import ApiServerResponse, success_response
 from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
-from kube_actors.apiserver.verbs import check_namespace, mutate_body, validate_body
+from kube_actors.apiserver.verbs.admission import mutate_body, validate_body
+from kube_actors.apiserver.verbs.creation import check_namespace
 
 _PODS = BUILTIN.find("pods")
 _BINDING = subresource_kind("", "Binding")

@@ -27,14 +27,10 @@ from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.objects import encode_value
 from kube_actors.apiserver.request import ApiServerResponse, success_response
 from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
-from kube_actors.apiserver.verbs import (
-    DeleteOptions,
-    check_namespace,
-    delete_object,
-    mutate_body,
-    options_from,
-    validate_body,
-)
+from kube_actors.apiserver.verbs.admission import mutate_body, validate_body
+from kube_actors.apiserver.verbs.creation import check_namespace
+from kube_actors.apiserver.verbs.deletion import delete_object
+from kube_actors.apiserver.verbs.options import DeleteOptions, options_from
 
 _EVICTION = subresource_kind("policy", "Eviction")
 _REFUSED = "Cannot evict pod as it would violate the pod's disruption budget."

@@ -26,20 +26,20 @@ from kube_actors.api import (
     is_simulated_pod,
     with_port,
 )
-from kube_actors.apiserver.aggregation import (
+from kube_actors.apiserver.aggregation import links
+from kube_actors.apiserver.aggregation.exchange import (
     BackendUnreachable,
     Response,
     exchange,
     forwarded_headers,
     framing,
     is_websocket,
-    links,
 )
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.request import ApiServerResponse, ProxyResponse, Relayed
 from kube_actors.apiserver.subresources.kubelets import options_kind
-from kube_actors.apiserver.verbs import connected
+from kube_actors.apiserver.verbs.admission import connected
 from kube_actors.apiserver.webhooks import (
     ServiceReference,
     SimulatedBackend,

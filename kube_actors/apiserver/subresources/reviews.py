@@ -15,7 +15,7 @@ from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.call import Call, Handler
 from kube_actors.apiserver.decoding import decode_object
 from kube_actors.apiserver.request import AnyAnswer, User, user_info
-from kube_actors.apiserver.verbs import mutate_body, validate_body
+from kube_actors.apiserver.verbs.admission import mutate_body, validate_body
 
 _SPECIAL, _ESCAPED = r"([\\,=])", r"\\\1"
 _PARSERS = {"fieldSelector": parse_field_selector, "labelSelector": parse_label_selector}

@@ -17,20 +17,14 @@ from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import check_small, decode_part, media_type
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.objects import check_uid, check_version
-from kube_actors.apiserver.output import table_of_one
+from kube_actors.apiserver.output.formats import table_of_one
 from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
-from kube_actors.apiserver.verbs import (
-    APPLY,
-    PATCH_TYPES,
-    checked_name,
-    configuration,
-    decode_patch,
-    mutate_body,
-    plan_change,
-    plan_update,
-    writer,
-)
+from kube_actors.apiserver.verbs.admission import mutate_body
+from kube_actors.apiserver.verbs.field_manager import writer
+from kube_actors.apiserver.verbs.options import APPLY, PATCH_TYPES
+from kube_actors.apiserver.verbs.server_side_apply import configuration
+from kube_actors.apiserver.verbs.updates import checked_name, decode_patch, plan_change, plan_update
 
 _DEFINITION = "io.k8s.api.autoscaling.v1.Scale"
 _SCALE = errors.Resource("autoscaling", "scales", "Scale")

@@ -21,7 +21,7 @@ from kube_actors.apiserver.subresources.kubelets import (
     options_kind,
     refusal,
 )
-from kube_actors.apiserver.verbs import connected
+from kube_actors.apiserver.verbs.admission import connected
 from kube_actors.client import (
     KubeletRefused,
     OpenSession,

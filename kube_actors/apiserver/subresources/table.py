@@ -11,7 +11,7 @@ from kube_actors.apiserver.subresources import (
     sessions,
     token,
 )
-from kube_actors.apiserver.verbs import update
+from kube_actors.apiserver.verbs.updates import update
 
 _HANDLERS: dict[tuple[str, str], Handler] = {
     ("attach", "create"): sessions.attach,

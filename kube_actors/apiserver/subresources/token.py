@@ -17,7 +17,7 @@ from kube_actors.apiserver.auth import Attributes, audiences, service_account_cl
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.request import ApiServerResponse
-from kube_actors.apiserver.verbs import mutate_body, validate_body
+from kube_actors.apiserver.verbs.admission import mutate_body, validate_body
 
 _KIND = subresource_kind("authentication.k8s.io", "TokenRequest")
 _SHORTEST_S, _LONGEST_S, _DEFAULT_S = 600, 1 << 32, 3600

@@ -14,7 +14,7 @@ from kube_actors.api.definitions import CLEANUP, with_condition
 from kube_actors.api.strategy import graceful_deletion_s
 from kube_actors.apiserver.admission import refuse_immortal, restrict_delete
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.custom import DEFINITIONS
+from kube_actors.apiserver.custom.served import DEFINITIONS
 from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, success_response
 from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
 from kube_actors.apiserver.verbs import admission, allocation

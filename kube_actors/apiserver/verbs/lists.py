@@ -17,7 +17,9 @@ from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.objects import encode_token
-from kube_actors.apiserver.output import PROTOBUF, partial, recorded, table
+from kube_actors.apiserver.output.formats import partial, table
+from kube_actors.apiserver.output.negotiation import PROTOBUF
+from kube_actors.apiserver.output.warnings import recorded
 from kube_actors.apiserver.request import (
     JSON,
     YAML,

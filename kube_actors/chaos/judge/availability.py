@@ -3,7 +3,8 @@
 from collections.abc import Iterator, Sequence
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge.causes import Diagnosis, kinds
+from kube_actors.chaos.judge.causes import kinds
+from kube_actors.chaos.judge.causes.kinds import Diagnosis
 from kube_actors.chaos.judge.dependencies import twins
 from kube_actors.chaos.judge.exemptions import DECLINED_PROBE, LEFT_OUT, NO_SPARE, WITHIN_LIMIT
 from kube_actors.chaos.judge.findings import (

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from kube_actors.chaos.judge.causes import victims
+from kube_actors.chaos.judge.causes.losses import victims
 from kube_actors.chaos.record import Record, Traffic
 
 _OUTAGE_S_MIN: Final = 5.0

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge.causes import victims
+from kube_actors.chaos.judge.causes.losses import victims
 from kube_actors.chaos.judge.exemptions import DAMAGED_MEMBER
 from kube_actors.chaos.judge.findings import (
     HistoryAudit,

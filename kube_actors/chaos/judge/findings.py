@@ -6,7 +6,7 @@ from typing import Literal, NamedTuple
 from attrs import frozen
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge.causes import Diagnosis
+from kube_actors.chaos.judge.causes.kinds import Diagnosis
 from kube_actors.chaos.plan import PodState
 from kube_actors.chaos.record import Exit, FailingTest, Holdup, Read, Silence, Stop
 from kube_actors.checkers import ReadAudit, WriteAudit

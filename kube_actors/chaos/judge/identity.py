@@ -7,7 +7,8 @@ from typing import Final
 
 from kube_actors._base.invariants import Violation
 from kube_actors.campaign import finding_id
-from kube_actors.chaos.judge.causes import Diagnosis, final_obstacles
+from kube_actors.chaos.judge.causes.kinds import Diagnosis
+from kube_actors.chaos.judge.causes.obstacles import final_obstacles
 from kube_actors.chaos.judge.findings import (
     DeadEnd,
     FailedJob,

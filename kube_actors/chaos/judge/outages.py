@@ -3,13 +3,10 @@
 from collections.abc import Iterable
 from typing import Final
 
-from kube_actors.chaos.judge.causes import (
-    ORDINARY_OPERATIONS,
-    Blocker,
-    Diagnosis,
-    find_losses,
-    kinds,
-)
+from kube_actors.chaos.judge.causes import kinds
+from kube_actors.chaos.judge.causes.kinds import Diagnosis
+from kube_actors.chaos.judge.causes.losses import ORDINARY_OPERATIONS, find_losses
+from kube_actors.chaos.judge.causes.obstacles import Blocker
 from kube_actors.chaos.judge.machine_trouble import machine_delay_s
 from kube_actors.chaos.plan import ROLLOUTS, Workload
 from kube_actors.chaos.record import Hit, Record

@@ -4,7 +4,7 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge.causes import pods_at
+from kube_actors.chaos.judge.causes.losses import pods_at
 from kube_actors.chaos.judge.exemptions import REFUSED_UPGRADE
 from kube_actors.chaos.judge.findings import (
     BrokenOldPods,

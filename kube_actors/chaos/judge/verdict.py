@@ -8,7 +8,8 @@ from attrs import evolve
 from kube_actors._base.invariants import Violation
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
-from kube_actors.chaos.judge.causes import Diagnosis, diagnose
+from kube_actors.chaos.judge.causes.kinds import Diagnosis
+from kube_actors.chaos.judge.causes.workloads import diagnose
 from kube_actors.chaos.judge.claims import judge_claims
 from kube_actors.chaos.judge.disk_points import excuse_at_points
 from kube_actors.chaos.judge.disks import (

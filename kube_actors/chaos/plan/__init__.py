@@ -30,7 +30,7 @@ from kube_actors.chaos.plan.application import (
     standby_services,
     state_of,
 )
-from kube_actors.chaos.plan.chaos_mesh import read_faults
+from kube_actors.chaos.plan.chaos_mesh.files import read_faults
 from kube_actors.chaos.plan.client_file import check_model, read_client
 from kube_actors.chaos.plan.crash_points import (
     DISK_POINT,

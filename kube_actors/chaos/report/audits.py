@@ -4,7 +4,8 @@ import zlib
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from kube_actors.chaos.judge import HistoryAudit, calls_of
+from kube_actors.chaos.judge.findings import HistoryAudit
+from kube_actors.chaos.judge.histories import calls_of
 from kube_actors.chaos.record import OperationHistory
 from kube_actors.checkers.consistency import LEVELS, Anomaly, write_history
 

@@ -5,7 +5,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from kube_actors._base.invariants import Violation
-from kube_actors.chaos.judge import DATA_CHECKS, LIMIT_CHECKS, crashes_behind, workloads_of
+from kube_actors.chaos.judge.identity import DATA_CHECKS, LIMIT_CHECKS, crashes_behind, workloads_of
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, extent

@@ -8,7 +8,9 @@ import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
-from kube_actors.chaos.judge import INVALID_HISTORY, LIMIT_CHECKS, Dependency, find_dependencies
+from kube_actors.chaos.judge.dependencies import Dependency, find_dependencies
+from kube_actors.chaos.judge.histories import INVALID_HISTORY
+from kube_actors.chaos.judge.identity import LIMIT_CHECKS
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.disks import loss_lines
 from kube_actors.chaos.report.failed_checks import (

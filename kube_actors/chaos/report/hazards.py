@@ -13,7 +13,7 @@ from kube_actors.api.storage import (
     PROVISIONED_BY,
     network_disk,
 )
-from kube_actors.chaos.judge import find_dead_ends
+from kube_actors.chaos.judge.reachability import find_dead_ends
 from kube_actors.chaos.plan import (
     HEALTH_CHECK_S,
     HOOK,

@@ -16,7 +16,12 @@ from kube_actors.campaign.report import (
     Table,
     Text,
 )
-from kube_actors.chaos.judge import DATA_CHECKS, LIMIT_CHECKS, READINESS_CHECKS, workloads_of
+from kube_actors.chaos.judge.identity import (
+    DATA_CHECKS,
+    LIMIT_CHECKS,
+    READINESS_CHECKS,
+    workloads_of,
+)
 from kube_actors.chaos.plan import READY, short_name
 from kube_actors.chaos.record import write_record
 from kube_actors.chaos.report.disks import describe_loss

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
-from kube_actors.chaos.judge import Dependency
+from kube_actors.chaos.judge.dependencies import Dependency
 from kube_actors.chaos.plan import short_name
 from kube_actors.chaos.record import Exit, Record
 from kube_actors.checkers import ReadAudit

@@ -16,7 +16,7 @@ from typing import Final
 
 from kube_actors.api.manifest import dump_yaml
 from kube_actors.campaign.redaction import Redactor, current_redactor
-from kube_actors.chaos.judge import DATA_CHECKS, READINESS_CHECKS
+from kube_actors.chaos.judge.identity import DATA_CHECKS, READINESS_CHECKS
 from kube_actors.chaos.plan import Plan, input_objects
 from kube_actors.chaos.record import SavedVolume, without_values
 from kube_actors.chaos.report.disks import assumption_lines, describe_loss

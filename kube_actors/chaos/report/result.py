@@ -7,8 +7,10 @@ from copy import deepcopy
 from attrs import define, evolve, field
 
 from kube_actors._base.invariants import Violation
-from kube_actors.chaos.judge import RunFinding, RunVerdict, id_of
-from kube_actors.chaos.judge.causes import pods_at, signals_of
+from kube_actors.chaos.judge.causes.losses import pods_at
+from kube_actors.chaos.judge.causes.signals import signals_of
+from kube_actors.chaos.judge.findings import RunFinding, RunVerdict
+from kube_actors.chaos.judge.identity import id_of
 from kube_actors.chaos.plan import Plan, PodState, disk_points_of
 from kube_actors.chaos.record import Exit, Record
 from kube_actors.chaos.report import wording

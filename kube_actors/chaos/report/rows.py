@@ -9,7 +9,8 @@ from attrs import evolve, frozen
 from kube_actors._base.invariants import Violation
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge import NO_SPARE, twins
+from kube_actors.chaos.judge.dependencies import twins
+from kube_actors.chaos.judge.exemptions import NO_SPARE
 from kube_actors.chaos.report.remedies import Remedy
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.weaknesses import Kind, Weakness, weaknesses_of

@@ -4,7 +4,9 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple, assert_never
 
 from kube_actors.api.storage import SIMULATED_VOLUMES
-from kube_actors.chaos.judge import CLUSTER_NOTICES, REFUSED_UPGRADE, RunVerdict
+from kube_actors.chaos.judge.exemptions import REFUSED_UPGRADE
+from kube_actors.chaos.judge.findings import RunVerdict
+from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES
 from kube_actors.chaos.plan import (
     DEFAULT_CLASS,
     Plan,

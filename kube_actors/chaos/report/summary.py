@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge import find_dependencies, twins, untested_stores
+from kube_actors.chaos.judge.dependencies import find_dependencies, twins, untested_stores
 from kube_actors.chaos.plan import REQUEST_S, Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.audits import summarize_operations

@@ -10,7 +10,7 @@ from typing import Final
 
 from kube_actors.campaign import CampaignVerdict
 from kube_actors.campaign.report import closing
-from kube_actors.chaos.judge import LIMIT_CHECKS, identity_of
+from kube_actors.chaos.judge.identity import LIMIT_CHECKS, identity_of
 from kube_actors.chaos.report.disks import loss_lines
 from kube_actors.chaos.report.failed_checks import (
     failed_checks,

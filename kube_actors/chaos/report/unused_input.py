@@ -5,7 +5,8 @@ from typing import Final
 
 from attrs import evolve
 
-from kube_actors.chaos.judge import Gap, Lack, RunVerdict, Untested
+from kube_actors.chaos.judge.findings import Lack, RunVerdict, Untested
+from kube_actors.chaos.judge.gaps import Gap
 from kube_actors.chaos.plan import CORRUPTION, DISK_POINT, Plan, sweep
 from kube_actors.chaos.record import Record
 from kube_actors.faults import CATALOGUE

@@ -5,17 +5,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from enum import IntEnum
 from typing import Final, Literal, NamedTuple, assert_never
 
-from kube_actors.chaos.judge.causes import ORDINARY_OPERATIONS, Diagnosis, kinds, victims
+from kube_actors.chaos.judge.causes import kinds
+from kube_actors.chaos.judge.causes.kinds import Diagnosis
+from kube_actors.chaos.judge.causes.losses import ORDINARY_OPERATIONS, victims
 from kube_actors.chaos.plan import majority
 from kube_actors.chaos.record import NODE_DOWN, WAITED, Hit, Holdup
-from kube_actors.chaos.report.causes import (
+from kube_actors.chaos.report.causes.sentences import (
     LINGER_MIN_S,
-    budget_terms,
     describe_state,
-    quote,
     word_cause,
     word_wait,
 )
+from kube_actors.chaos.report.causes.settings import budget_terms, quote
 from kube_actors.chaos.report.phrases import seconds
 from kube_actors.chaos.report.remedies import Remedy, unless_followed
 from kube_actors.chaos.report.result import Result

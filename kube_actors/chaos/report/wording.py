@@ -7,7 +7,7 @@ from itertools import groupby
 from typing import Final, assert_never
 
 from kube_actors._base.invariants import Violation
-from kube_actors.chaos.judge import (
+from kube_actors.chaos.judge.findings import (
     BrokenOldPods,
     CutShort,
     DeadEnd,
@@ -34,9 +34,9 @@ from kube_actors.chaos.judge import (
     UnusableClient,
     WrongHistory,
     WrongWrites,
-    crashes_of_unready_pods,
-    unmeasured_services,
 )
+from kube_actors.chaos.judge.identity import crashes_of_unready_pods
+from kube_actors.chaos.judge.reachability import unmeasured_services
 from kube_actors.chaos.plan import (
     READY,
     ROLLBACK,
@@ -59,7 +59,8 @@ from kube_actors.chaos.record import (
     Stop,
 )
 from kube_actors.chaos.report.audits import describe_audit
-from kube_actors.chaos.report.causes import describe_state, why_not_ready
+from kube_actors.chaos.report.causes.sentences import describe_state
+from kube_actors.chaos.report.causes.settings import why_not_ready
 from kube_actors.chaos.report.phrases import (
     counted,
     describe_crash,

@@ -5,10 +5,3 @@ new workloads, so no state is reset between runs. A run waits for the applicatio
 as long as the plan allows, and stops at the first problem that makes it impossible to continue.
 Judging and reporting the result are left to ``judge`` and ``report``.
 """
-
-from kube_actors.chaos.run.clients import BrokenClient
-from kube_actors.chaos.run.real_pods import disks_of
-from kube_actors.chaos.run.runner import ChaosRun
-from kube_actors.chaos.run.series import Series
-
-__all__ = ["BrokenClient", "ChaosRun", "Series", "disks_of"]

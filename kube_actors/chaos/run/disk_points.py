@@ -20,7 +20,7 @@ from kube_actors.chaos.plan import (
     name_of,
     state_of,
 )
-from kube_actors.chaos.run.clients import DataClient
+from kube_actors.chaos.run.clients.data_client import DataClient
 from kube_actors.cluster import Cluster
 from kube_actors.faults import DiskPoint, Fault, Kill, TargetedFault
 from kube_actors.node.runtimes import VolumeWatch

@@ -25,7 +25,7 @@ from kube_actors.chaos.plan import (
     with_members,
 )
 from kube_actors.chaos.record import CheckFails, Hit, HookFails, Injection, Record, Withheld
-from kube_actors.chaos.run.clients import ReadsLeft
+from kube_actors.chaos.run.clients.data_client import ReadsLeft
 from kube_actors.chaos.run.health import changed_object
 from kube_actors.chaos.run.installation import Installation
 from kube_actors.chaos.run.logs import gaps_of, lines_of
@@ -35,7 +35,10 @@ from kube_actors.chaos.run.run_state import RunState
 from kube_actors.chaos.run.timelines import Timelines
 from kube_actors.chaos.run.upgrade import Upgrader
 from kube_actors.chaos.run.volume_archive import VolumeArchive
-from kube_actors.chaos.run.workloads import ApiWrites, DataCheck, Load, Workload
+from kube_actors.chaos.run.workloads.api_writes import ApiWrites
+from kube_actors.chaos.run.workloads.data_check import DataCheck
+from kube_actors.chaos.run.workloads.load import Load
+from kube_actors.chaos.run.workloads.workload import Workload
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import (
     DiskPoint,

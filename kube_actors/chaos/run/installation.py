@@ -18,7 +18,7 @@ from kube_actors.chaos.plan import (
     name_of,
 )
 from kube_actors.chaos.record import Notice, Record
-from kube_actors.chaos.run.clients import DataClient
+from kube_actors.chaos.run.clients.data_client import DataClient
 from kube_actors.chaos.run.cluster_setup import ClusterSetup
 from kube_actors.chaos.run.containers import Containers
 from kube_actors.chaos.run.dialer import Dialer

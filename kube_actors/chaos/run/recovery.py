@@ -29,7 +29,7 @@ from kube_actors.chaos.run.health import (
 from kube_actors.chaos.run.probation import Probation
 from kube_actors.chaos.run.run_state import RunState
 from kube_actors.chaos.run.timelines import Timelines
-from kube_actors.chaos.run.workloads import Workload
+from kube_actors.chaos.run.workloads.workload import Workload
 from kube_actors.faults import Schedule
 
 _STABLE_POLL_S: Final = 5.0

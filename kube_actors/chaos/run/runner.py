@@ -18,7 +18,7 @@ from kube_actors.chaos.plan import (
     Plan,
 )
 from kube_actors.chaos.record import Notice, Record, without_secret_data
-from kube_actors.chaos.run.clients import ReadsLeft
+from kube_actors.chaos.run.clients.data_client import ReadsLeft
 from kube_actors.chaos.run.cluster_setup import ClusterSetup
 from kube_actors.chaos.run.fault_run import FaultRun
 from kube_actors.chaos.run.health import RunStopped

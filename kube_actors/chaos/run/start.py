@@ -22,16 +22,14 @@ from kube_actors.chaos.plan import (
     retrying_jobs,
 )
 from kube_actors.chaos.record import NoDisks, Notice, RequestsFail, Silence, UnreadWorkload
-from kube_actors.chaos.run.clients import (
-    ClientPool,
-    DataClient,
-    FileClient,
-    HttpClient,
-    OperationLog,
-    WorkloadClients,
-    Writer,
-    open_copies,
-)
+from kube_actors.chaos.run.clients.copies import open_copies
+from kube_actors.chaos.run.clients.data_client import DataClient
+from kube_actors.chaos.run.clients.file_client import FileClient
+from kube_actors.chaos.run.clients.http_client import HttpClient
+from kube_actors.chaos.run.clients.operation_log import OperationLog
+from kube_actors.chaos.run.clients.pool import ClientPool
+from kube_actors.chaos.run.clients.workload_clients import WorkloadClients
+from kube_actors.chaos.run.clients.writer import Writer
 from kube_actors.chaos.run.first_start import FirstStart
 from kube_actors.chaos.run.health import (
     RunStopped,

@@ -8,14 +8,9 @@ from typing import Protocol
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Budget, Ending
-from kube_actors.chaos.judge import (
-    Gap,
-    RunFinding,
-    crash_finding,
-    has_measured,
-    is_accepted,
-    unchecked_limit,
-)
+from kube_actors.chaos.judge.findings import RunFinding
+from kube_actors.chaos.judge.gaps import Gap, has_measured, unchecked_limit
+from kube_actors.chaos.judge.verdict import crash_finding, is_accepted
 from kube_actors.chaos.plan import (
     DISK_POINT,
     SWEEP_ONLY_FAULTS,

@@ -11,7 +11,7 @@ from kube_actors.chaos.plan import (
 )
 from kube_actors.chaos.record import NoDisks
 from kube_actors.chaos.report import describe_no_disks
-from kube_actors.chaos.run import disks_of
+from kube_actors.chaos.run.real_pods import disks_of
 from kube_actors.client import objects_of
 from kube_actors.host.features import FUSE
 

@@ -8,11 +8,12 @@ from typing import Final
 from attrs import evolve
 
 from kube_actors.campaign import keep_result, minimize, repeat
-from kube_actors.chaos.judge import judge_run, reads_left_s
+from kube_actors.chaos.judge.verdict import judge_run
+from kube_actors.chaos.judge.writes import reads_left_s
 from kube_actors.chaos.plan import Experiment, FreshInstall, Plan, has_upgrade
 from kube_actors.chaos.record import LeftOutTest, Record
 from kube_actors.chaos.report import Result, result_of
-from kube_actors.chaos.run import ChaosRun
+from kube_actors.chaos.run.runner import ChaosRun
 from kube_actors.faults import Entry, Schedule
 
 _SHRINK_RUNS_MAX: Final = 20

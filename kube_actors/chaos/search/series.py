@@ -8,7 +8,9 @@ from collections import Counter
 import anyio
 
 from kube_actors.campaign import Channel
-from kube_actors.chaos.judge import RunVerdict, is_damaged, judge_run, reads_left_s
+from kube_actors.chaos.judge.findings import RunVerdict
+from kube_actors.chaos.judge.verdict import is_damaged, judge_run
+from kube_actors.chaos.judge.writes import reads_left_s
 from kube_actors.chaos.plan import (
     Application,
     Experiment,
@@ -20,7 +22,8 @@ from kube_actors.chaos.plan import (
 )
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.report import Result, result_of
-from kube_actors.chaos.run import ChaosRun, Series
+from kube_actors.chaos.run.runner import ChaosRun
+from kube_actors.chaos.run.series import Series
 from kube_actors.host import real_time_only
 
 

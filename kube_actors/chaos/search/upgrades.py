@@ -6,7 +6,7 @@ from typing import Final
 from attrs import evolve
 
 from kube_actors.campaign.charts import is_post_install_workload
-from kube_actors.chaos.judge import HookDeadlock, RunFinding
+from kube_actors.chaos.judge.findings import HookDeadlock, RunFinding
 from kube_actors.chaos.plan import UPGRADE, Experiment, Plan, crashed_upgrade, replica_counts
 from kube_actors.chaos.record import HookFails
 from kube_actors.chaos.report import Result

@@ -2,7 +2,3 @@
 
 Every result it prints was observed. A step that fails its check ends the demo.
 """
-
-from kube_actors.cli.demo.scenario import run_demo
-
-__all__ = ["run_demo"]

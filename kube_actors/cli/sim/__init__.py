@@ -2,7 +2,3 @@
 
 Only the command group is exported. ``--help`` does not import the simulator.
 """
-
-from kube_actors.cli.sim.group import sim
-
-__all__ = ["sim"]

@@ -13,7 +13,7 @@ from kube_actors.api import StatusError
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.bootstrap import kubernetes_service
 from kube_actors.client import Client
-from kube_actors.cluster.health import Health
+from kube_actors.cluster.health.health import Health
 
 logger = logging.getLogger(__name__)
 

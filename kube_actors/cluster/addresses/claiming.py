@@ -17,7 +17,8 @@ from kube_actors.cluster.addresses.plan import (
     real_plan,
 )
 from kube_actors.cluster.addresses.private import free_private_blocks
-from kube_actors.cluster.config import ClusterConfig, InvalidConfig
+from kube_actors.cluster.config.cluster import ClusterConfig
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.directory import read_stored_number, store_number
 
 logger = logging.getLogger(__name__)

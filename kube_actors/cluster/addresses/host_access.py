@@ -5,7 +5,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import Final
 
-from kube_actors.cluster.config import ClusterConfig, InvalidConfig
+from kube_actors.cluster.config.cluster import ClusterConfig
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.host import close_on_fork
 from kube_actors.net.namespaces import ClusterNetwork
 

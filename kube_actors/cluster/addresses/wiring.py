@@ -36,7 +36,9 @@ from kube_actors.cluster.addresses.host_access import (
 )
 from kube_actors.cluster.addresses.plan import SIMULATED_PLAN, AddressPlan, NoFreeBlock
 from kube_actors.cluster.addresses.private import machine_networks
-from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
+from kube_actors.cluster.config.cluster import ClusterConfig
+from kube_actors.cluster.config.nodes import NodeSpec
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.faults import Faults
 from kube_actors.controllers import LOAD_BALANCER
 from kube_actors.host.features import NFTABLES

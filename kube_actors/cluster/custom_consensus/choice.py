@@ -2,7 +2,8 @@
 
 import logging
 
-from kube_actors.cluster.config import ClusterConfig, InvalidConfig, check_argument
+from kube_actors.cluster.config.cluster import ClusterConfig
+from kube_actors.cluster.config.validators import InvalidConfig, check_argument
 from kube_actors.consensus import LabError, Node, OrderSource, Protocol, find_order, load_protocol
 
 logger = logging.getLogger(__name__)

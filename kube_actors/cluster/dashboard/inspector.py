@@ -8,7 +8,7 @@ from kube_actors.client.admin_api import REQUESTS
 from kube_actors.cluster.dashboard.recorder import Recorder
 from kube_actors.cluster.dashboard.rows import history, rows
 from kube_actors.cluster.faults import SUPPORTED, Faults
-from kube_actors.cluster.health import Health
+from kube_actors.cluster.health.health import Health
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.faults import CATALOGUE, ApiChaos
 from kube_actors.store import Store, StoreClient

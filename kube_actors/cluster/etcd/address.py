@@ -9,7 +9,7 @@ from attrs import evolve
 from kube_actors._base.frozen import frozen
 from kube_actors.actor.tcp import is_loopback, listen_tcp
 from kube_actors.api import with_port
-from kube_actors.cluster.config import InvalidConfig
+from kube_actors.cluster.config.validators import InvalidConfig
 
 INSECURE = "--etcd-insecure-admit-every-local-process"
 PORT_MAX = 65535

@@ -23,7 +23,8 @@ from kube_actors.actor import (
     Supervisor,
 )
 from kube_actors.actor.loop import unwrap_single
-from kube_actors.cluster.config import QUOTA_BYTES, InvalidConfig, check_argument
+from kube_actors.cluster.config.cluster import QUOTA_BYTES
+from kube_actors.cluster.config.validators import InvalidConfig, check_argument
 from kube_actors.cluster.data_layout import check_store_layout, describe_lost_majority
 from kube_actors.cluster.directory import (
     cluster_directory,

@@ -13,7 +13,7 @@ from typing import Final
 import attrs
 
 from kube_actors._base.frozen import frozen
-from kube_actors.cluster.config import InvalidConfig
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.directory import cluster_directory
 from kube_actors.cluster.kind_replacement.environment import OWN_KUBECONFIG, client_environment
 from kube_actors.cluster.kind_replacement.kube_directory import (

@@ -3,7 +3,8 @@
 from typing import Final
 
 from kube_actors.cluster.cluster import Cluster
-from kube_actors.cluster.config import ClusterConfig, RuntimeName
+from kube_actors.cluster.config.cluster import ClusterConfig
+from kube_actors.cluster.config.nodes import RuntimeName
 from kube_actors.host import runs_processes
 
 _DEFAULTS: Final = {

@@ -32,7 +32,7 @@ from kube_actors.cluster.faults import (
     change_faults,
     run_verb,
 )
-from kube_actors.cluster.health import Health
+from kube_actors.cluster.health.health import Health
 
 SYNC_S: Final = 1.0
 _REPLY_S: Final = 2.0

@@ -6,7 +6,8 @@ import attrs
 
 from kube_actors._base.frozen import frozen
 from kube_actors.cluster.address_rules import node_may_reach, node_of
-from kube_actors.cluster.config import MASTER_COUNTS, InvalidConfig, master_count_error
+from kube_actors.cluster.config.cluster import MASTER_COUNTS, master_count_error
+from kube_actors.cluster.config.validators import InvalidConfig
 
 Endpoint = tuple[str, int]
 

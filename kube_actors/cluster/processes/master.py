@@ -44,14 +44,14 @@ from kube_actors.cluster.addresses import (
     shared_socket,
 )
 from kube_actors.cluster.assembly import RESTARTS_MAX
-from kube_actors.cluster.config import (
+from kube_actors.cluster.config.cluster import (
     MASTER_COUNTS,
     QUOTA_BYTES,
-    InvalidConfig,
-    Timings,
     check_election,
     master_count_error,
 )
+from kube_actors.cluster.config.timings import Timings
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
 from kube_actors.cluster.data_layout import check_store_layout
 from kube_actors.cluster.directory import (
@@ -64,7 +64,7 @@ from kube_actors.cluster.directory import (
     store_number,
 )
 from kube_actors.cluster.faults import Machine, SharedFaults, cached
-from kube_actors.cluster.health import Health
+from kube_actors.cluster.health.health import Health
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, cluster_number
 from kube_actors.cluster.load_balancer import ApiLoadBalancer, advertised_address, connect_host
 from kube_actors.cluster.master import MasterPlan, run_master

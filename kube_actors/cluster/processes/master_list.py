@@ -13,7 +13,7 @@ import attrs
 
 from kube_actors.actor import Actor, ActorError
 from kube_actors.api import with_port
-from kube_actors.cluster.config import InvalidConfig
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.processes.discovery import MasterAddress
 from kube_actors.cluster.processes.join import Endpoint, Join, parse_endpoint
 from kube_actors.cluster.store_administration import place_of

@@ -32,14 +32,9 @@ from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.client import Client
 from kube_actors.cluster.addresses import SIMULATED_PLAN, probe_cluster_dns, real_plan
 from kube_actors.cluster.assembly import RESTARTS_MAX
-from kube_actors.cluster.config import (
-    CRI_SOCKET,
-    InvalidConfig,
-    Isolation,
-    NodeSpec,
-    RuntimeName,
-    Timings,
-)
+from kube_actors.cluster.config.nodes import CRI_SOCKET, Isolation, NodeSpec, RuntimeName
+from kube_actors.cluster.config.timings import Timings
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.directory import cluster_directory, sweep_scratch
 from kube_actors.cluster.faults import Machine, SharedFaults
 from kube_actors.cluster.node import NodePlan, run_node

@@ -13,7 +13,7 @@ from attrs import evolve
 from kube_actors.actor import MemoryNetwork
 from kube_actors.api import Object, ipv6_counterpart, untwinned, with_port
 from kube_actors.cluster.addresses import AddressPlan
-from kube_actors.cluster.programs.faults import DnsFaults
+from kube_actors.cluster.programs.faults.dns import DnsFaults
 from kube_actors.cluster.programs.hosts import ClientHost, ClusterHost, NodeHost
 from kube_actors.cluster.programs.names import Names
 from kube_actors.cluster.programs.objects import NetworkObjects

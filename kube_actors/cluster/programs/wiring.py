@@ -16,11 +16,13 @@ from kube_actors.actor import Actor, ActorSystem, Address, MemoryNetwork
 from kube_actors.api import Object, containers_of, ipv6_counterpart
 from kube_actors.apiserver import http
 from kube_actors.cluster.addresses import PodNetwork
-from kube_actors.cluster.config import ClusterConfig, NodeSpec
+from kube_actors.cluster.config.cluster import ClusterConfig
+from kube_actors.cluster.config.nodes import NodeSpec
 from kube_actors.cluster.faults import Faults, PodFileFaults
 from kube_actors.cluster.load_balancer import PINNED_MASTER, ApiLoadBalancer
 from kube_actors.cluster.programs.fabric import API_PORT, ClusterFabric
-from kube_actors.cluster.programs.faults import DnsFaults, TrafficFaults
+from kube_actors.cluster.programs.faults.dns import DnsFaults
+from kube_actors.cluster.programs.faults.traffic import TrafficFaults
 from kube_actors.cluster.programs.hosts import ClientHost, ClusterHost, NodeHost
 from kube_actors.cluster.programs.names import search_path
 from kube_actors.cluster.programs.objects import NetworkObjects

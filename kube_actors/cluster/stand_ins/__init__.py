@@ -7,7 +7,7 @@ Stand-ins need a POSIX system.
 """
 
 from kube_actors.cluster.stand_ins.envtest import Envtest
-from kube_actors.cluster.stand_ins.kind import Kind
+from kube_actors.cluster.stand_ins.kind.commands import Kind
 from kube_actors.cluster.stand_ins.server import Program, Tool, serving
 
 __all__ = ["Envtest", "Kind", "Program", "Tool", "serving"]

@@ -23,7 +23,8 @@ from kube_actors._base.frozen import define
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.cluster.cluster import Cluster
-from kube_actors.cluster.config import ClusterConfig, Timings
+from kube_actors.cluster.config.cluster import ClusterConfig
+from kube_actors.cluster.config.timings import Timings
 from kube_actors.cluster.load_balancer import listen
 from kube_actors.cluster.stand_ins.apiserver_flags import ApiServerFlags, read_apiserver_flags
 from kube_actors.cluster.stand_ins.go_flags import split_flags

@@ -16,7 +16,7 @@ import anyio
 from anyio.abc import ByteStream, SocketListener, TaskGroup
 from anyio.streams.buffered import BufferedByteReceiveStream
 
-from kube_actors.cluster.config import InvalidConfig
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.directory import cluster_directory
 from kube_actors.cluster.kind_replacement import (
     OWN_KUBECONFIG,

@@ -4,7 +4,3 @@ Reading metrics, computing the replica count and limiting the scaling rate are s
 Metrics come from the aggregated APIs ``metrics.k8s.io``, ``custom.metrics.k8s.io`` and
 ``external.metrics.k8s.io``.
 """
-
-from kube_actors.controllers.autoscaling.autoscaler import AUTOSCALER
-
-__all__ = ["AUTOSCALER"]

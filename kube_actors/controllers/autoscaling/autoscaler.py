@@ -60,7 +60,8 @@ from kube_actors.controllers.loop import (
     reference_to,
     split_key,
 )
-from kube_actors.controllers.objects import scale_path, write_status
+from kube_actors.controllers.objects.owners import scale_path
+from kube_actors.controllers.objects.statuses import write_status
 
 PERIOD_S = 15.0
 

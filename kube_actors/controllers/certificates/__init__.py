@@ -2,7 +2,3 @@
 
 Requests for external signers are only cleaned up, never signed here.
 """
-
-from kube_actors.controllers.certificates.requests import certificate_requests
-
-__all__ = ["certificate_requests"]

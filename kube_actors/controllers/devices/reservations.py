@@ -27,7 +27,7 @@ from kube_actors.controllers.loop import (
     split_key,
     whole,
 )
-from kube_actors.controllers.objects import FINISHED_PHASES
+from kube_actors.controllers.objects.pods import FINISHED_PHASES
 
 _CLAIMS = "resourceclaims"
 _UNSEEN_S = 10.0

@@ -26,7 +26,7 @@ from kube_actors.controllers.loop import (
     split_key,
     whole,
 )
-from kube_actors.controllers.objects import patch_pod_status
+from kube_actors.controllers.objects.pods import patch_pod_status
 
 POD_CLAIM_NAME = "resource.kubernetes.io/pod-claim-name"
 _TEMPLATES = "resourceclaimtemplates"

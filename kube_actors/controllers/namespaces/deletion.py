@@ -27,7 +27,7 @@ from kube_actors.controllers.loop import (
     independent,
     whole,
 )
-from kube_actors.controllers.objects import write_status
+from kube_actors.controllers.objects.statuses import write_status
 
 FINALIZER = "kubernetes"
 RECHECK_S = 1.0

@@ -33,7 +33,7 @@ from kube_actors.controllers.loop import (
     split_key,
     whole,
 )
-from kube_actors.controllers.objects import write_status
+from kube_actors.controllers.objects.statuses import write_status
 
 RESYNC_S = 300.0
 """``--resource-quota-sync-period``; only this resync notices pods stuck in termination."""

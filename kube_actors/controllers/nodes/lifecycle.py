@@ -30,7 +30,7 @@ from kube_actors.controllers.nodes.liveness import (
     silent_conditions,
 )
 from kube_actors.controllers.nodes.taints import evicting, retainted, wanted_taints
-from kube_actors.controllers.objects import PodRecord, patch_pod_status, pod_record
+from kube_actors.controllers.objects.pods import PodRecord, patch_pod_status, pod_record
 
 LEASE_NAMESPACE = "kube-node-lease"
 _LOST = ("False", "Unknown")

@@ -28,7 +28,7 @@ from kube_actors.controllers.loop import (
     seconds,
 )
 from kube_actors.controllers.nodes.liveness import NodeRecord, node_record
-from kube_actors.controllers.objects import FINISHED_PHASES, patch_pod_status
+from kube_actors.controllers.objects.pods import FINISHED_PHASES, patch_pod_status
 
 FINISHED = "finished"
 UNBOUND = "unbound"

@@ -28,7 +28,7 @@ from kube_actors.controllers.loop import (
     seconds,
     split_key,
 )
-from kube_actors.controllers.objects import patch_pod_status
+from kube_actors.controllers.objects.pods import patch_pod_status
 
 
 @frozen

@@ -21,11 +21,10 @@ from kube_actors.controllers.loop import (
     labels_of,
     own_key,
 )
-from kube_actors.controllers.objects import (
-    FINISHED_PHASES,
+from kube_actors.controllers.objects.pods import FINISHED_PHASES, ready_since_s
+from kube_actors.controllers.objects.selection import (
     chosen_from,
     labelled,
-    ready_since_s,
     selecting,
     selectors_for,
 )

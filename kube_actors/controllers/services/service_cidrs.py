@@ -23,7 +23,7 @@ from kube_actors.controllers.loop import (
     identity,
     own_key,
 )
-from kube_actors.controllers.objects import status_patch
+from kube_actors.controllers.objects.statuses import status_patch
 
 FINALIZER = "networking.k8s.io/service-cidr-finalizer"
 _READY = "Kubernetes Service CIDR is ready"

@@ -24,7 +24,7 @@ from kube_actors.controllers.loop import (
     Watch,
     identity,
 )
-from kube_actors.controllers.objects import safe_suffix, suffixed
+from kube_actors.controllers.objects.naming import safe_suffix, suffixed
 
 ENDPOINTS_MAX = 100
 SERVICE_NAME = "kubernetes.io/service-name"

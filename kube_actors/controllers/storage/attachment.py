@@ -32,7 +32,7 @@ from kube_actors.controllers.loop import (
     own_key,
     whole,
 )
-from kube_actors.controllers.objects import FINISHED_PHASES
+from kube_actors.controllers.objects.pods import FINISHED_PHASES
 from kube_actors.controllers.storage.protection import CLAIM_FIELDS, claims_of
 from kube_actors.controllers.storage.records import volume_record
 

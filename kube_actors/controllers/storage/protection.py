@@ -25,7 +25,7 @@ from kube_actors.controllers.loop import (
     own_key,
     split_key,
 )
-from kube_actors.controllers.objects import FINISHED_PHASES
+from kube_actors.controllers.objects.pods import FINISHED_PHASES
 
 CLAIM, VOLUME = "PersistentVolumeClaim", "PersistentVolume"
 CLAIM_FINALIZER, VOLUME_FINALIZER = "kubernetes.io/pvc-protection", "kubernetes.io/pv-protection"

@@ -21,7 +21,7 @@ from kube_actors.controllers.loop import (
     identity,
     reference_to,
 )
-from kube_actors.controllers.objects import template_digest, template_hash
+from kube_actors.controllers.objects.pod_template import template_digest, template_hash
 
 HASH_LABEL = "controller-revision-hash"
 

@@ -36,7 +36,8 @@ from kube_actors.controllers.loop import (
     split_key,
     whole,
 )
-from kube_actors.controllers.objects import BY_OWNER, BY_UID, owner_keys, write_status
+from kube_actors.controllers.objects.owners import BY_OWNER, BY_UID, owner_keys
+from kube_actors.controllers.objects.statuses import write_status
 
 SCHEDULED = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 MISSED_MAX = 100

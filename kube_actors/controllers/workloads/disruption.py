@@ -37,19 +37,17 @@ from kube_actors.controllers.loop import (
     seconds,
     split_key,
 )
-from kube_actors.controllers.objects import (
-    BY_UID,
-    PodRecord,
+from kube_actors.controllers.objects.int_or_percent import scaled_value
+from kube_actors.controllers.objects.owners import BY_UID, scale_path
+from kube_actors.controllers.objects.pods import PodRecord, pod_record
+from kube_actors.controllers.objects.selection import (
     chosen_from,
     labelled,
-    pod_record,
     required_labels_of,
-    scale_path,
-    scaled_value,
     selecting,
     selectors_for,
-    write_status,
 )
+from kube_actors.controllers.objects.statuses import write_status
 
 DISRUPTED_FOR_S = 120.0
 SCALED = ("replicasets", "statefulsets", "deployments", "replicationcontrollers")

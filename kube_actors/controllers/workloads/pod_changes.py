@@ -16,7 +16,7 @@ from kube_actors.controllers.loop import (
     Round,
     Together,
 )
-from kube_actors.controllers.objects import safe_suffix
+from kube_actors.controllers.objects.naming import safe_suffix
 
 
 def name_seed(owner_uid: str, owned: Iterable[CachedObject], round_: Round) -> str:

@@ -33,20 +33,18 @@ from kube_actors.controllers.loop import (
     own_key,
     split_key,
 )
-from kube_actors.controllers.objects import (
+from kube_actors.controllers.objects.claims import claim
+from kube_actors.controllers.objects.naming import safe_suffix
+from kube_actors.controllers.objects.owners import (
     BY_CLAIMANT,
     BY_OWNER,
-    PodRecord,
-    availability_wait,
-    claim,
     claimant_keys,
     orphan_in,
-    pod_from,
-    pod_record,
-    safe_suffix,
-    status_patch,
     workload_selector,
 )
+from kube_actors.controllers.objects.pod_template import pod_from
+from kube_actors.controllers.objects.pods import PodRecord, availability_wait, pod_record
+from kube_actors.controllers.objects.statuses import status_patch
 from kube_actors.controllers.workloads.pod_changes import (
     as_retries,
     create_pods,

@@ -4,7 +4,3 @@ The JSON gateway maps ``POST /v3/…`` onto the gRPC methods in the same process
 of etcd 3.5. The probes are ``/version``, ``/health``, ``/livez``, ``/readyz`` and ``/metrics``.
 The caller provides the HTTP server.
 """
-
-from kube_actors.etcd.gateway.app import Gateway
-
-__all__ = ["Gateway"]

@@ -12,7 +12,7 @@ import orjson
 from kube_actors.actor import Actor, ActorError, Address, ReadMetrics
 from kube_actors.etcd.failures import to_grpc
 from kube_actors.etcd.gateway.transports import JSON, TEXT
-from kube_actors.etcd.services import VERSION
+from kube_actors.etcd.services.maintenance import VERSION
 from kube_actors.store.messages import AlarmKind, GetStatus, MemberStatus, Range
 
 TIMEOUT_S = 5.0

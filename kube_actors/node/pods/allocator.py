@@ -19,19 +19,19 @@ from kube_actors.api import (
     tolerations_of,
     with_resources,
 )
-from kube_actors.node.lifecycle import (
-    SYSTEM_CRITICAL_PRIORITY,
-    TERMINAL,
-    Eviction,
+from kube_actors.node.lifecycle.actions import TERMINAL
+from kube_actors.node.lifecycle.admission import (
     NodeAllocation,
     NodeInfo,
     PodAllocation,
-    PreemptionCandidate,
-    Rejection,
-    Resize,
     allocation_of,
     check_node_constraints,
     node_info_of,
+)
+from kube_actors.node.lifecycle.observation import Eviction, Rejection, Resize
+from kube_actors.node.lifecycle.preemption import (
+    SYSTEM_CRITICAL_PRIORITY,
+    PreemptionCandidate,
     pods_to_preempt,
 )
 from kube_actors.node.pods.context import NodeContext

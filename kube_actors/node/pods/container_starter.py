@@ -17,19 +17,12 @@ from kube_actors.node.env import (
     valid_utf8,
 )
 from kube_actors.node.images import logins_for
-from kube_actors.node.lifecycle import (
-    BackoffPolicies,
-    Problem,
-    Pull,
-    Role,
-    Start,
-    definition_of,
-    limits_of,
-    oom_score_adj,
-    roles,
-    security_of,
-    unenforced,
-)
+from kube_actors.node.lifecycle.actions import Pull, Start
+from kube_actors.node.lifecycle.assessment import BackoffPolicies
+from kube_actors.node.lifecycle.observation import Problem
+from kube_actors.node.lifecycle.oom_score import oom_score_adj
+from kube_actors.node.lifecycle.restarts import Role, definition_of, roles
+from kube_actors.node.lifecycle.security import limits_of, security_of, unenforced
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.mounter import VolumeMounter, VolumeProblem

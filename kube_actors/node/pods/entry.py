@@ -12,7 +12,8 @@ from kube_actors.api import Object, containers_of
 from kube_actors.client import CacheEntry
 from kube_actors.node.backoff import Backoff
 from kube_actors.node.env import Reference
-from kube_actors.node.lifecycle import Eviction, PodAllocation, Problem, Rejection, Resize
+from kube_actors.node.lifecycle.admission import PodAllocation
+from kube_actors.node.lifecycle.observation import Eviction, Problem, Rejection, Resize
 from kube_actors.node.probes import ProbeResults, ProbeSpec, ProbeState, combine_probe_results
 from kube_actors.node.runtimes import ProbeKind
 

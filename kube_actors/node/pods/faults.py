@@ -11,7 +11,8 @@ from attrs import evolve, field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
-from kube_actors.node.lifecycle import Action, Observed, Problem, Pull, Start
+from kube_actors.node.lifecycle.actions import Action, Pull, Start
+from kube_actors.node.lifecycle.observation import Observed, Problem
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.queue import PodQueue
 from kube_actors.node.runtimes import ImageState, ImageStatus

@@ -1,7 +1,7 @@
 """Pod worker metrics, with the upstream kubelet's names and histogram buckets."""
 
 from kube_actors.actor import Metrics, read_help_texts
-from kube_actors.node.lifecycle import Action, Pull, RunSandbox, Start, Stop, StopSandbox
+from kube_actors.node.lifecycle.actions import Action, Pull, RunSandbox, Start, Stop, StopSandbox
 
 HELP_TEXTS = read_help_texts("""\
 kubelet_pod_start_duration_seconds Time from first seeing a pod to reporting it as running.

@@ -13,7 +13,10 @@ import orjson
 from attrs import evolve
 
 from kube_actors.api import Object, container_statuses
-from kube_actors.node.lifecycle import RESIZING, Resize, is_outdated, limits_of
+from kube_actors.node.lifecycle.observation import Resize
+from kube_actors.node.lifecycle.restarts import is_outdated
+from kube_actors.node.lifecycle.security import limits_of
+from kube_actors.node.lifecycle.status import RESIZING
 from kube_actors.node.pods.container_starter import container_of
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry

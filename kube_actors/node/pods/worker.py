@@ -18,17 +18,13 @@ from kube_actors.client import NoAddress
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.backoff import BackoffPolicy
 from kube_actors.node.env import MissingReference
-from kube_actors.node.lifecycle import (
+from kube_actors.node.lifecycle.actions import (
     GRACE_S_MIN,
     POST_START_FAILED,
     TERMINAL,
     Action,
-    BackoffPolicies,
-    Eviction,
     Finish,
-    Observed,
     PodActions,
-    Problem,
     Pull,
     Reclaim,
     RunSandbox,
@@ -37,15 +33,13 @@ from kube_actors.node.lifecycle import (
     Stop,
     StopSandbox,
     compute_pod_actions,
-    compute_status,
-    fails_at_reboot,
-    images_of,
-    recover_runs,
     restarts_unreported_exit,
-    shutdown_eviction,
-    unenforced,
-    with_namespaces,
 )
+from kube_actors.node.lifecycle.assessment import BackoffPolicies, images_of
+from kube_actors.node.lifecycle.observation import Eviction, Observed, Problem, recover_runs
+from kube_actors.node.lifecycle.security import unenforced, with_namespaces
+from kube_actors.node.lifecycle.shutdown import fails_at_reboot, shutdown_eviction
+from kube_actors.node.lifecycle.status import compute_status
 from kube_actors.node.name_files import hostname_of
 from kube_actors.node.pods.allocator import Allocator
 from kube_actors.node.pods.attachments import Attachments

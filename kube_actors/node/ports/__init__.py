@@ -4,7 +4,3 @@ A socket that is bound to 0.0.0.0 or :: also receives the traffic for every othe
 pods that it answers for get a ``PortConflict`` event. Sockets are found by polling /proc, so one
 that is short-lived, or that belongs to another user, may go unnoticed.
 """
-
-from kube_actors.node.ports.monitor import PortMonitor
-
-__all__ = ["PortMonitor"]

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from kube_actors.node.lifecycle import STORAGE, DiskUsage
+from kube_actors.node.lifecycle.eviction import STORAGE, DiskUsage
 from kube_actors.node.runtimes import ContainerStats
 
 _BLOCK_BYTES = 512

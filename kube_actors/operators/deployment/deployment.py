@@ -16,7 +16,7 @@ from kube_actors.operators.deployment.certificates import client_configs, make_c
 from kube_actors.operators.deployment.placeholders import fill_placeholders
 from kube_actors.operators.deployment.volumes import move_shared_tmp
 from kube_actors.operators.deployment.webhooks import drop_foreign_webhooks
-from kube_actors.operators.runners import given_arguments
+from kube_actors.operators.runners.protocol import given_arguments
 from kube_actors.serialization import checked
 
 _WORKLOADS = ("Deployment", "StatefulSet")

@@ -26,15 +26,10 @@ from kube_actors.operators.deployment.volumes import (
     writable_mounts,
 )
 from kube_actors.operators.deployment.webhooks import selects
-from kube_actors.operators.record import Incident, IncidentType
-from kube_actors.operators.runners import (
-    Command,
-    Operator,
-    OperatorImage,
-    OperatorInstance,
-    Resumable,
-    Stage,
-)
+from kube_actors.operators.record.incidents import Incident, IncidentType
+from kube_actors.operators.runners.command import Command
+from kube_actors.operators.runners.image import OperatorImage
+from kube_actors.operators.runners.protocol import Operator, OperatorInstance, Resumable, Stage
 from kube_actors.simulation.files import PLACEHOLDER
 
 _LOOPBACK = "127.0.0.1"

@@ -9,7 +9,8 @@ from itertools import islice
 from pathlib import Path
 
 from kube_actors.api import Object
-from kube_actors.operators.record import EMPTY_FILE, LOG_FILE, is_log_entry, mask_volatile
+from kube_actors.operators.record.logs import is_log_entry
+from kube_actors.operators.record.record import EMPTY_FILE, LOG_FILE, mask_volatile
 from kube_actors.simulation.files import PLACEHOLDER
 
 FILES_MAX, _BYTES_MAX = 1000, 1 << 20

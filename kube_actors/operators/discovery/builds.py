@@ -10,7 +10,7 @@ from typing import NamedTuple
 from kube_actors.node.runtimes import process
 from kube_actors.operators.discovery.languages import cargo_target
 from kube_actors.operators.discovery.repository import Repository
-from kube_actors.operators.runners import require_sandbox
+from kube_actors.operators.runners.sandbox import require_sandbox
 
 _COMPILED = r"(\.[cm]?js|\.d\.ts)(\.map)?"
 

@@ -13,7 +13,7 @@ from attrs import evolve, frozen
 
 from kube_actors.api import Object
 from kube_actors.campaign.charts import defined_kinds, render
-from kube_actors.operators.deployment import Deployment, read_deployment
+from kube_actors.operators.deployment.deployment import Deployment, read_deployment
 from kube_actors.operators.discovery import made_up
 from kube_actors.operators.discovery.inputs import Inputs, inline, input_options
 from kube_actors.operators.discovery.installation import (

@@ -5,12 +5,12 @@ from collections.abc import Collection
 
 from kube_actors.api import Object
 from kube_actors.campaign.charts import defined_kinds, render
-from kube_actors.operators.deployment import Deployment
+from kube_actors.operators.deployment.deployment import Deployment
 from kube_actors.operators.discovery.inputs import Inputs
 from kube_actors.operators.discovery.observation import served_kinds
 from kube_actors.operators.discovery.repository import DOCKERFILE, Choice
 from kube_actors.operators.discovery.samples import DOCS
-from kube_actors.operators.record import OperatorRecord
+from kube_actors.operators.record.record import OperatorRecord
 
 _OF_THIS_MACHINE = ("PYTHONPATH", "ENABLE_WEBHOOKS")
 

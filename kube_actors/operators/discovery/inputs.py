@@ -14,7 +14,7 @@ from attrs import frozen
 
 from kube_actors.api import Object, StatusError
 from kube_actors.api.selectors import parse_label_selector
-from kube_actors.operators.deployment import with_namespaces
+from kube_actors.operators.deployment.deployment import with_namespaces
 from kube_actors.operators.discovery import made_up
 from kube_actors.operators.discovery.observation import Observation, Served, Watch
 from kube_actors.operators.discovery.repository import Choice, Repository, is_auxiliary

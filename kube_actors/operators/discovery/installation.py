@@ -8,7 +8,7 @@ from pathlib import Path
 
 from kube_actors.api import Object, StatusError
 from kube_actors.campaign.charts import defined_kinds, find_chart, is_rendered, render
-from kube_actors.operators.deployment import AmbiguousWorkload, Deployment
+from kube_actors.operators.deployment.deployment import AmbiguousWorkload, Deployment
 from kube_actors.operators.discovery.made_up import minimal, open_definition, value_for
 from kube_actors.operators.discovery.repository import Choice, Repository, is_auxiliary
 from kube_actors.serialization import InputError, parse_document

@@ -8,7 +8,7 @@ from typing import Any
 
 from kube_actors.api import Object
 from kube_actors.campaign.redaction import name_ends_with
-from kube_actors.operators.scenarios import required_of
+from kube_actors.operators.scenarios.values import required_of
 
 NAME = "sample"
 """The name used in generated objects.

@@ -20,7 +20,8 @@ from kube_actors.operators.judge import (
     unmet_goals,
     without_probes,
 )
-from kube_actors.operators.record import NOISE, OperatorRecord, is_write, key_of, last_error
+from kube_actors.operators.record.logs import last_error
+from kube_actors.operators.record.record import NOISE, OperatorRecord, is_write, key_of
 from kube_actors.operators.report import describe, describe_unmet
 
 _NOT_FOUND = re.compile(r"""(\w+)(?:\.[\w.-]+)? \\*["']([a-z\d][a-z\d.-]*)\\*["'] not found""")

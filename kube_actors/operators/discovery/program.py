@@ -7,7 +7,8 @@ from pathlib import Path, PurePosixPath
 
 from kube_actors.api import Object
 from kube_actors.node.images import Stage, read_dockerfile
-from kube_actors.operators.deployment import Deployment, program_arguments, split_command
+from kube_actors.operators.deployment.arguments import program_arguments, split_command
+from kube_actors.operators.deployment.deployment import Deployment
 from kube_actors.operators.discovery import python
 from kube_actors.operators.discovery.go import find_go_programs
 from kube_actors.operators.discovery.languages import find_other_programs

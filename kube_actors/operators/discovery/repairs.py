@@ -12,7 +12,7 @@ from attrs import evolve
 from kube_actors.api import Object
 from kube_actors.campaign.charts import defined_kinds
 from kube_actors.campaign.redaction import name_ends_with
-from kube_actors.operators.deployment import with_namespaces
+from kube_actors.operators.deployment.deployment import with_namespaces
 from kube_actors.operators.discovery import made_up
 from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.inputs import Input, Inputs, fitted, inline, with_metadata
@@ -28,7 +28,7 @@ from kube_actors.operators.discovery.observation import (
 from kube_actors.operators.discovery.repository import Choice, Repository
 from kube_actors.operators.discovery.samples import find_samples
 from kube_actors.operators.plan import OperatorTest, has_custom_group
-from kube_actors.operators.record import OperatorRecord
+from kube_actors.operators.record.record import OperatorRecord
 
 _SUPPLIED_MAX = 6
 _NAME = re.compile(r"[a-z\d]([a-z\d-]*[a-z\d])?")

@@ -28,9 +28,9 @@ from kube_actors.operators.discovery.repository import Choice, NotDiscovered
 from kube_actors.operators.discovery.trial import Trial
 from kube_actors.operators.judge import JudgedRecord
 from kube_actors.operators.plan import NeedsProcess, OperatorTest, has_custom_group
-from kube_actors.operators.record import last_error
+from kube_actors.operators.record.logs import last_error
 from kube_actors.operators.report import describe_start_cause, describe_start_failure
-from kube_actors.operators.runners import require_sandbox
+from kube_actors.operators.runners.sandbox import require_sandbox
 
 _RUNS_MAX, _REPAIRS_MAX, _STARTED_MAX = 24, 8, 3
 _FAILURES_MAX = 2

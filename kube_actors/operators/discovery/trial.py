@@ -12,7 +12,7 @@ from attrs import evolve
 from kube_actors.api import Object, StatusError
 from kube_actors.apiserver import Request
 from kube_actors.faults import Traced
-from kube_actors.operators.deployment import with_namespaces
+from kube_actors.operators.deployment.deployment import with_namespaces
 from kube_actors.operators.discovery.inputs import Input
 from kube_actors.operators.discovery.observation import (
     Grade,
@@ -25,8 +25,12 @@ from kube_actors.operators.discovery.observation import (
 )
 from kube_actors.operators.judge import Expectations, JudgedRecord
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected
-from kube_actors.operators.record import INVARIANTS, Exited, Incident, IncidentType, Key, split_log
-from kube_actors.operators.run import START_S, OperatorRun, Workload
+from kube_actors.operators.record.events import Exited, Key
+from kube_actors.operators.record.incidents import Incident, IncidentType
+from kube_actors.operators.record.logs import split_log
+from kube_actors.operators.record.record import INVARIANTS
+from kube_actors.operators.run.operator_run import OperatorRun, Workload
+from kube_actors.operators.run.waiting import START_S
 
 _CRASHES_MAX = 8
 _IDLE_S, _POLL_S = 6.0, 65.0

@@ -9,18 +9,15 @@ from typing import NamedTuple
 
 from kube_actors.api import Object
 from kube_actors.faults import Traced
-from kube_actors.operators.record import (
+from kube_actors.operators.record.events import (
     Change,
     CleanUpStarted,
-    Difference,
     Key,
-    OperatorRecord,
     RestartRequested,
     Started,
-    fields_of,
-    is_annotation,
-    is_successful_write,
 )
+from kube_actors.operators.record.fields import Difference, fields_of, is_annotation
+from kube_actors.operators.record.record import OperatorRecord, is_successful_write
 
 _COPY = re.compile(
     r"(\.metadata\.annotations\..*/|\.status\.kopf\.)last-(handled|applied)-configuration(-\w+)?"

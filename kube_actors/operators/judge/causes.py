@@ -15,15 +15,14 @@ from kube_actors.faults import Traced
 from kube_actors.operators.judge.identifiers import field_signature, signature
 from kube_actors.operators.judge.judged_record import JudgedRecord
 from kube_actors.operators.plan import InjectionPoint
-from kube_actors.operators.record import (
+from kube_actors.operators.record.events import Remark
+from kube_actors.operators.record.fields import Difference
+from kube_actors.operators.record.logs import LoggedError, logged_errors
+from kube_actors.operators.record.record import (
     SAFETY,
-    Difference,
-    LoggedError,
     OperatorRecord,
-    Remark,
     is_successful_write,
     is_write,
-    logged_errors,
 )
 
 _SITUATIONS = {

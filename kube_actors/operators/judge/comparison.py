@@ -31,17 +31,9 @@ from kube_actors.operators.judge.patterns import is_ignored, is_insisted_on
 from kube_actors.operators.judge.repeats import Lists
 from kube_actors.operators.judge.rollouts import missed_rollouts
 from kube_actors.operators.judge.view import RULES, View, is_compared
-from kube_actors.operators.record import (
-    COUNT,
-    Change,
-    Difference,
-    Fields,
-    Key,
-    OperatorRecord,
-    State,
-    differing,
-    written,
-)
+from kube_actors.operators.record.events import Change, Key, State
+from kube_actors.operators.record.fields import COUNT, Difference, Fields, differing
+from kube_actors.operators.record.record import OperatorRecord, written
 
 _IDENTITY = re.compile(r"\.metadata\.(uid|creationTimestamp|ownerReferences\[\d+\]\.uid)$")
 """Matches the UIDs and creation times, which differ in every run whatever the operator does."""

@@ -8,16 +8,14 @@ from itertools import takewhile
 from operator import and_
 from typing import Any, NamedTuple
 
-from kube_actors.operators.record import (
-    NEAR_S,
+from kube_actors.operators.record.fields import fields_of
+from kube_actors.operators.record.instants import NEAR_S, clock_of, instant_of
+from kube_actors.operators.record.record import (
     WORD,
     OperatorRecord,
-    clock_of,
     digest,
-    fields_of,
     find_volatile,
     given_forms,
-    instant_of,
     written,
 )
 

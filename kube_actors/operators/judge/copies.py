@@ -14,17 +14,14 @@ from kube_actors.operators.judge.constants import is_setting, lines_of
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.patterns import is_ignored
 from kube_actors.operators.judge.provenance import is_assigned
-from kube_actors.operators.record import (
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.fields import Copy, Difference, fields_of, is_annotation
+from kube_actors.operators.record.record import (
     WORD,
-    Copy,
-    Difference,
-    Key,
     OperatorRecord,
     digest,
-    fields_of,
     find_volatile,
     has_time,
-    is_annotation,
     is_custom,
     written,
 )

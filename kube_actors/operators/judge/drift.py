@@ -7,7 +7,8 @@ from attrs import evolve
 from kube_actors.api import Object
 from kube_actors.operators.judge.exemptions import BY_DESIGN, SLOW
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
-from kube_actors.operators.record import Change, Key, OperatorRecord
+from kube_actors.operators.record.events import Change, Key
+from kube_actors.operators.record.record import OperatorRecord
 
 DRIFT = "drift"
 _SERVING = ("deployments", "statefulsets", "daemonsets", "services")

@@ -14,15 +14,10 @@ from kube_actors.operators.judge.paths import ORACLE
 from kube_actors.operators.judge.symptoms import Symptom
 from kube_actors.operators.judge.unmet import Unmet
 from kube_actors.operators.plan import InjectionPoint
-from kube_actors.operators.record import (
-    Change,
-    Difference,
-    LoggedError,
-    OperatorRecord,
-    collapse,
-    error_signatures,
-    logged_errors,
-)
+from kube_actors.operators.record.events import Change
+from kube_actors.operators.record.fields import Difference, collapse
+from kube_actors.operators.record.logs import LoggedError, error_signatures, logged_errors
+from kube_actors.operators.record.record import OperatorRecord
 
 _READINESS = re.compile(r"(?i)^\.status\..*(ready|available)")
 

@@ -20,18 +20,20 @@ from kube_actors.operators.judge.orphans import orphans
 from kube_actors.operators.judge.patterns import is_count_ignored, is_insisted_on
 from kube_actors.operators.judge.provenance import Issued
 from kube_actors.operators.judge.view import Masking, View, is_compared
-from kube_actors.operators.record import (
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.fields import (
     COUNT,
-    EMPTY_FILE,
-    LOG_FILE,
-    VOLUME_FILES,
     Difference,
     Fields,
-    Key,
-    OperatorRecord,
     differing,
     field_rank,
     fields_of,
+)
+from kube_actors.operators.record.record import (
+    EMPTY_FILE,
+    LOG_FILE,
+    VOLUME_FILES,
+    OperatorRecord,
     is_custom,
     is_write,
 )

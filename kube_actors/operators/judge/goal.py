@@ -23,19 +23,16 @@ from kube_actors.operators.judge.rollouts import rollouts
 from kube_actors.operators.judge.symptoms import Weight
 from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.judge.work import has_done_main_job, real_work
-from kube_actors.operators.record import (
+from kube_actors.operators.record.events import Key, LogLine
+from kube_actors.operators.record.fields import fields_of
+from kube_actors.operators.record.logs import is_error, last_error, readable
+from kube_actors.operators.record.record import (
     NOISE,
-    Key,
-    LogLine,
     OperatorRecord,
-    fields_of,
     is_custom,
-    is_error,
     is_successful_write,
     is_write,
     key_of,
-    last_error,
-    readable,
 )
 
 _BAD_PHASES = ("failed", "failure", "error", "pending", "degraded", "creating", "provisioning")

@@ -13,7 +13,8 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from kube_actors.operators.record import OperatorRecord, fields_of, has_time, is_custom
+from kube_actors.operators.record.fields import fields_of
+from kube_actors.operators.record.record import OperatorRecord, has_time, is_custom
 
 _LOG_LINE = re.compile(r"\d\d:\d\d:\d\d\S* .*[a-z]{3}")
 _LEADING_TIME = re.compile(r"(\w+=)?([^a-z]|(?<=[A-Z])[a-z]{2}\b)*\d\d:\d\d:\d\d")

@@ -11,7 +11,8 @@ from typing import Final
 from kube_actors.campaign.redaction import truncated
 from kube_actors.operators.judge.symptoms import Doubt, Symptom, SymptomType
 from kube_actors.operators.judge.unmet import Unmet, UnmetType
-from kube_actors.operators.record import COUNT, Difference, IncidentType, Repeated
+from kube_actors.operators.record.fields import COUNT, Difference, Repeated
+from kube_actors.operators.record.incidents import IncidentType
 
 _KINDS: Final[Mapping[SymptomType | IncidentType, str]] = {
     IncidentType.HOT_LOOP: "`{s.subject}` came 0 times within 0 s",

@@ -5,7 +5,7 @@ from typing import Any
 from attrs import define, field, fields
 
 from kube_actors.operators.judge.symptoms import Symptom
-from kube_actors.operators.record import NON_FATAL, OperatorRecord
+from kube_actors.operators.record.record import NON_FATAL, OperatorRecord
 
 
 @define

@@ -3,13 +3,8 @@
 from collections import Counter
 from typing import NamedTuple
 
-from kube_actors.operators.record import (
-    Change,
-    Key,
-    OperatorRecord,
-    is_successful_write,
-    key_of,
-)
+from kube_actors.operators.record.events import Change, Key
+from kube_actors.operators.record.record import OperatorRecord, is_successful_write, key_of
 
 
 class Loss(NamedTuple):

@@ -13,7 +13,8 @@ from itertools import takewhile
 
 from attrs import evolve, frozen
 
-from kube_actors.operators.record import Key, State, mask_volatile
+from kube_actors.operators.record.events import Key, State
+from kube_actors.operators.record.record import mask_volatile
 
 _HASH_LABELS = ("pod-template-hash", "controller-revision-hash", "controller.kubernetes.io/hash")
 _OWNER_DEPTH_MAX = 5

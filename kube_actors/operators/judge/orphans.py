@@ -1,6 +1,7 @@
 """The objects that outlive their owner. Pure."""
 
-from kube_actors.operators.record import Change, Key, OperatorRecord, is_custom
+from kube_actors.operators.record.events import Change, Key
+from kube_actors.operators.record.record import OperatorRecord, is_custom
 
 
 def orphans(record: OperatorRecord) -> set[Key]:

@@ -5,15 +5,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from kube_actors.operators.judge.names import Names
-from kube_actors.operators.record import (
-    Change,
-    Difference,
-    Key,
-    OperatorRecord,
-    Started,
-    digest,
-    is_custom,
-)
+from kube_actors.operators.record.events import Change, Key, Started
+from kube_actors.operators.record.fields import Difference
+from kube_actors.operators.record.record import OperatorRecord, digest, is_custom
 
 _CERTIFICATE = re.compile(r"(?i)(^|[-_.])(crt|cert|certificate|pem|p12|jks|csr)$|cert\.pem$")
 _PRIVATE_KEY = re.compile(r"(?i)[-_.]key$|^key$")

@@ -17,18 +17,9 @@ from kube_actors.operators.judge.goal import obstacles
 from kube_actors.operators.judge.provenance import past_values
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.judge.work import real_work
-from kube_actors.operators.record import (
-    COUNT,
-    Change,
-    Difference,
-    Key,
-    OperatorRecord,
-    StepTaken,
-    fields_of,
-    is_annotation,
-    is_custom,
-    written,
-)
+from kube_actors.operators.record.events import Change, Key, StepTaken
+from kube_actors.operators.record.fields import COUNT, Difference, fields_of, is_annotation
+from kube_actors.operators.record.record import OperatorRecord, is_custom, written
 
 ORACLE = "path-independence"
 _REVISIONS = ("controllerrevisions", "replicasets")

@@ -6,7 +6,9 @@ from fnmatch import fnmatchcase
 from glob import escape
 
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import COUNT, VOLUME_FILES, Key, OperatorRecord, fields_of
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.fields import COUNT, fields_of
+from kube_actors.operators.record.record import VOLUME_FILES, OperatorRecord
 
 _SIMILARITY_MIN = 0.85
 

@@ -6,12 +6,8 @@ from itertools import groupby
 from kube_actors.faults import Traced
 from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.judge.work import real_work
-from kube_actors.operators.record import (
-    Change,
-    OperatorRecord,
-    is_successful_write,
-    is_write,
-)
+from kube_actors.operators.record.events import Change
+from kube_actors.operators.record.record import OperatorRecord, is_successful_write, is_write
 
 
 def lack_of_progress(record: OperatorRecord, changed: Collection[str]) -> Unmet | None:

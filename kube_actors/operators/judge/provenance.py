@@ -14,20 +14,10 @@ from typing import Any
 
 from kube_actors.api import Object
 from kube_actors.operators.judge.names import Names
-from kube_actors.operators.record import (
-    NEAR_S,
-    TIME,
-    Difference,
-    Key,
-    OperatorRecord,
-    clock_of,
-    field_rank,
-    fields_of,
-    instant_of,
-    is_custom,
-    is_given,
-    key_of,
-)
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.fields import Difference, field_rank, fields_of
+from kube_actors.operators.record.instants import NEAR_S, clock_of, instant_of
+from kube_actors.operators.record.record import TIME, OperatorRecord, is_custom, is_given, key_of
 
 _ASSIGNED = {
     "pods": r"\.spec\.nodeName|\.status\.((pod|host)IPs?(\[.*)?|.*\.containerID)",

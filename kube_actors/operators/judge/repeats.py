@@ -16,17 +16,9 @@ from kube_actors.api import Object
 from kube_actors.operators.judge.histories import Histories, entries_in, find_histories, is_log
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.patterns import is_ignored
-from kube_actors.operators.record import (
-    COUNT,
-    Change,
-    Difference,
-    Key,
-    OperatorRecord,
-    Repeated,
-    fields_of,
-    mask_volatile,
-    written,
-)
+from kube_actors.operators.record.events import Change, Key
+from kube_actors.operators.record.fields import COUNT, Difference, Repeated, fields_of
+from kube_actors.operators.record.record import OperatorRecord, mask_volatile, written
 
 Field = tuple[Key, str]
 _NAME = re.compile(r"[a-z0-9-]+")

@@ -8,7 +8,8 @@ from kube_actors.campaign import Exempted
 from kube_actors.operators.judge.exemptions import SLOW, VARIES
 from kube_actors.operators.judge.failures import Failure
 from kube_actors.operators.judge.judged_record import JudgedRecord
-from kube_actors.operators.record import SAFETY, Change, Remark
+from kube_actors.operators.record.events import Change, Remark
+from kube_actors.operators.record.record import SAFETY
 
 
 def may_be_slow(record: JudgedRecord) -> bool:

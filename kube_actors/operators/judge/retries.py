@@ -7,17 +7,10 @@ from itertools import pairwise
 
 from kube_actors.faults import Traced
 from kube_actors.operators.judge.unmet import Unmet, UnmetType
-from kube_actors.operators.record import (
-    NOISE,
-    CleanUpStarted,
-    OperatorRecord,
-    fields_of,
-    is_custom,
-    is_error,
-    is_write,
-    readable,
-    template_of,
-)
+from kube_actors.operators.record.events import CleanUpStarted
+from kube_actors.operators.record.fields import fields_of
+from kube_actors.operators.record.logs import is_error, readable, template_of
+from kube_actors.operators.record.record import NOISE, OperatorRecord, is_custom, is_write
 
 _UNREACHABLE = re.compile(
     r"connection refused|connect call failed|no such host|network is unreachable|no route to host"

@@ -25,7 +25,8 @@ from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.runs import RETAINED
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import VOLUME_FILES, Exited, Key, OperatorRecord, written
+from kube_actors.operators.record.events import Exited, Key
+from kube_actors.operators.record.record import VOLUME_FILES, OperatorRecord, written
 
 _REASON_MAX = 60
 

@@ -8,17 +8,9 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from kube_actors.api import Object
-from kube_actors.operators.record import (
-    Change,
-    Difference,
-    Fields,
-    Key,
-    Moment,
-    OperatorRecord,
-    Renewed,
-    differing,
-    fields_of,
-)
+from kube_actors.operators.record.events import Change, Key, Moment
+from kube_actors.operators.record.fields import Difference, Fields, Renewed, differing, fields_of
+from kube_actors.operators.record.record import OperatorRecord
 
 _WORKLOADS = {("apps", name) for name in ("deployments", "statefulsets", "daemonsets")}
 _CONFIGS = {("", "configmaps"), ("", "secrets")}

@@ -15,17 +15,10 @@ from kube_actors.operators.judge.permissions import lack_of_progress
 from kube_actors.operators.judge.rollouts import rollouts
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import (
-    COUNT,
-    NON_FATAL,
-    Change,
-    Difference,
-    Incident,
-    IncidentType,
-    Key,
-    OperatorRecord,
-    RestartRequested,
-)
+from kube_actors.operators.record.events import Change, Key, RestartRequested
+from kube_actors.operators.record.fields import COUNT, Difference
+from kube_actors.operators.record.incidents import Incident, IncidentType
+from kube_actors.operators.record.record import NON_FATAL, OperatorRecord
 
 _VIOLATES: Final = {
     IncidentType.HOT_LOOP: "quiescence",

@@ -19,10 +19,10 @@ from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.judge.patterns import is_count_ignored
 from kube_actors.operators.judge.symptoms import Symptom, SymptomType, Weight
 from kube_actors.operators.judge.work import real_work
-from kube_actors.operators.record import (
-    COUNT,
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.fields import COUNT
+from kube_actors.operators.record.record import (
     NON_FATAL,
-    Key,
     OperatorRecord,
     digest,
     is_custom,

@@ -7,7 +7,10 @@ from attrs import evolve, frozen
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.operators.judge.losses import Loss
 from kube_actors.operators.judge.unmet import Unmet
-from kube_actors.operators.record import Difference, IncidentType, Key, OperatorRecord, SecretValue
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.fields import Difference
+from kube_actors.operators.record.incidents import IncidentType, SecretValue
+from kube_actors.operators.record.record import OperatorRecord
 
 
 class SymptomType(Enum):

@@ -17,7 +17,7 @@ from kube_actors.operators.judge.patterns import matched_patterns, unmatched_pat
 from kube_actors.operators.judge.symptoms import SymptomType, Weight
 from kube_actors.operators.judge.work import has_done_main_job
 from kube_actors.operators.plan import InjectionPoint, OperatorTest
-from kube_actors.operators.record import INVARIANTS, OperatorRecord
+from kube_actors.operators.record.record import INVARIANTS, OperatorRecord
 
 
 class RunResult(NamedTuple):

@@ -3,7 +3,7 @@
 from enum import Enum, auto
 from typing import NamedTuple
 
-from kube_actors.operators.record import Key
+from kube_actors.operators.record.events import Key
 
 
 class UnmetType(Enum):

@@ -27,15 +27,9 @@ from kube_actors.operators.judge.symptoms import Doubt, Symptom, SymptomType
 from kube_actors.operators.judge.unmet import Unmet, UnmetType
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import Step
-from kube_actors.operators.record import (
-    NON_FATAL,
-    Change,
-    Key,
-    OperatorRecord,
-    fields_of,
-    is_custom,
-    reactions,
-)
+from kube_actors.operators.record.events import Change, Key
+from kube_actors.operators.record.fields import fields_of
+from kube_actors.operators.record.record import NON_FATAL, OperatorRecord, is_custom, reactions
 
 
 class Obstacle(Enum):

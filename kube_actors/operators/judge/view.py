@@ -21,15 +21,10 @@ from kube_actors.operators.judge.histories import Histories, is_log
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.patterns import is_ignored, is_insisted_on
 from kube_actors.operators.judge.provenance import is_assigned
-from kube_actors.operators.record import (
-    Fields,
-    Key,
-    OperatorRecord,
-    State,
-    clock_of,
-    fields_of,
-    mask_volatile,
-)
+from kube_actors.operators.record.events import Key, State
+from kube_actors.operators.record.fields import Fields, fields_of
+from kube_actors.operators.record.instants import clock_of
+from kube_actors.operators.record.record import OperatorRecord, mask_volatile
 
 RULES = (ISSUED, IGNORED, BOOKKEEPING, HISTORY, OPAQUE_FILE, REPORTED, VARIES)
 """The reasons to ignore a field when runs are compared; the first that applies is reported."""

@@ -10,12 +10,10 @@ from typing import Any, NamedTuple
 from kube_actors.api import Object
 from kube_actors.faults import Traced
 from kube_actors.operators.judge.bookkeeping import is_bookkeeping
-from kube_actors.operators.record import (
+from kube_actors.operators.record.events import Change, Key, Moment
+from kube_actors.operators.record.record import (
     OUTSIDE_API,
     STAND_IN,
-    Change,
-    Key,
-    Moment,
     OperatorRecord,
     is_custom,
     is_write,

@@ -4,7 +4,8 @@ from collections.abc import Sequence
 
 from kube_actors.api import Object
 from kube_actors.campaign import Check, Objects, check_failure, find_unknown_name, resource_problem
-from kube_actors.operators.record import COUNT, State
+from kube_actors.operators.record.events import State
+from kube_actors.operators.record.fields import COUNT
 
 
 def failure(checks: Sequence[Check], state: State, *, skip_unknown: bool = False) -> str:

@@ -12,19 +12,16 @@ from kube_actors.campaign.charts import render
 from kube_actors.client import Client
 from kube_actors.cluster import NodeSpec
 from kube_actors.node.images import ImagePolicy, PythonImage, parse_images
-from kube_actors.operators.deployment import Deployment, with_namespaces
+from kube_actors.operators.deployment.deployment import Deployment, with_namespaces
 from kube_actors.operators.plan.injection_points import FAULTS
 from kube_actors.operators.plan.real_images import VARYING_FIELDS, check_runtime, unscheduled
 from kube_actors.operators.plan.steps import Step, example_step, parse_steps
-from kube_actors.operators.record import INVARIANTS, VOLUME_FILES, fields_of, given_forms
-from kube_actors.operators.runners import (
-    Operator,
-    OperatorImage,
-    as_command,
-    at_date,
-    given_arguments,
-)
-from kube_actors.operators.stand_ins import read_script
+from kube_actors.operators.record.fields import fields_of
+from kube_actors.operators.record.record import INVARIANTS, VOLUME_FILES, given_forms
+from kube_actors.operators.runners.image import OperatorImage
+from kube_actors.operators.runners.program import as_command, at_date
+from kube_actors.operators.runners.protocol import Operator, given_arguments
+from kube_actors.operators.stand_ins.script import read_script
 from kube_actors.serialization import checked_as, read_document
 
 

@@ -26,7 +26,8 @@ from kube_actors.faults import (
     TimeTravel,
     Traced,
 )
-from kube_actors.operators.record import NOISE, STAND_IN, Change, Injected, OperatorRecord, is_write
+from kube_actors.operators.record.events import Change, Injected
+from kube_actors.operators.record.record import NOISE, STAND_IN, OperatorRecord, is_write
 
 
 class OperatorFault(NamedTuple):

@@ -13,15 +13,9 @@ from typing import Literal, NamedTuple
 
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.operators.plan.injection_points import InjectionPoint
-from kube_actors.operators.record import (
-    NOISE,
-    Change,
-    Key,
-    OperatorRecord,
-    is_successful_write,
-    key_of,
-    template_of,
-)
+from kube_actors.operators.record.events import Change, Key
+from kube_actors.operators.record.logs import template_of
+from kube_actors.operators.record.record import NOISE, OperatorRecord, is_successful_write, key_of
 
 _MEASURED: Mapping[str, Mapping[str, tuple[int, int]]] = {
     "api-cut-watch": {"watch": (2, 23)},

@@ -6,8 +6,8 @@ from typing import Final
 from kube_actors.api import Object
 from kube_actors.host.features import NAMESPACES, NFTABLES, OCI_RUNTIME, oci_program
 from kube_actors.node import images
-from kube_actors.operators.deployment import Deployment
-from kube_actors.operators.runners import Operator
+from kube_actors.operators.deployment.deployment import Deployment
+from kube_actors.operators.runners.protocol import Operator
 
 VARYING_FIELDS: Final = tuple(
     f"pods.status.*ontainerStatuses*.{name}" for name in ("restartCount", "lastState.*")

@@ -13,15 +13,8 @@ from attrs import evolve
 
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.operators.plan.definition import OperatorTest
-from kube_actors.operators.record import (
-    NOISE,
-    Change,
-    Moment,
-    OperatorRecord,
-    Remark,
-    Timing,
-    reactions,
-)
+from kube_actors.operators.record.events import Change, Moment, Remark
+from kube_actors.operators.record.record import NOISE, OperatorRecord, Timing, reactions
 
 READS = ("get", "list")
 

@@ -8,14 +8,14 @@ from attrs import field, fields, frozen
 from kube_actors.campaign import Finding
 from kube_actors.campaign.redaction import Redactor, current_redactor, truncated
 from kube_actors.operators.judge import Failure, Trigger
-from kube_actors.operators.record import (
-    INVARIANTS,
+from kube_actors.operators.record.events import (
     CleanUpStarted,
     Exited,
     Remark,
     RestartRequested,
     StepTaken,
 )
+from kube_actors.operators.record.record import INVARIANTS
 from kube_actors.operators.report.notes import LISTED_MAX, abbreviate
 from kube_actors.operators.report.wording import describe, describe_unmet
 from kube_actors.serialization import printable

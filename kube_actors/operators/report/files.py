@@ -26,16 +26,10 @@ from kube_actors.campaign.report import (
 from kube_actors.client.admin_api import REQUESTS
 from kube_actors.faults import Traced
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import (
-    COUNT,
-    INVARIANTS,
-    Difference,
-    LogLine,
-    Remark,
-    StepTaken,
-    is_write,
-    readable,
-)
+from kube_actors.operators.record.events import LogLine, Remark, StepTaken
+from kube_actors.operators.record.fields import COUNT, Difference
+from kube_actors.operators.record.logs import readable
+from kube_actors.operators.record.record import INVARIANTS, is_write
 from kube_actors.operators.report.failures import Diagnosis
 from kube_actors.operators.report.regression import regression_tests
 from kube_actors.operators.report.timeline import Entry, changed_fields, entries_of, recording_of

@@ -8,7 +8,8 @@ from glob import escape
 from kube_actors.campaign import Limit
 from kube_actors.campaign.redaction import truncated
 from kube_actors.operators.judge import Cause, Failure, Mask, updates
-from kube_actors.operators.record import COUNT, Timing
+from kube_actors.operators.record.fields import COUNT
+from kube_actors.operators.record.record import Timing
 from kube_actors.operators.report.wording import describe
 
 

@@ -7,10 +7,11 @@ from pathlib import PurePath
 from typing import Any
 
 from kube_actors.campaign.redaction import Redactor, Variable
-from kube_actors.operators.deployment import Deployment
+from kube_actors.operators.deployment.deployment import Deployment
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.report.failures import Diagnosis
-from kube_actors.operators.runners import OperatorImage, as_given
+from kube_actors.operators.runners.image import OperatorImage
+from kube_actors.operators.runners.program import as_given
 
 WITH_USER_IDS = "unshare --map-auto --map-root-user"
 """The words before a command that give it the subordinate IDs which ``kube-actors test`` maps."""

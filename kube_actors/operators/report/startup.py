@@ -4,9 +4,10 @@ import re
 
 from kube_actors.operators.judge import JudgedRecord, Symptom
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import Exited, NamespacesDenied, OperatorRecord, UnmatchedCall
+from kube_actors.operators.record.events import Exited, NamespacesDenied, UnmatchedCall
+from kube_actors.operators.record.record import OperatorRecord
 from kube_actors.operators.report.wording import describe
-from kube_actors.operators.runners import Program, as_given
+from kube_actors.operators.runners.program import Program, as_given
 
 _LINES_MAX, _LINE_MAX = 12, 240
 _STAND_INS = (

@@ -7,19 +7,10 @@ from kube_actors.campaign import Recording
 from kube_actors.campaign.redaction import truncated
 from kube_actors.faults import Traced
 from kube_actors.operators.judge import JudgedRecord
-from kube_actors.operators.record import (
-    Change,
-    Injected,
-    LogLine,
-    OperatorRecord,
-    Remark,
-    Started,
-    differing,
-    fields_of,
-    key_of,
-    readable,
-    written,
-)
+from kube_actors.operators.record.events import Change, Injected, LogLine, Remark, Started
+from kube_actors.operators.record.fields import differing, fields_of
+from kube_actors.operators.record.logs import readable
+from kube_actors.operators.record.record import OperatorRecord, key_of, written
 from kube_actors.operators.report.wording import describe
 
 _FIELDS_MAX = 12

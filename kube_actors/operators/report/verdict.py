@@ -12,7 +12,8 @@ from kube_actors.campaign.redaction import Redactor, current_redactor
 from kube_actors.campaign.report import closing
 from kube_actors.operators.judge import Gap, Tally
 from kube_actors.operators.plan import FAULTS, OperatorTest
-from kube_actors.operators.record import MachineNote, OperatorRecord, written
+from kube_actors.operators.record.events import MachineNote
+from kube_actors.operators.record.record import OperatorRecord, written
 from kube_actors.operators.report import notes
 from kube_actors.operators.report.failures import Diagnosis
 from kube_actors.serialization import printable

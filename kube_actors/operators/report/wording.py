@@ -5,7 +5,8 @@ from collections.abc import Mapping, Sequence
 
 from kube_actors.campaign.redaction import truncated
 from kube_actors.operators.judge import Doubt, Symptom, SymptomType, Unmet, UnmetType
-from kube_actors.operators.record import COUNT, HOT_LOOP_WINDOW_S, IncidentType
+from kube_actors.operators.record.fields import COUNT
+from kube_actors.operators.record.incidents import HOT_LOOP_WINDOW_S, IncidentType
 
 _SYMPTOMS: Mapping[SymptomType | IncidentType, str] = {
     IncidentType.HOT_LOOP: (

@@ -10,10 +10,10 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.faults import KINDS, ApiRule, FaultRule, Traced
 from kube_actors.operators.plan import FAULTS, InjectionPoint
-from kube_actors.operators.record import STAND_IN, key_of
+from kube_actors.operators.record.record import STAND_IN, key_of
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.supervisor import Supervisor
-from kube_actors.operators.runners import Stage
+from kube_actors.operators.runners.protocol import Stage
 
 _RULES: Mapping[str, tuple[FaultRule, ...]] = {
     **{name: (fault.rule,) for name, (fault, _) in FAULTS.items() if isinstance(fault, ApiRule)},

@@ -17,22 +17,22 @@ from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, spli
 from kube_actors.campaign.redaction import Redactor, current_redactor, is_plain_name, public_values
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.operators.plan import OperatorTest, failure, first_failing
-from kube_actors.operators.record import (
+from kube_actors.operators.record.events import Change, Key, Moment, Remark
+from kube_actors.operators.record.incidents import (
     HOT_LOOP_WINDOW_S,
-    NOISE,
-    Change,
     Incident,
     IncidentType,
-    Key,
-    Moment,
-    OperatorRecord,
-    Remark,
     SecretValue,
+)
+from kube_actors.operators.record.record import (
+    NOISE,
+    OperatorRecord,
     is_write,
     line_digests,
     redact_secret,
 )
-from kube_actors.operators.runners import A_POD, Output
+from kube_actors.operators.runners.protocol import Output
+from kube_actors.operators.runners.refusals import A_POD
 from kube_actors.store import Store
 from kube_actors.store.messages import KeyValue, Watch
 

@@ -21,7 +21,7 @@ from kube_actors.cluster import Cluster, Timings
 from kube_actors.faults import ApiFault, FaultRule
 from kube_actors.node import images
 from kube_actors.node.runtimes import SimulatedRuntime
-from kube_actors.operators.deployment import Pod
+from kube_actors.operators.deployment.pod import Pod
 from kube_actors.operators.plan import (
     InjectionPoint,
     InvalidTest,
@@ -33,23 +33,24 @@ from kube_actors.operators.plan import (
     initial_timing,
     unknown_name,
 )
-from kube_actors.operators.record import (
-    VOLUME_FILES,
+from kube_actors.operators.record.events import (
     Change,
     CleanUpStarted,
-    Incident,
-    IncidentType,
     Key,
     MachineNote,
     NamespacesDenied,
-    OperatorRecord,
     Remark,
     RestartRequested,
     StepTaken,
+)
+from kube_actors.operators.record.incidents import Incident, IncidentType
+from kube_actors.operators.record.logs import split_log
+from kube_actors.operators.record.record import (
+    VOLUME_FILES,
+    OperatorRecord,
     Timing,
     is_write,
     key_of,
-    split_log,
 )
 from kube_actors.operators.run.injector import Injector
 from kube_actors.operators.run.observer import Observer, TimedOutput, add_incident
@@ -57,8 +58,11 @@ from kube_actors.operators.run.real_pods import RealPods, pod_network_of
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.run.user import User
 from kube_actors.operators.run.waiting import START_S, Waiter
-from kube_actors.operators.runners import Servers, Stage, runs_directory
-from kube_actors.operators.stand_ins import Script, StandIns
+from kube_actors.operators.runners.program import runs_directory
+from kube_actors.operators.runners.protocol import Stage
+from kube_actors.operators.runners.servers import Servers
+from kube_actors.operators.stand_ins.script import Script
+from kube_actors.operators.stand_ins.server import StandIns
 from kube_actors.simulation import determinism
 
 _SINGLE_MASTER = Timings(store_tick_s=0.5)

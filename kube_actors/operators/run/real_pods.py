@@ -23,7 +23,8 @@ from kube_actors.host.features import SUBORDINATE_IDS
 from kube_actors.net.outbound import connect_tcp
 from kube_actors.node.runtimes import ImageSpec, ImageState, ImageStatus
 from kube_actors.operators.plan import ImageUnusable, OperatorTest
-from kube_actors.operators.record import OperatorRecord, RestartRequested
+from kube_actors.operators.record.events import RestartRequested
+from kube_actors.operators.record.record import OperatorRecord
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.pod_states import (
     container_statuses,
@@ -31,8 +32,9 @@ from kube_actors.operators.run.pod_states import (
     open_questions,
     transition,
 )
-from kube_actors.operators.runners import A_POD, RealNetwork
-from kube_actors.operators.stand_ins import StandIns
+from kube_actors.operators.runners.protocol import RealNetwork
+from kube_actors.operators.runners.refusals import A_POD
+from kube_actors.operators.stand_ins.server import StandIns
 
 _LOOK_S: Final = 0.25
 _SIMULATED_PODS: Final = re.compile(r"(^|//)10\.[\d.]*\*")

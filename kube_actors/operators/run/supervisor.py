@@ -3,10 +3,11 @@
 import anyio
 
 from kube_actors.faults import Traced
-from kube_actors.operators.deployment import Pod
-from kube_actors.operators.record import Exited, Incident, IncidentType, Killed, Started
+from kube_actors.operators.deployment.pod import Pod
+from kube_actors.operators.record.events import Exited, Killed, Started
+from kube_actors.operators.record.incidents import Incident, IncidentType
 from kube_actors.operators.run.observer import Observer
-from kube_actors.operators.runners import OperatorInstance
+from kube_actors.operators.runners.protocol import OperatorInstance
 
 _RESTART_S = 0.2
 

@@ -23,7 +23,8 @@ from kube_actors.operators.plan import (
     StepRejected,
     has_custom_group,
 )
-from kube_actors.operators.record import Incident, IncidentType, Key
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.incidents import Incident, IncidentType
 from kube_actors.operators.run.observer import Observer
 
 _CLUSTER_ADMIN_ACCOUNT = """

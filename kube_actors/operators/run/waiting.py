@@ -7,14 +7,10 @@ import anyio
 from kube_actors.faults import WRITES, Traced
 from kube_actors.host import coarse_jumps
 from kube_actors.operators.plan import READS, OperatorTest
-from kube_actors.operators.record import (
-    Change,
-    Incident,
-    IncidentType,
-    Key,
-    Moment,
+from kube_actors.operators.record.events import Change, Key, Moment, Remark
+from kube_actors.operators.record.incidents import Incident, IncidentType
+from kube_actors.operators.record.record import (
     OperatorRecord,
-    Remark,
     Timing,
     is_successful_write,
     is_write,

@@ -4,7 +4,3 @@ A run with faults is never taken from the cache: the saved progress only decides
 come first. Entries are JSON, so reading an entry runs no code. An entry that cannot be read or
 written is ignored.
 """
-
-from kube_actors.operators.run_cache.entries import Cache, default_cache
-
-__all__ = ["Cache", "default_cache"]

@@ -6,18 +6,9 @@ from typing import Any
 import attrs
 
 from kube_actors.faults import Traced
-from kube_actors.operators.record import (
-    REMARKS,
-    Change,
-    Incident,
-    Key,
-    LogLine,
-    Moment,
-    OperatorRecord,
-    Remark,
-    SecretValue,
-    Timing,
-)
+from kube_actors.operators.record.events import REMARKS, Change, Key, LogLine, Moment, Remark
+from kube_actors.operators.record.incidents import Incident, SecretValue
+from kube_actors.operators.record.record import OperatorRecord, Timing
 
 _TAG = "\0type"
 _TUPLES = (Key, LogLine, Moment, SecretValue)

@@ -14,7 +14,7 @@ from typing import Any
 
 from kube_actors.campaign.redaction import current_redactor
 from kube_actors.operators.plan import OperatorTest, current_id
-from kube_actors.operators.record import OperatorRecord
+from kube_actors.operators.record.record import OperatorRecord
 from kube_actors.operators.run_cache.encoding import decode, encode
 from kube_actors.operators.run_cache.fingerprint import UnknownInputs, fingerprint
 from kube_actors.serialization import make_private_directory, read_bytes, remove_tree, write_private

@@ -21,10 +21,10 @@ from urllib.parse import unquote, urlsplit
 from kube_actors.host import run_child
 from kube_actors.node.images import Image, PythonImage
 from kube_actors.node.runtimes import process
-from kube_actors.operators.deployment import Deployment
+from kube_actors.operators.deployment.deployment import Deployment
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import fields_of
-from kube_actors.operators.runners import as_given
+from kube_actors.operators.record.fields import fields_of
+from kube_actors.operators.runners.program import as_given
 
 _FILES_MAX = 200_000
 _READ_FILES_MAX, _READ_BYTES_MAX, _PROGRAM_BYTES_MAX = 200, 1 << 20, 1 << 29

@@ -33,7 +33,7 @@ from kube_actors.node.runtimes.process import (
     family,
     group_members,
 )
-from kube_actors.operators.record import MachineNote
+from kube_actors.operators.record.events import MachineNote
 from kube_actors.operators.runners.loops import ScaledTimeLoop
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments

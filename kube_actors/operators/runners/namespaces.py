@@ -19,7 +19,7 @@ from kube_actors.host import resolver_files
 from kube_actors.host.features import NAMESPACES, NETWORK_NAMESPACES
 from kube_actors.net.outbound import connect_socket, connect_tcp
 from kube_actors.node.runtimes import process
-from kube_actors.operators.record import NamespacesDenied
+from kube_actors.operators.record.events import NamespacesDenied
 from kube_actors.operators.runners.network import API_NAMES
 from kube_actors.operators.runners.protocol import Stage
 from kube_actors.operators.runners.proxy import TLS_HANDSHAKE, proxy_environment, serve_proxy

@@ -18,7 +18,7 @@ from kube_actors.api.manifest import dump_yaml
 from kube_actors.apiserver.auth import YEAR_S, KeyPair, issue_client, kubeconfig
 from kube_actors.cluster import Cluster
 from kube_actors.node import StandalonePod
-from kube_actors.operators.record import Remark
+from kube_actors.operators.record.events import Remark
 from kube_actors.operators.runners.servers import Servers
 from kube_actors.serialization import ANY_FILE, write_output
 

@@ -10,7 +10,7 @@ from anyio.abc import AnyByteStream, ByteStream, TaskGroup
 from attrs import frozen
 
 from kube_actors.apiserver.http import serve_connection
-from kube_actors.operators.stand_ins import StandIns
+from kube_actors.operators.stand_ins.server import StandIns
 from kube_actors.simulation.network import Host, connect, is_loopback
 
 Handler = Callable[[AnyByteStream], Coroutine[Any, Any, None]]

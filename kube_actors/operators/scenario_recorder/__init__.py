@@ -4,7 +4,3 @@
 and ``scenario`` writes the steps to a file and replays them once. ``adoption`` lets the client
 install the operator over the test's own installation.
 """
-
-from kube_actors.operators.scenario_recorder.scenario import Recording, record_scenario
-
-__all__ = ["Recording", "record_scenario"]

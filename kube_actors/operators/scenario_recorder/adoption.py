@@ -16,7 +16,7 @@ import orjson
 from kube_actors.api import Object
 from kube_actors.apiserver.http import AsgiApp
 from kube_actors.apiserver.protobuf import MEDIA_TYPE, MalformedProtobuf, decode
-from kube_actors.operators.record import Key
+from kube_actors.operators.record.events import Key
 from kube_actors.operators.scenario_recorder.changes import with_release
 
 _PATH = re.compile(r"/(?:api|apis/([^/]+))/[^/]+(?:/namespaces/([^/]+))?/([^/]+)(?:/([^/]+))?")

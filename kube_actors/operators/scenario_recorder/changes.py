@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from kube_actors.api import Object
-from kube_actors.operators.record import find_volatile
+from kube_actors.operators.record.record import find_volatile
 
 _KEPT_METADATA = ("name", "namespace", "labels", "annotations", "finalizers", "ownerReferences")
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"

@@ -29,8 +29,9 @@ from kube_actors.faults import EVENTS, Traced
 from kube_actors.host import exit_code, init_command
 from kube_actors.operators.judge import Expectations, JudgedRecord
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import INVARIANTS, NOISE, Key, Timing
-from kube_actors.operators.run import OperatorRun, Workload
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.record import INVARIANTS, NOISE, Timing
+from kube_actors.operators.run.operator_run import OperatorRun, Workload
 from kube_actors.operators.scenario_recorder.adoption import Adoption
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 from kube_actors.serialization import ANY_FILE, write_output

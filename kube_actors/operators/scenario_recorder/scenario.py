@@ -18,7 +18,7 @@ from kube_actors.operators.plan import (
     variant,
 )
 from kube_actors.operators.report import describe_start_failure
-from kube_actors.operators.runners import at_date
+from kube_actors.operators.runners.program import at_date
 from kube_actors.operators.scenario_recorder.client_run import ClientRun
 from kube_actors.operators.scenario_recorder.translation import Entry, translate
 from kube_actors.operators.search import run_once

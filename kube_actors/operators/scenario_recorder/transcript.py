@@ -9,7 +9,8 @@ from attrs import Factory, define
 from kube_actors.api import Object
 from kube_actors.api.selectors import parse_label_selector
 from kube_actors.faults import Traced
-from kube_actors.operators.record import Key, key_of
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.record import key_of
 
 
 class Call(NamedTuple):

@@ -15,7 +15,8 @@ from attrs import define
 from kube_actors.api import Object
 from kube_actors.faults import WRITES
 from kube_actors.operators.judge import Names
-from kube_actors.operators.record import NOISE, Key, is_custom, key_of
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.record import NOISE, is_custom, key_of
 from kube_actors.operators.scenario_recorder.changes import (
     adopted,
     condition_of,

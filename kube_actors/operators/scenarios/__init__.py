@@ -6,9 +6,3 @@ the same state as creating its final objects directly, and is then run with faul
 scenario. Drift scenarios delete or edit an object that the operator must then repair. The runs that
 differ most from earlier runs come first, so a short time budget is spent on new cases.
 """
-
-from kube_actors.operators.scenarios.campaign import TIME_S, list_scenarios, search_scenarios
-from kube_actors.operators.scenarios.generation import Scenario
-from kube_actors.operators.scenarios.values import required_of
-
-__all__ = ["TIME_S", "Scenario", "list_scenarios", "required_of", "search_scenarios"]

@@ -31,7 +31,7 @@ from kube_actors.operators.plan import (
     variant,
 )
 from kube_actors.operators.report import Verdict, notes
-from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.run_cache.entries import Cache
 from kube_actors.operators.scenarios.drift import drift_scenarios
 from kube_actors.operators.scenarios.generation import (
     FOREGROUND,

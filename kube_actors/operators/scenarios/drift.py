@@ -11,7 +11,8 @@ from typing import Any
 from kube_actors.api import Object
 from kube_actors.operators.judge import DRIFT, Drift, Names, real_work
 from kube_actors.operators.plan import OperatorTest, Step
-from kube_actors.operators.record import OUTSIDE_API, Key, OperatorRecord
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.record import OUTSIDE_API, OperatorRecord
 from kube_actors.operators.scenarios.generation import Scenario
 
 _RESOURCES_MAX = 6

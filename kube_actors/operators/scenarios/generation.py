@@ -11,9 +11,9 @@ from kube_actors.api.definitions import served_kinds
 from kube_actors.campaign import suggestion
 from kube_actors.operators.judge import Drift
 from kube_actors.operators.plan import InvalidTest, OperatorTest, Step, direct_steps
-from kube_actors.operators.record import State
+from kube_actors.operators.record.events import State
 from kube_actors.operators.scenarios.mutations import Mutation, mutations_of
-from kube_actors.operators.stand_ins import matches
+from kube_actors.operators.stand_ins.script import matches
 
 OWN = "steps"
 """The name of the scenario that the user has written."""

@@ -12,7 +12,7 @@ from kube_actors.operators.judge import (
     updates,
 )
 from kube_actors.operators.plan import OperatorTest, PlannedRun
-from kube_actors.operators.record import NON_FATAL
+from kube_actors.operators.record.record import NON_FATAL
 from kube_actors.operators.scenarios.generation import OWN
 from kube_actors.operators.scenarios.novelty import Injection
 from kube_actors.operators.scenarios.probe import Probe

@@ -9,7 +9,8 @@ from attrs import evolve
 from kube_actors.faults import Traced
 from kube_actors.operators.judge import Drift
 from kube_actors.operators.plan import InjectionPoint, Site, Yields, sites_of
-from kube_actors.operators.record import Change, OperatorRecord, is_custom, is_write
+from kube_actors.operators.record.events import Change
+from kube_actors.operators.record.record import OperatorRecord, is_custom, is_write
 from kube_actors.operators.report import changed_fields
 from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.scenarios.mutations import Mutation

@@ -46,16 +46,11 @@ from kube_actors.operators.plan import (
     variant,
     with_recorded_steps,
 )
-from kube_actors.operators.record import (
-    COUNT,
-    Difference,
-    Key,
-    Timing,
-    field_rank,
-    is_write,
-)
+from kube_actors.operators.record.events import Key
+from kube_actors.operators.record.fields import COUNT, Difference, field_rank
+from kube_actors.operators.record.record import Timing, is_write
 from kube_actors.operators.report import notes
-from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.run_cache.entries import Cache
 from kube_actors.operators.search.confirmation import confirm_fault_free
 from kube_actors.operators.search.first_run import cache_slot, make_first_run, relaxed
 from kube_actors.operators.search.single_run import run_once

@@ -21,9 +21,13 @@ from kube_actors.campaign import runner
 from kube_actors.host import is_skipping, skipped_time, tracer_process
 from kube_actors.operators.judge import Expectations, JudgedRecord, Mask
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
-from kube_actors.operators.record import NOISE, NamespacesDenied, OperatorRecord, State, Timing
-from kube_actors.operators.run import ForkRequest, Observer, OperatorRun, ServeForks, Variant
-from kube_actors.operators.runners import Command, ForkableLoop, Program
+from kube_actors.operators.record.events import NamespacesDenied, State
+from kube_actors.operators.record.record import NOISE, OperatorRecord, Timing
+from kube_actors.operators.run.observer import Observer
+from kube_actors.operators.run.operator_run import ForkRequest, OperatorRun, ServeForks, Variant
+from kube_actors.operators.runners.command import Command
+from kube_actors.operators.runners.loops import ForkableLoop
+from kube_actors.operators.runners.program import Program
 from kube_actors.operators.search.single_run import run_once
 
 SEED = 0

@@ -34,7 +34,7 @@ from kube_actors.operators.plan import (
     random_points,
 )
 from kube_actors.operators.report import Verdict, notes
-from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.run_cache.entries import Cache
 from kube_actors.operators.search.acceptance import accepted_ids, conclude, count_new
 from kube_actors.operators.search.baseline import Baseline
 from kube_actors.operators.search.checkpoints import SEED, Checkpoints, can_fork, worthwhile_steps

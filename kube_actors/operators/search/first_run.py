@@ -12,8 +12,8 @@ from kube_actors.operators.judge import (
     reruns,
 )
 from kube_actors.operators.plan import OperatorTest, extended, initial_timing, late_watch_s, variant
-from kube_actors.operators.record import NON_FATAL, Timing
-from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.record.record import NON_FATAL, Timing
+from kube_actors.operators.run_cache.entries import Cache
 from kube_actors.operators.search.confirmation import confirm_fault_free
 from kube_actors.operators.search.single_run import check_start, run_once
 

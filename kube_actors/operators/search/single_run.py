@@ -13,10 +13,12 @@ from kube_actors.operators.plan import (
     initial_timing,
     variant,
 )
-from kube_actors.operators.record import NON_FATAL, NamespacesDenied, Timing
+from kube_actors.operators.record.events import NamespacesDenied
+from kube_actors.operators.record.record import NON_FATAL, Timing
 from kube_actors.operators.report import describe_missing_mounts, describe_start_failure
-from kube_actors.operators.run import OperatorRun
-from kube_actors.operators.stand_ins import Script, skeleton
+from kube_actors.operators.run.operator_run import OperatorRun
+from kube_actors.operators.stand_ins.script import Script
+from kube_actors.operators.stand_ins.skeleton import skeleton
 
 
 def run_once(

@@ -7,7 +7,8 @@ from attrs import evolve
 
 from kube_actors.faults import Traced
 from kube_actors.node.runtimes import RuntimeRefused, Session, SimulatedSession
-from kube_actors.operators.record import STAND_IN, Remark, UnmatchedCall
+from kube_actors.operators.record.events import Remark, UnmatchedCall
+from kube_actors.operators.record.record import STAND_IN
 from kube_actors.operators.stand_ins.script import ExecRule, HttpRule, Rule, Scalar, Script, matches
 from kube_actors.operators.stand_ins.skeleton import EXEC
 

@@ -3,7 +3,8 @@
 import re
 
 from kube_actors.api.manifest import dump_yaml
-from kube_actors.operators.record import OperatorRecord, UnmatchedCall, mask_volatile
+from kube_actors.operators.record.events import UnmatchedCall
+from kube_actors.operators.record.record import OperatorRecord, mask_volatile
 from kube_actors.operators.stand_ins.script import CONVERTER, Script
 
 EXEC = "EXEC"

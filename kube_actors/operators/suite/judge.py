@@ -7,7 +7,8 @@ from typing import Final, NamedTuple
 
 from kube_actors.apiserver.faults import INJECTED
 from kube_actors.campaign import Exempted, Exemption
-from kube_actors.operators.record import HOT_LOOP_WINDOW_S, NOISE
+from kube_actors.operators.record.incidents import HOT_LOOP_WINDOW_S
+from kube_actors.operators.record.record import NOISE
 from kube_actors.operators.suite.kinds import EVENT, OWNED, WRITES
 from kube_actors.operators.suite.record import (
     ERROR_LASTS_S,

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from enum import IntEnum
 from typing import Final, NamedTuple
 
-from kube_actors.operators.record import NOISE
+from kube_actors.operators.record.record import NOISE
 from kube_actors.operators.suite.kinds import EVENT, NO_EFFECT, OWNED, Kind
 from kube_actors.operators.suite.record import (
     CONFLICT,

@@ -14,7 +14,8 @@ from kube_actors.campaign.report import Block, Code, Report, Section, Table, Tex
 from kube_actors.campaign.suite import Failure
 from kube_actors.faults import Evidence
 from kube_actors.operators.plan import FAULTS
-from kube_actors.operators.record import HOT_LOOP_WINDOW_S, NOISE
+from kube_actors.operators.record.incidents import HOT_LOOP_WINDOW_S
+from kube_actors.operators.record.record import NOISE
 from kube_actors.operators.suite import judge
 from kube_actors.operators.suite.kinds import EVENT
 from kube_actors.operators.suite.record import ERROR, ERROR_LASTS_S, Call, Run

@@ -6,7 +6,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, StatusError
 from kube_actors.api.selectors import NOTHING, LabelSelector, from_label_selector
 from kube_actors.scheduler.cache.buckets import remove_member
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 
 @frozen

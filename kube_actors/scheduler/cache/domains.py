@@ -11,7 +11,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Toleration, repelled
 from kube_actors.api.selectors import allows
 from kube_actors.scheduler.cache.node import NodeInfo
-from kube_actors.scheduler.pods import NodeRequirements
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 
 
 @frozen(cache_hash=True)

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from kube_actors._base.frozen import frozen
-from kube_actors.scheduler.pods import NodeRequirements
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 
 ENTRIES_MAX = 64
 

@@ -11,7 +11,9 @@ import attrs
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import HostPort, Object, Taint, shared_labels, taints_of
-from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo, amounts
+from kube_actors.scheduler.pods.pod import PodInfo
+from kube_actors.scheduler.pods.quantities import amounts
+from kube_actors.scheduler.pods.volumes import NO_VOLUMES
 
 
 @frozen

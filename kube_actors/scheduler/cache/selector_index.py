@@ -7,7 +7,7 @@ one.
 
 from collections.abc import Iterator
 
-from kube_actors.scheduler.pods import InterPodConstraints, PodSelector
+from kube_actors.scheduler.pods.affinity import InterPodConstraints, PodSelector
 
 IndexKey = tuple[str, ...]
 

@@ -6,7 +6,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.selectors import from_labels
 from kube_actors.scheduler.cache.buckets import remove_member
-from kube_actors.scheduler.pods import InterPodConstraints, PodSelector, SpreadConstraint
+from kube_actors.scheduler.pods.affinity import InterPodConstraints, PodSelector, SpreadConstraint
 
 
 @frozen

@@ -19,8 +19,9 @@ from kube_actors.scheduler.cache.node import NodeInfo, NodeState
 from kube_actors.scheduler.cache.services import Services
 from kube_actors.scheduler.cache.storage import Storage
 from kube_actors.scheduler.cache.topology_counts import TopologyCounts
-from kube_actors.scheduler.devices import Inventory
-from kube_actors.scheduler.pods import InterPodConstraints, PodInfo, PodSelector
+from kube_actors.scheduler.devices.inventory import Inventory
+from kube_actors.scheduler.pods.affinity import InterPodConstraints, PodSelector
+from kube_actors.scheduler.pods.pod import PodInfo
 
 
 class CustomRules(Protocol):

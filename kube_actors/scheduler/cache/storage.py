@@ -11,7 +11,7 @@ from kube_actors.api import Object
 from kube_actors.api.selectors import NOTHING, LabelSelector, from_label_selector
 from kube_actors.api.storage import Claim, StorageClass, Volume, size_of
 from kube_actors.scheduler.cache.buckets import remove_member
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 Key = tuple[str, str]
 Texts = tuple[str, ...]

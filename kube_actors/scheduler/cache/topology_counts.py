@@ -17,13 +17,13 @@ from kube_actors.scheduler.cache.selector_index import (
     index_keys_of_pod,
     index_keys_of_scope,
 )
-from kube_actors.scheduler.pods import (
+from kube_actors.scheduler.pods.affinity import (
     InterPodConstraints,
     Namespaces,
-    PodInfo,
     PodSelector,
     PodTerm,
 )
+from kube_actors.scheduler.pods.pod import PodInfo
 
 COUNTERS_MAX = 1024
 

@@ -4,12 +4,3 @@ Parsing is strict: an unsupported setting, plugin or argument is rejected with i
 ignored. A setting at kube-scheduler's default counts as omitted, so the output of ``kube-scheduler
 --write-config-to`` is accepted.
 """
-
-from kube_actors.scheduler.configuration.file import (
-    SchedulerConfiguration,
-    load_scheduler,
-    read_scheduler,
-)
-from kube_actors.scheduler.configuration.process import Rate
-
-__all__ = ["Rate", "SchedulerConfiguration", "load_scheduler", "read_scheduler"]

@@ -9,7 +9,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api.schema import validate_definition
 from kube_actors.api.validation import affinity
 from kube_actors.scheduler.configuration.process import seconds
-from kube_actors.scheduler.plugins import Scoring, Strategy
+from kube_actors.scheduler.plugins.profile import Scoring, Strategy
 from kube_actors.serialization import Malformed, StrictConverter, shown
 
 Settings = dict[str, Any]

@@ -5,7 +5,7 @@ from importlib.util import find_spec
 
 from kube_actors._base.frozen import frozen
 from kube_actors.scheduler.configuration.process import seconds
-from kube_actors.scheduler.plugins import Extender
+from kube_actors.scheduler.plugins.extender import Extender
 from kube_actors.serialization import Malformed
 
 

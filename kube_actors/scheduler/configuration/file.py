@@ -27,7 +27,9 @@ from kube_actors.scheduler.configuration.process import (
     election_of,
     rate_of,
 )
-from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Extender, Profile, SchedulerPlugin
+from kube_actors.scheduler.plugins.custom import SchedulerPlugin
+from kube_actors.scheduler.plugins.extender import Extender
+from kube_actors.scheduler.plugins.profile import DEFAULT_PROFILE, Profile
 from kube_actors.scheduler.queue import QueueTimes
 from kube_actors.serialization import Malformed, StrictConverter
 

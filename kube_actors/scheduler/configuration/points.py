@@ -10,7 +10,9 @@ from typing import Any
 import attrs
 
 from kube_actors._base.frozen import frozen
-from kube_actors.scheduler.plugins import EXTENSION_POINTS, VOLUME_PLUGINS, WEIGHTS, SchedulerPlugin
+from kube_actors.scheduler.plugins.custom import EXTENSION_POINTS, SchedulerPlugin
+from kube_actors.scheduler.plugins.profile import WEIGHTS
+from kube_actors.scheduler.plugins.volumes import VOLUME_PLUGINS
 from kube_actors.serialization import Malformed, shown
 
 PREEMPTION = "DefaultPreemption"

@@ -13,8 +13,9 @@ import attrs
 from kube_actors._base.callbacks import USER_ERRORS, check_function
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
-from kube_actors.scheduler.cache import FilterFailure, NodeState
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.pods.pod import PodInfo
 from kube_actors.serialization import checked
 
 logger = logging.getLogger(__name__)

@@ -4,10 +4,13 @@ from functools import cache
 
 from kube_actors.api import Object
 from kube_actors.api.selectors import allows
-from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
-from kube_actors.scheduler.devices import DeviceClaim, Unallocatable, allocate
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.devices.allocation import Unallocatable, allocate
+from kube_actors.scheduler.devices.records import DeviceClaim
 from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 DEVICE_PLUGIN = "DynamicResources"
 _CONSUMERS_MAX = 256

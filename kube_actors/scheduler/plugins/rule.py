@@ -4,7 +4,8 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Protocol
 
 from kube_actors._base.frozen import frozen
-from kube_actors.scheduler.cache import FilterFailure, NodeState
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
 
 
 class Rule(Protocol):

@@ -13,9 +13,9 @@ from kube_actors._base.invariants import Violations
 from kube_actors.actor import ActorError, Overloaded, Unreachable
 from kube_actors.api import StatusError
 from kube_actors.client import ApiRequest, Client
-from kube_actors.selftest.cluster.checkers import WatchChecker
+from kube_actors.selftest.cluster.checkers.watching import WatchChecker
 from kube_actors.selftest.cluster.history import History, Object
-from kube_actors.selftest.harness import LoggedNetwork
+from kube_actors.selftest.harness.network_log import LoggedNetwork
 
 REGISTERS = 3
 NAMESPACE = "default"

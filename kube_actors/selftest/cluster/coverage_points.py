@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from kube_actors.api import StatusError
 from kube_actors.selftest.coverage import CoveragePoint, CoveragePoints
-from kube_actors.selftest.harness import STORE_COVERAGE_POINTS
+from kube_actors.selftest.harness.store_coverage import STORE_COVERAGE_POINTS
 
 _STORE_SIMULATION_ONLY: Final = (
     "store: asked for what is compacted",

@@ -6,7 +6,8 @@ from attrs import frozen
 
 from kube_actors.actor import Actor
 from kube_actors.cluster import Cluster
-from kube_actors.selftest.harness import Response, SimulatedDisk
+from kube_actors.selftest.harness.administrator import Response
+from kube_actors.selftest.harness.disk import SimulatedDisk
 
 
 @frozen

@@ -9,7 +9,7 @@ from attrs import frozen
 
 from kube_actors._base.invariants import Violations
 from kube_actors.api.apply import unpacked
-from kube_actors.selftest.harness import ReportedHistory
+from kube_actors.selftest.harness.history import ReportedHistory
 from kube_actors.store import EventType
 
 Object = dict[str, Any]

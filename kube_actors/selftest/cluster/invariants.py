@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from kube_actors.selftest.harness import ADMINISTRATION_INVARIANTS
+from kube_actors.selftest.harness.administrator import ADMINISTRATION_INVARIANTS
 
 INVARIANTS: Final[dict[str, str]] = {
     "pod-bound-once": "A pod that has been given to a node is never given to another one.",

@@ -13,10 +13,12 @@ from kube_actors.actor import Actor, ActorError
 from kube_actors.api import StatusError
 from kube_actors.campaign.runner import settle
 from kube_actors.client import Client
-from kube_actors.selftest.cluster.checkers import WatchChecker, unfinished
+from kube_actors.selftest.cluster.checkers.convergence import unfinished
+from kube_actors.selftest.cluster.checkers.watching import WatchChecker
 from kube_actors.selftest.cluster.clients import register
 from kube_actors.selftest.cluster.history import History
-from kube_actors.selftest.harness import Administrator, differing_hashes
+from kube_actors.selftest.harness.administrator import Administrator
+from kube_actors.selftest.harness.hashes import differing_hashes
 from kube_actors.store.messages import GetStatus, MemberStatus
 from kube_actors.store.state import STEP_VERSIONS_MAX
 

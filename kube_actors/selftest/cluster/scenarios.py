@@ -15,19 +15,19 @@ from kube_actors.cluster.custom_consensus import choose_protocol
 from kube_actors.faults import Schedule, supported_faults
 from kube_actors.selftest.cluster.faults import Shape, draw_schedule
 from kube_actors.selftest.cluster.simulator import ClusterSimulation, SimulationPlan
-from kube_actors.selftest.cluster.workloads import (
-    apply_concurrently,
-    churn_nodes,
-    claim_and_release,
+from kube_actors.selftest.cluster.workloads.anti_affinity import run_anti_affinity_pods
+from kube_actors.selftest.cluster.workloads.claims import claim_and_release
+from kube_actors.selftest.cluster.workloads.devices import (
     compete_for_devices,
     devices_are_free,
-    exhaust_resource_quota,
-    exhaust_store_quota,
     offer_devices,
-    run_anti_affinity_pods,
-    write_and_delete_range,
 )
-from kube_actors.selftest.harness import NETWORK_PATTERNS, PROCESS_PATTERNS
+from kube_actors.selftest.cluster.workloads.node_churn import churn_nodes
+from kube_actors.selftest.cluster.workloads.range_delete import write_and_delete_range
+from kube_actors.selftest.cluster.workloads.resource_quota import exhaust_resource_quota
+from kube_actors.selftest.cluster.workloads.server_side_apply import apply_concurrently
+from kube_actors.selftest.cluster.workloads.store_quota import exhaust_store_quota
+from kube_actors.selftest.harness.patterns import NETWORK_PATTERNS, PROCESS_PATTERNS
 from kube_actors.selftest.scenario import Run, register
 
 

@@ -25,13 +25,11 @@ from kube_actors.cluster.custom_consensus import STORE_INVARIANTS
 from kube_actors.consensus import Node, Protocol
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.node import DEFAULT_CAPACITY, Script, Stage
-from kube_actors.selftest.cluster.checkers import (
-    LeaseExclusive,
-    OwnersKeep,
-    WatchChecker,
-    WithinRights,
-    history_checker,
-)
+from kube_actors.selftest.cluster.checkers.collector import OwnersKeep
+from kube_actors.selftest.cluster.checkers.leases import LeaseExclusive
+from kube_actors.selftest.cluster.checkers.registry import history_checker
+from kube_actors.selftest.cluster.checkers.rights import WithinRights
+from kube_actors.selftest.cluster.checkers.watching import WatchChecker
 from kube_actors.selftest.cluster.clients import (
     REGISTERS,
     Acknowledged,
@@ -54,7 +52,9 @@ from kube_actors.selftest.cluster.observers import observing
 from kube_actors.selftest.cluster.read_only import probe
 from kube_actors.selftest.cluster.small_limits import small_limits
 from kube_actors.selftest.cluster.workload import PODS_MAX, Workload
-from kube_actors.selftest.harness import ActorSimulation, Administrator, SimulatedDisk
+from kube_actors.selftest.harness.administrator import Administrator
+from kube_actors.selftest.harness.disk import SimulatedDisk
+from kube_actors.selftest.harness.simulator import ActorSimulation
 from kube_actors.selftest.schedule import check_fault, check_schedule
 from kube_actors.simulation import determinism
 

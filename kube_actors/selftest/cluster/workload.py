@@ -13,7 +13,7 @@ from kube_actors.actor import ActorError
 from kube_actors.api import Propagation, StatusError, UnknownKind
 from kube_actors.client import Client
 from kube_actors.node.runtimes.simulated import ANNOTATION_PREFIX
-from kube_actors.selftest.cluster.checkers import DEFINITIONS
+from kube_actors.selftest.cluster.checkers.kinds import DEFINITIONS
 from kube_actors.selftest.cluster.clients import NAMESPACE, Acknowledged, core_object
 from kube_actors.selftest.cluster.history import Object
 

@@ -6,7 +6,7 @@ from attrs import frozen
 
 from kube_actors.actor import Actor
 from kube_actors.cluster import StoreAdministration
-from kube_actors.selftest.harness import Response
+from kube_actors.selftest.harness.administrator import Response
 from kube_actors.selftest.store.group import StoreGroup
 from kube_actors.store import MajorityClient, member_address
 

@@ -13,7 +13,8 @@ from attrs import define
 
 from kube_actors.actor import Actor, Child, Restart, Supervisor
 from kube_actors.raft import SafetyViolation
-from kube_actors.selftest.harness import POWER_OFF_S, SimulatedDisk
+from kube_actors.selftest.harness.disk import SimulatedDisk
+from kube_actors.selftest.harness.injector import POWER_OFF_S
 from kube_actors.selftest.store.swarm import SwarmConfig
 from kube_actors.store import (
     CannotRebuild,

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from operator import attrgetter
 
 from kube_actors._base.invariants import Violations
-from kube_actors.selftest.harness import ReportedHistory
+from kube_actors.selftest.harness.history import ReportedHistory
 from kube_actors.store import Event, EventType, KeyValue
 
 _MOD_REVISION = attrgetter("mod_revision")

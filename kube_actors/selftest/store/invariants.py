@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from kube_actors.selftest.harness import ADMINISTRATION_INVARIANTS
+from kube_actors.selftest.harness.administrator import ADMINISTRATION_INVARIANTS
 
 INVARIANTS: Final[dict[str, str]] = {
     "history-whole": "Revisions follow one another, and every member has the same.",

@@ -9,8 +9,10 @@ import anyio
 
 from kube_actors._base.invariants import Violations
 from kube_actors.actor import ActorError, Blob
-from kube_actors.selftest.harness import Administrator, differing_hashes
-from kube_actors.selftest.store.checkers import LeaseChecker, WatchChecker
+from kube_actors.selftest.harness.administrator import Administrator
+from kube_actors.selftest.harness.hashes import differing_hashes
+from kube_actors.selftest.store.checkers.leases import LeaseChecker
+from kube_actors.selftest.store.checkers.watching import WatchChecker
 from kube_actors.selftest.store.faults import StoreInjector
 from kube_actors.selftest.store.group import MemberSlot, StoreGroup
 from kube_actors.selftest.store.history import History

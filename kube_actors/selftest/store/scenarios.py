@@ -9,7 +9,7 @@ from attrs import evolve, frozen
 
 from kube_actors.campaign import Recording
 from kube_actors.faults import Schedule, supported_faults
-from kube_actors.selftest.harness import draw_commands
+from kube_actors.selftest.harness.commands import draw_commands
 from kube_actors.selftest.scenario import Run, SwarmScenario, register
 from kube_actors.selftest.schedule import check_fault, check_schedule
 from kube_actors.selftest.store.faults import (

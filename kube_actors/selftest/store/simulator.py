@@ -14,21 +14,16 @@ from anyio.abc import TaskGroup
 from kube_actors.actor import Actor, ActorError, ActorSystem, Supervisor
 from kube_actors.campaign import Recording, captured_logs, describe_exception
 from kube_actors.faults import Schedule
-from kube_actors.selftest.harness import (
-    FIRST_REVISION,
-    STORE_COVERAGE_POINTS,
-    ActorSimulation,
-    Administrator,
-    SimulatedDisk,
-)
-from kube_actors.selftest.store.checkers import (
-    SEGMENT_BYTES,
-    LeaseChecker,
-    ResponseChecker,
-    WatchChecker,
-    WriteOnceChecker,
-    differs_in_files,
-)
+from kube_actors.selftest.harness.administrator import Administrator
+from kube_actors.selftest.harness.disk import SimulatedDisk
+from kube_actors.selftest.harness.history import FIRST_REVISION
+from kube_actors.selftest.harness.simulator import ActorSimulation
+from kube_actors.selftest.harness.store_coverage import STORE_COVERAGE_POINTS
+from kube_actors.selftest.store.checkers.files import SEGMENT_BYTES, differs_in_files
+from kube_actors.selftest.store.checkers.leases import LeaseChecker
+from kube_actors.selftest.store.checkers.responses import ResponseChecker
+from kube_actors.selftest.store.checkers.watching import WatchChecker
+from kube_actors.selftest.store.checkers.write_once import WriteOnceChecker
 from kube_actors.selftest.store.entry_points import StoreEntryPoints
 from kube_actors.selftest.store.faults import StoreInjector, spares
 from kube_actors.selftest.store.group import MemberSlot, StoreGroup
@@ -37,7 +32,10 @@ from kube_actors.selftest.store.invariants import INVARIANTS
 from kube_actors.selftest.store.liveness import recover
 from kube_actors.selftest.store.operator import Operator
 from kube_actors.selftest.store.swarm import SwarmConfig
-from kube_actors.selftest.store.workloads import Holder, RequestRecorder, Watcher, Writer
+from kube_actors.selftest.store.workloads.holders import Holder
+from kube_actors.selftest.store.workloads.requests import RequestRecorder
+from kube_actors.selftest.store.workloads.watchers import Watcher
+from kube_actors.selftest.store.workloads.writers import Writer
 from kube_actors.simulation import determinism
 from kube_actors.store import Compacted, StoreClient, Watch, WholeRevisions, member_address
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import evolve, field, frozen
 
-from kube_actors.selftest.harness import COMMAND_S
+from kube_actors.selftest.harness.administrator import COMMAND_S
 
 _LONG_SHARE = 0.04
 """The share of runs whose outages outlast a command's time limit. They cost several others."""

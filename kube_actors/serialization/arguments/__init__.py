@@ -3,7 +3,3 @@
 A value that does not fit is refused, with the argument's name and the remedy.
 Every argument in seconds also takes a duration such as ``"5m"``, or a ``timedelta``.
 """
-
-from kube_actors.serialization.arguments.calls import BadArgument, checked, checked_as
-
-__all__ = ["BadArgument", "checked", "checked_as"]

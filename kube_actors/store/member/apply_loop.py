@@ -22,7 +22,7 @@ from kube_actors.store.auth import AuthQuery, respond_to_query
 from kube_actors.store.config import MemberConfig
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.gc_pause import gc_disabled
-from kube_actors.store.member.leases import Lessor
+from kube_actors.store.member.leases.lessor import Lessor
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.messages import (
     Alarms,
@@ -50,7 +50,7 @@ from kube_actors.store.state import (
     run_cooperatively,
     run_step,
 )
-from kube_actors.store.watch import Watches
+from kube_actors.store.watch.watches import Watches
 
 ReadRequest = (
     Range

@@ -4,7 +4,3 @@ Events are filtered once for all identical watches, and many watches can share o
 watcher is tracked by its revision alone, so a slow one delays no other. This package reads the
 keyspace and knows nothing of Raft or disks.
 """
-
-from kube_actors.store.watch.watches import Watches
-
-__all__ = ["Watches"]

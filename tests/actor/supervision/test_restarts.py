@@ -2,8 +2,7 @@ import pytest
 
 from kube_actors.actor.address import covering, prefixes
 from kube_actors.actor.link_rules import Rules
-from kube_actors.actor.supervision import Strategy
-from kube_actors.actor.supervision.restarts import Backoff, Intensity
+from kube_actors.actor.supervision.restarts import Backoff, Intensity, Strategy
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import asyncio
 import anyio
 import pytest
 
-from kube_actors.actor.tcp.events import running_events
+from kube_actors.actor.tcp.events.running import running_events
 
 
 def test_callback_exception_cancels_the_tasks() -> None:

@@ -9,7 +9,8 @@ import pytest
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
-from kube_actors.actor.tcp.events import Events, running_events
+from kube_actors.actor.tcp.events.events import Events
+from kube_actors.actor.tcp.events.running import running_events
 
 pytestmark = pytest.mark.trio
 

@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors.actor import Clock, Metrics
 from kube_actors.apiserver.audit import AuditConfig, AuditWriter, MemoryLog, read_policy
-from kube_actors.apiserver.metrics import MEANINGS
+from kube_actors.apiserver.metrics.requests import MEANINGS
 
 POLICY = read_policy(b"apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]")
 

@@ -7,7 +7,7 @@ import anyio
 import pytest
 
 from kube_actors.api.defaults import MANDATORY, flow_control_objects
-from kube_actors.apiserver.flow_control import revised
+from kube_actors.apiserver.flow_control.maintenance import revised
 from tests.apiserver.world import MERGE, World, world
 
 FLOW = "/apis/flowcontrol.apiserver.k8s.io/v1"

@@ -7,8 +7,9 @@ import pytest
 from kube_actors.api import BUILTIN
 from kube_actors.api.validation import validate_create
 from kube_actors.apiserver.bootstrap import run_bootstrap
-from kube_actors.apiserver.bootstrap.policy import policy_objects, policy_templates
+from kube_actors.apiserver.bootstrap.policy.objects import policy_objects
 from kube_actors.apiserver.bootstrap.policy.table import read_table
+from kube_actors.apiserver.bootstrap.policy.template import policy_templates
 from kube_actors.apiserver.objects import decode_value
 from tests.apiserver.world import MERGE, World, world
 

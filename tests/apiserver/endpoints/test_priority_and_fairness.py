@@ -5,7 +5,7 @@ import pytest
 
 from kube_actors.api import BUILTIN, errors
 from kube_actors.apiserver.endpoints.priority_and_fairness import WAIT_S, FlowController
-from kube_actors.apiserver.flow_control import QueueTicket
+from kube_actors.apiserver.flow_control.queues import QueueTicket
 from kube_actors.apiserver.request import User
 from kube_actors.apiserver.target import Target, parse_target
 from tests.apiserver.world import config_map, world

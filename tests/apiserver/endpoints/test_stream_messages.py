@@ -13,7 +13,7 @@ from wsproto import ConnectionType, WSConnection
 from wsproto.events import BytesMessage, CloseConnection, Request
 
 from kube_actors.apiserver.endpoints.messages import as_messages
-from kube_actors.apiserver.endpoints.streaming import hold
+from kube_actors.apiserver.endpoints.streaming.negotiation import hold
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.websocket import WebSocket
 from kube_actors.apiserver.request import StreamResponse

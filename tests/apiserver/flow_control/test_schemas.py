@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors.api import BUILTIN
 from kube_actors.api.defaults import flow_control_objects
-from kube_actors.apiserver.flow_control import FlowControlConfig, configured
+from kube_actors.apiserver.flow_control.configuration import FlowControlConfig, configured
 from kube_actors.apiserver.request import ANONYMOUS, User
 from kube_actors.apiserver.target import parse_target
 

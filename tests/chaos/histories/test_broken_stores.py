@@ -11,12 +11,14 @@ import pytest
 from attrs import evolve
 
 from kube_actors import chaos
-from kube_actors.chaos.judge import RunFinding, reads_left_s
+from kube_actors.chaos.judge.findings import RunFinding
 from kube_actors.chaos.judge.histories import calls_of, judge_operations
-from kube_actors.chaos.judge.writes import judge_writes
+from kube_actors.chaos.judge.writes import judge_writes, reads_left_s
 from kube_actors.chaos.plan import ClientFile
 from kube_actors.chaos.record import Record
-from kube_actors.chaos.run.clients import FileClient, HttpClient, Writer
+from kube_actors.chaos.run.clients.file_client import FileClient
+from kube_actors.chaos.run.clients.http_client import HttpClient
+from kube_actors.chaos.run.clients.writer import Writer
 from kube_actors.checkers.consistency import write_history
 from tests.chaos.histories.test_workload_clients import Copy, Store, clients_of
 from tests.chaos.judge.records import PLAN

@@ -9,11 +9,14 @@ from random import Random
 import anyio
 import pytest
 
-from kube_actors.chaos.judge import reads_left_s
 from kube_actors.chaos.judge.histories import judge_operations
+from kube_actors.chaos.judge.writes import reads_left_s
 from kube_actors.chaos.plan import ClientFile
 from kube_actors.chaos.record import Record, Rejection
-from kube_actors.chaos.run.clients import BrokenClient, ClientPool, OperationLog, WorkloadClients
+from kube_actors.chaos.run.clients.copies import BrokenClient
+from kube_actors.chaos.run.clients.operation_log import OperationLog
+from kube_actors.chaos.run.clients.pool import ClientPool
+from kube_actors.chaos.run.clients.workload_clients import WorkloadClients
 
 pytestmark = pytest.mark.anyio
 

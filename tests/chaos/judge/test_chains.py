@@ -6,8 +6,10 @@ import pytest
 from attrs import evolve
 
 from kube_actors import chaos, faults
-from kube_actors.chaos.judge.causes import Signal, diagnose, kinds
+from kube_actors.chaos.judge.causes import kinds
 from kube_actors.chaos.judge.causes.obstacles import find_obstacles
+from kube_actors.chaos.judge.causes.signals import Signal
+from kube_actors.chaos.judge.causes.workloads import diagnose
 from kube_actors.chaos.plan import READY, PodState
 from kube_actors.chaos.record import (
     NO_ENDPOINT,

@@ -7,7 +7,9 @@ from attrs import evolve
 
 from kube_actors import faults
 from kube_actors.campaign import Ending
-from kube_actors.chaos.judge import Lack, exemptions, reads_left_s
+from kube_actors.chaos.judge import exemptions
+from kube_actors.chaos.judge.findings import Lack
+from kube_actors.chaos.judge.writes import reads_left_s
 from kube_actors.chaos.plan import READY, UNSCHEDULABLE, DiskActivity, Page, PodState, Visit
 from kube_actors.chaos.plan.plan import Limits
 from kube_actors.chaos.record.events import (

@@ -6,8 +6,8 @@ import pytest
 from attrs import evolve
 
 from kube_actors import chaos, faults
-from kube_actors.chaos.judge import LongOutage, Stall, Starvation
 from kube_actors.chaos.judge.faults import find_crashes
+from kube_actors.chaos.judge.findings import LongOutage, Stall, Starvation
 from kube_actors.chaos.judge.verdict import judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 from kube_actors.chaos.record.events import CpuWait, NotReady, Stop

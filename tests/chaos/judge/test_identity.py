@@ -3,13 +3,8 @@
 import pytest
 
 from kube_actors import faults
-from kube_actors.chaos.judge import (
-    LongOutage,
-    RunFinding,
-    RunVerdict,
-    crashes_behind,
-    identity_of,
-)
+from kube_actors.chaos.judge.findings import LongOutage, RunFinding, RunVerdict
+from kube_actors.chaos.judge.identity import crashes_behind, identity_of
 from kube_actors.chaos.plan import PodState
 from kube_actors.chaos.record import CheckFails, NotReady, RequestsFail, Stop
 from tests.chaos.judge.records import POD, WEB, ended, record

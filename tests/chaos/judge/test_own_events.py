@@ -5,8 +5,8 @@ from datetime import UTC, datetime
 import pytest
 
 from kube_actors import faults
-from kube_actors.chaos.judge import judge_run
 from kube_actors.chaos.judge.own_events import without_own_events
+from kube_actors.chaos.judge.verdict import judge_run
 from tests.chaos.judge.records import NODE, PLAN, POD, ended, injected, record
 
 KILLING = "Container main failed liveness probe, will be restarted"

@@ -7,7 +7,7 @@ import pytest
 
 from kube_actors import Cluster, NodeSpec
 from kube_actors.cluster import Timings
-from kube_actors.cluster.health import HealthLogger
+from kube_actors.cluster.health.journal import HealthLogger
 from kube_actors.store import MemberStatus
 from kube_actors.store.messages import Alarm, AlarmKind
 

@@ -2,7 +2,7 @@
 
 import base64
 
-from kube_actors.controllers.access import BOOTSTRAP_SIGNER, TOKEN_CLEANER
+from kube_actors.controllers.access.bootstrap_tokens import BOOTSTRAP_SIGNER, TOKEN_CLEANER
 from kube_actors.controllers.loop import RequeueAfter
 from tests.controllers.world import START_S, World, timestamp
 

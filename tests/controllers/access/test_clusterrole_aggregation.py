@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from kube_actors.controllers.access import CLUSTERROLE_AGGREGATION
+from kube_actors.controllers.access.clusterrole_aggregation import CLUSTERROLE_AGGREGATION
 from tests.controllers.plane import plane
 from tests.controllers.world import World
 

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kube_actors.controllers.access import POLICY_TYPES
+from kube_actors.controllers.access.policy_types import POLICY_TYPES
 from tests.controllers.world import World
 
 

@@ -3,7 +3,7 @@
 import base64
 from typing import Any
 
-from kube_actors.controllers.access import secret_tokens
+from kube_actors.controllers.access.secret_tokens import secret_tokens
 from tests.controllers.world import World
 
 ACCOUNT = "kubernetes.io/service-account.name"

@@ -4,8 +4,7 @@ import pytest
 from attrs import define, evolve, field
 
 from kube_actors.api import BUILTIN, errors
-from kube_actors.controllers.autoscaling import AUTOSCALER
-from kube_actors.controllers.autoscaling.autoscaler import Scaling
+from kube_actors.controllers.autoscaling.autoscaler import AUTOSCALER, Scaling
 from kube_actors.controllers.loop import (
     Discover,
     Emit,

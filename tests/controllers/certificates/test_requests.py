@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
 from kube_actors.apiserver.auth import create_authority, sign_request
-from kube_actors.controllers.certificates import certificate_requests
+from kube_actors.controllers.certificates.requests import certificate_requests
 from tests.controllers.world import START_S, World
 
 AUTHORITY = create_authority("ca", now_s=START_S, entropy=random.Random(1).randbytes)

@@ -1,10 +1,8 @@
 """What every namespace gets, and how one goes."""
 
-from kube_actors.controllers.namespaces import (
-    NAMESPACE,
-    SERVICE_ACCOUNT,
-    root_ca_publisher,
-)
+from kube_actors.controllers.namespaces.deletion import NAMESPACE
+from kube_actors.controllers.namespaces.root_ca import root_ca_publisher
+from kube_actors.controllers.namespaces.serviceaccount import SERVICE_ACCOUNT
 from tests.controllers.objects import condition, config_map, namespace, pod
 from tests.controllers.world import World
 

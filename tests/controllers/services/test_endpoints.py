@@ -2,7 +2,8 @@
 
 import copy
 
-from kube_actors.controllers.services import ENDPOINTS, ENDPOINTSLICE
+from kube_actors.controllers.services.endpoints import ENDPOINTS
+from kube_actors.controllers.services.endpointslice import ENDPOINTSLICE
 from tests.controllers.objects import pod
 from tests.controllers.world import World
 

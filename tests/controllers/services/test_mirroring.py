@@ -2,7 +2,9 @@
 
 import pytest
 
-from kube_actors.controllers.services import ENDPOINTS, ENDPOINTSLICE, ENDPOINTSLICE_MIRRORING
+from kube_actors.controllers.services.endpoints import ENDPOINTS
+from kube_actors.controllers.services.endpointslice import ENDPOINTSLICE
+from kube_actors.controllers.services.mirroring import ENDPOINTSLICE_MIRRORING
 from tests.controllers.world import World
 
 ALL = (ENDPOINTS, ENDPOINTSLICE, ENDPOINTSLICE_MIRRORING)

@@ -2,8 +2,8 @@
 
 from random import Random
 
-from kube_actors.controllers.services import ENDPOINTSLICE
 from kube_actors.controllers.services.backends import pods_of, service_keys_of_pod
+from kube_actors.controllers.services.endpointslice import ENDPOINTSLICE
 from tests.controllers.objects import pod
 from tests.controllers.world import World, WorldView
 

@@ -1,6 +1,6 @@
 """Blocks of Service addresses are ready, and stay until nobody needs them."""
 
-from kube_actors.controllers.services import SERVICE_CIDRS
+from kube_actors.controllers.services.service_cidrs import SERVICE_CIDRS
 from tests.controllers.objects import condition
 from tests.controllers.world import World
 

@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors.api.storage import LOCAL_PROVISIONER, SELECTED_NODE
 from kube_actors.controllers.loop import Look, Round
-from kube_actors.controllers.storage import VOLUME_BINDER
+from kube_actors.controllers.storage.binder import VOLUME_BINDER
 from tests.controllers.world import World, WorldView
 
 Object = dict[str, Any]

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kube_actors.controllers.storage import EPHEMERAL_VOLUMES
+from kube_actors.controllers.storage.ephemeral import EPHEMERAL_VOLUMES
 from tests.controllers.world import World
 
 

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kube_actors.controllers.storage import PV_PROTECTION, PVC_PROTECTION
+from kube_actors.controllers.storage.protection import PV_PROTECTION, PVC_PROTECTION
 from tests.controllers.objects import pod
 from tests.controllers.world import World
 

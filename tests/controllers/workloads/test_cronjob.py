@@ -3,7 +3,7 @@
 import pytest
 
 from kube_actors.controllers.loop import RequeueAfter
-from kube_actors.controllers.workloads import CRONJOB
+from kube_actors.controllers.workloads.cronjob import CRONJOB
 from tests.controllers.world import World, timestamp
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from kube_actors import Cluster
-from kube_actors.controllers.workloads import DISRUPTION
+from kube_actors.controllers.workloads.disruption import DISRUPTION
 from tests.cluster.few_controllers import DEPLOYMENTS, only
 from tests.controllers.objects import condition, deployment, owned_by, pod, replicaset
 from tests.controllers.world import World, timestamp

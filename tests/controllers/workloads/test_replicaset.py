@@ -12,9 +12,9 @@ from kube_actors.controllers.loop import (
     Round,
     Together,
 )
-from kube_actors.controllers.objects import pod_record
-from kube_actors.controllers.workloads import REPLICASET
+from kube_actors.controllers.objects.pods import pod_record
 from kube_actors.controllers.workloads.replicaset import (
+    REPLICASET,
     ReplicaSetState,
     reconcile,
     replicaset_record,

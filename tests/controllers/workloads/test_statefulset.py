@@ -2,7 +2,7 @@
 
 import pytest
 
-from kube_actors.controllers.workloads import STATEFULSET
+from kube_actors.controllers.workloads.statefulset.statefulset import STATEFULSET
 from tests.controllers.objects import template
 from tests.controllers.world import World
 

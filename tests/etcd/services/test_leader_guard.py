@@ -6,8 +6,8 @@ import anyio
 import pytest
 from attrs import define
 
-from kube_actors.etcd.services import LeaderGuard, Origin
-from kube_actors.etcd.services.leader_guard import MISSES_MAX, POLL_S, WANTED
+from kube_actors.etcd.services.leader_guard import MISSES_MAX, POLL_S, WANTED, LeaderGuard
+from kube_actors.etcd.services.origin import Origin
 from kube_actors.net.grpc import Code, GrpcError
 
 pytestmark = pytest.mark.anyio

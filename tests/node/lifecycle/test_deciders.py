@@ -11,13 +11,13 @@ from kube_actors.api import Taint
 from kube_actors.node.backoff import Backoff, BackoffPolicy, next_backoff, retry_at
 from kube_actors.node.env import expand
 from kube_actors.node.env.encoding import from_bytes, to_bytes, valid_utf8
-from kube_actors.node.lifecycle import (
+from kube_actors.node.lifecycle.admission import (
     NodeAllocation,
     NodeInfo,
-    Rejection,
     allocation_of,
     check_node_constraints,
 )
+from kube_actors.node.lifecycle.observation import Rejection
 from kube_actors.node.probes import (
     ProbeResults,
     ProbeState,

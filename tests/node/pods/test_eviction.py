@@ -9,9 +9,9 @@ import pytest
 
 from kube_actors import Cluster, InvalidConfig, NodeSpec, Timings
 from kube_actors.node import evictor, read_thresholds
-from kube_actors.node.lifecycle import DiskUsage, eviction_rank, exceeded_limit
+from kube_actors.node.lifecycle.eviction import DiskUsage, eviction_rank, exceeded_limit
 from kube_actors.node.runtimes import ContainerStats
-from kube_actors.node.serving import available_and_capacity, disk_usage_of
+from kube_actors.node.serving.machine import available_and_capacity, disk_usage_of
 from tests.node.whole import condition, container, pod, run, until
 
 MIB = 1 << 20

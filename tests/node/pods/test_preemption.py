@@ -2,7 +2,7 @@
 
 import pytest
 
-from kube_actors.node.lifecycle import PreemptionCandidate, pods_to_preempt
+from kube_actors.node.lifecycle.preemption import PreemptionCandidate, pods_to_preempt
 from tests.node.whole import asking, cluster_of, condition, events, pod, run, until
 
 TENANTS = (

@@ -21,7 +21,7 @@ from kube_actors.node.runtimes import (
     namespaces_unavailable,
 )
 from kube_actors.node.runtimes.process.sandbox import launching
-from kube_actors.node.serving import disk_usage_of
+from kube_actors.node.serving.machine import disk_usage_of
 from tests.node.runtimes.test_process import IP, UID, Bench, open_bench
 from tests.node.runtimes.test_sandboxes import said, volume
 

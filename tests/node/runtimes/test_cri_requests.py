@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kube_actors.node.lifecycle import oom_score_adj
+from kube_actors.node.lifecycle.oom_score import oom_score_adj
 from kube_actors.node.runtimes.cri import cgroups
 from kube_actors.node.runtimes.cri.messages import pb
 from tests.node.runtimes.test_bad_engine import PATIENCE_S, hurried, serving, status  # noqa: F401

@@ -17,7 +17,7 @@ from kube_actors.operators import (
     read_deployment,
     run_once,
 )
-from kube_actors.operators.record import IncidentType
+from kube_actors.operators.record.incidents import IncidentType
 from kube_actors.operators.report import describe
 from tests.operators.widgets import OPERATOR, manifests, widget
 from tests.support.programs import KUBECTL

@@ -13,7 +13,8 @@ from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.inputs import inline
 from kube_actors.operators.discovery.installation import missing_access
 from kube_actors.operators.discovery.made_up import from_schema, minimal, open_definition
-from kube_actors.operators.record import Moment, OperatorRecord
+from kube_actors.operators.record.events import Moment
+from kube_actors.operators.record.record import OperatorRecord
 from tests.operators.discovery.test_discovery import HANDLERS, repository, run, tried
 from tests.operators.scripts import manifests
 from tests.operators.widgets import CRD, widget

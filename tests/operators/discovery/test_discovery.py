@@ -30,7 +30,7 @@ from kube_actors.operators.discovery.observation import (
 from kube_actors.operators.discovery.repairs import repair_input
 from kube_actors.operators.judge.goal import unfinished_work
 from kube_actors.operators.judge.unmet import Unmet, UnmetType
-from kube_actors.operators.record import Change, Key, Moment
+from kube_actors.operators.record.events import Change, Key, Moment
 from tests.operators.scripts import ORDER, PRELUDE, manifests
 from tests.operators.widgets import CRD, widget
 from tests.support.programs import HELM

@@ -19,13 +19,9 @@ from kube_actors.operators import (
 )
 from kube_actors.operators.judge.failures import add_finding
 from kube_actors.operators.plan.injection_points import parse_point
-from kube_actors.operators.record import (
-    CleanUpStarted,
-    RestartRequested,
-    SecretValue,
-    last_error,
-    split_log,
-)
+from kube_actors.operators.record.events import CleanUpStarted, RestartRequested
+from kube_actors.operators.record.incidents import SecretValue
+from kube_actors.operators.record.logs import last_error, split_log
 from tests.operators.records import violate
 
 ONLY_THIS_SCHEDULE = "; another fault-free schedule passed, so this is a race"

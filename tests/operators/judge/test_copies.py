@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from kube_actors.operators import JudgedRecord, Key, Mask
-from kube_actors.operators.record import digest
+from kube_actors.operators.record.record import digest
 from tests.operators.records import CONFIG, WIDGET, data, status, writing
 
 SECRET = Key("", "secrets", "n", "login")

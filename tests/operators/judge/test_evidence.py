@@ -19,7 +19,9 @@ from kube_actors.operators.judge.paths import (
 from kube_actors.operators.judge.permissions import forbidden_at_start
 from kube_actors.operators.plan.definition import given_values
 from kube_actors.operators.plan.timing import learn_timing
-from kube_actors.operators.record import LogLine, RestartRequested, StepTaken, collapse, split_log
+from kube_actors.operators.record.events import LogLine, RestartRequested, StepTaken
+from kube_actors.operators.record.fields import collapse
+from kube_actors.operators.record.logs import split_log
 
 WIDGET, SECRET = Key("example.com", "widgets", "n", "a"), Key("", "secrets", "n", "login")
 POD = Key("", "pods", "n", "server")

@@ -5,7 +5,7 @@ import pytest
 from kube_actors.operators import Difference, JudgedRecord, Key
 from kube_actors.operators.judge import Doubt, Failure, Symptom, SymptomType, Unmet, UnmetType
 from kube_actors.operators.judge.losses import Loss
-from kube_actors.operators.record import IncidentType, SecretValue
+from kube_actors.operators.record.incidents import IncidentType, SecretValue
 from kube_actors.operators.report import Diagnosis, failures
 from tests.operators.records import CONFIG, WIDGET
 

@@ -16,15 +16,10 @@ from kube_actors.operators.judge import (
     updates,
 )
 from kube_actors.operators.judge.passwords import replaced_passwords
-from kube_actors.operators.record import (
-    COUNT,
-    Incident,
-    IncidentType,
-    RestartRequested,
-    Started,
-    digest,
-    line_digests,
-)
+from kube_actors.operators.record.events import RestartRequested, Started
+from kube_actors.operators.record.fields import COUNT
+from kube_actors.operators.record.incidents import Incident, IncidentType
+from kube_actors.operators.record.record import digest, line_digests
 from kube_actors.operators.report import Diagnosis, notes
 from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, WIDGET, data, status, writing

@@ -9,13 +9,9 @@ from kube_actors.operators.judge import Expectations, UnmetType, optional_failur
 from kube_actors.operators.judge.goal import unfinished_work
 from kube_actors.operators.judge.permissions import lack_of_progress
 from kube_actors.operators.plan import Step
-from kube_actors.operators.record import (
-    Incident,
-    IncidentType,
-    RestartRequested,
-    digest,
-    line_digests,
-)
+from kube_actors.operators.record.events import RestartRequested
+from kube_actors.operators.record.incidents import Incident, IncidentType
+from kube_actors.operators.record.record import digest, line_digests
 from tests.operators.records import CONFIG, WIDGET, data, status, writing
 
 SECRET = Key("", "secrets", "n", "login")

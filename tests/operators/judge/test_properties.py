@@ -26,14 +26,8 @@ from kube_actors.operators.judge.review import exempted_against, hides_all_work
 from kube_actors.operators.plan.definition import variant
 from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.plan.steps import direct_steps
-from kube_actors.operators.record import (
-    VOLUME_FILES,
-    Key,
-    LogLine,
-    is_custom,
-    is_write,
-    key_of,
-)
+from kube_actors.operators.record.events import Key, LogLine
+from kube_actors.operators.record.record import VOLUME_FILES, is_custom, is_write, key_of
 from kube_actors.operators.report.verdict import Verdict
 from kube_actors.operators.run_cache.encoding import decode, encode
 from tests.operators.clusters import without_workloads

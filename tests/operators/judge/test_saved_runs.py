@@ -15,7 +15,7 @@ from kube_actors.operators import Mask
 from kube_actors.operators.judge import Expectations, Failure, schedules
 from kube_actors.operators.judge.work import has_done_main_job
 from kube_actors.operators.plan import parse_point
-from kube_actors.operators.record import COUNT
+from kube_actors.operators.record.fields import COUNT
 from kube_actors.operators.run_cache.encoding import decode
 
 SAVED = Path(__file__).with_name("saved")

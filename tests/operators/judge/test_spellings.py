@@ -12,7 +12,7 @@ import yaml
 
 from kube_actors.campaign.redaction import Redactor, with_spellings
 from kube_actors.operators import JudgedRecord, Key, OperatorTest
-from kube_actors.operators.record import split_log
+from kube_actors.operators.record.logs import split_log
 from kube_actors.operators.run.observer import Observer
 from tests.operators.never_run import never_run
 

@@ -7,7 +7,7 @@ import pytest
 from kube_actors.faults import Traced
 from kube_actors.operators import Change, InjectionPoint, JudgedRecord, Key, Moment
 from kube_actors.operators.plan.ordering import PlannedRun, PlanQueue, name_of
-from kube_actors.operators.record import LogLine
+from kube_actors.operators.record.events import LogLine
 
 
 def plan(fault: str, verb: str, nth: int = 1) -> PlannedRun:

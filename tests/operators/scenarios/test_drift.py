@@ -11,8 +11,8 @@ from attrs import evolve
 from kube_actors.client.remote import connect
 from kube_actors.operators import Key, OperatorTest, Program, Verdict, search_scenarios
 from kube_actors.operators.judge import Drift, Names, SymptomType
-from kube_actors.operators.scenarios import Scenario
 from kube_actors.operators.scenarios.drift import drift_scenarios
+from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.scenarios.novelty import ScenarioQueue
 from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, data, status, writing

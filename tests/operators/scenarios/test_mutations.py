@@ -12,7 +12,7 @@ from kube_actors.api import Kind
 from kube_actors.api.definitions import served_kinds
 from kube_actors.api.patterns import example_matches
 from kube_actors.client import objects_of
-from kube_actors.operators.record import fields_of
+from kube_actors.operators.record.fields import fields_of
 from kube_actors.operators.scenarios.mutations import Mutation, mutations_of
 from tests.operators.widgets import CRD, widget
 

@@ -9,8 +9,8 @@ from kube_actors.operators import InjectionPoint, JudgedRecord, Key, Mask, Momen
 from kube_actors.operators.judge.paths import compare_paths
 from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.plan.steps import Step
-from kube_actors.operators.record import Change
-from kube_actors.operators.scenarios import Scenario
+from kube_actors.operators.record.events import Change
+from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.scenarios.mutations import Mutation
 from kube_actors.operators.scenarios.novelty import InjectionQueue, ScenarioQueue
 

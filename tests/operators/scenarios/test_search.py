@@ -17,7 +17,7 @@ from kube_actors.operators import (
     search_scenarios,
 )
 from kube_actors.operators.judge import Doubt, Gap, UnmetType
-from kube_actors.operators.record import COUNT
+from kube_actors.operators.record.fields import COUNT
 from kube_actors.operators.report import notes
 from tests.operators.findings import first_difference, first_goal
 from tests.operators.widgets import CRD, OPERATOR, widget

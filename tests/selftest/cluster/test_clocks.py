@@ -7,7 +7,7 @@ from kube_actors._base.invariants import Violations
 from kube_actors.cluster import Cluster
 from kube_actors.faults import ClockDrift
 from kube_actors.selftest.cluster import INVARIANTS, Change
-from kube_actors.selftest.cluster.checkers import LeaseExclusive
+from kube_actors.selftest.cluster.checkers.leases import LeaseExclusive
 from kube_actors.selftest.cluster.faults import ClockHistory
 
 LEASE = "/registry/coordination.k8s.io/leases/kube-system/kube-scheduler"

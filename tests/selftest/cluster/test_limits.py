@@ -8,12 +8,12 @@ from attrs import evolve
 from kube_actors._base.invariants import Violations
 from kube_actors.faults import BitRot, Destroy, DiskLoss, Entry, Schedule
 from kube_actors.selftest.cluster import INVARIANTS, Change
-from kube_actors.selftest.cluster.checkers import history_checker
 from kube_actors.selftest.cluster.checkers.limits import (
     RecentValues,
     max_pods,
 )
 from kube_actors.selftest.cluster.checkers.objects import requests
+from kube_actors.selftest.cluster.checkers.registry import history_checker
 from kube_actors.selftest.cluster.faults import Shape
 from kube_actors.selftest.cluster.history import History
 from kube_actors.selftest.cluster.scenarios import GENERAL, ClusterScenario

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from kube_actors.actor import ActorError
-from kube_actors.selftest.harness import differing_hashes
+from kube_actors.selftest.harness.hashes import differing_hashes
 from kube_actors.store import member_address
 
 

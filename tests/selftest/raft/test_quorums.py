@@ -6,7 +6,8 @@ from attrs import evolve
 
 from kube_actors.raft import QuorumSystem
 from kube_actors.selftest import find_scenario
-from kube_actors.selftest.raft import RaftScenario, SwarmConfig
+from kube_actors.selftest.raft.scenarios import RaftScenario
+from kube_actors.selftest.raft.swarm import SwarmConfig
 
 
 def findings(quorum: str, seeds: range) -> set[str]:

@@ -11,9 +11,11 @@ from attrs import evolve
 from kube_actors.faults import Schedule
 from kube_actors.selftest import find_scenario, load_scenarios, parse_schedule
 from kube_actors.selftest.coverage import Coverage
-from kube_actors.selftest.raft import RaftScenario, RaftSimulation, SwarmConfig
 from kube_actors.selftest.raft.checkers import INVARIANTS
 from kube_actors.selftest.raft.coverage_points import COVERAGE_POINTS
+from kube_actors.selftest.raft.scenarios import RaftScenario
+from kube_actors.selftest.raft.simulator import RaftSimulation
+from kube_actors.selftest.raft.swarm import SwarmConfig
 from tests.selftest.runs import assert_seeds_pass, shared_run
 
 SCENARIOS = [name for name in load_scenarios() if name.startswith("raft-")]

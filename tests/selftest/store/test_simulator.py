@@ -7,7 +7,7 @@ import pytest
 from kube_actors.campaign import Recording
 from kube_actors.faults import Crash, DiskLoss, Entry, Schedule
 from kube_actors.selftest import ScheduleError, find_scenario, load_scenarios
-from kube_actors.selftest.harness import STORE_COVERAGE_POINTS
+from kube_actors.selftest.harness.store_coverage import STORE_COVERAGE_POINTS
 from kube_actors.selftest.store import INVARIANTS, StoreSimulation, SwarmConfig
 from kube_actors.store.state import Keyspace
 from tests.selftest.runs import assert_seeds_pass, shared_run

@@ -16,7 +16,7 @@ from kube_actors.api.validation.numbers import (
     required,
     unchanged,
 )
-from kube_actors.api.validation.pods import node_selector
+from kube_actors.api.validation.pods.scheduling import node_selector
 
 _ITEMS_MAX, _CHOICES_MAX, _CONSUMERS_MAX, _EXPRESSION_BYTES_MAX = 32, 8, 256, 10 * 1024
 _ONE_WAY = "exactly one of `exactly` or `firstAvailable` is required"

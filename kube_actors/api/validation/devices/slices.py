@@ -11,7 +11,7 @@ from kube_actors.api.validation.numbers import (
     once,
     positive,
 )
-from kube_actors.api.validation.pods import node_selector
+from kube_actors.api.validation.pods.scheduling import node_selector
 
 _DEVICES_MAX, _PROPERTIES_MAX, _IDENTIFIER_MAX, _TEXT_MAX = 128, 32, 32, 64
 _PLACES = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")

@@ -19,7 +19,7 @@ from kube_actors.api.validation.numbers import (
     unique_name,
     unseen,
 )
-from kube_actors.api.validation.pods import PROTOCOLS
+from kube_actors.api.validation.pods.containers import PROTOCOLS
 
 _TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
 _OUTSIDE = ("NodePort", "LoadBalancer")

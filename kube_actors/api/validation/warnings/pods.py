@@ -6,7 +6,7 @@ from kube_actors.api import names
 from kube_actors.api.causes import Tree, quote
 from kube_actors.api.containers import containers_at
 from kube_actors.api.validation.numbers import each_at, repeated
-from kube_actors.api.validation.pods import APP_ARMOR, SECCOMP, SECCOMP_OF_POD
+from kube_actors.api.validation.pods.annotations import APP_ARMOR, SECCOMP, SECCOMP_OF_POD
 from kube_actors.api.validation.warnings import networking, node_labels, storage, volumes
 
 _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"

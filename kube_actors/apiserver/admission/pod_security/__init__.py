@@ -5,19 +5,3 @@ plain function of a pod's metadata and spec. ``evaluation`` evaluates a namespac
 request, giving a denial, warnings and audit annotations. Controls and messages are those of
 ``k8s.io/pod-security-admission`` for 1.36, which has no exemptions by default.
 """
-
-from kube_actors.apiserver.admission.pod_security.evaluation import (
-    evaluate_namespace,
-    evaluate_pod,
-    evaluate_template,
-    violations,
-)
-from kube_actors.apiserver.admission.pod_security.policy import LevelVersion
-
-__all__ = [
-    "LevelVersion",
-    "evaluate_namespace",
-    "evaluate_pod",
-    "evaluate_template",
-    "violations",
-]

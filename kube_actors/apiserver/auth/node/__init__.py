@@ -3,7 +3,3 @@
 ``NodeAuthorizer`` applies the node rules first, then RBAC. It decides by names alone; checks that
 need the object are left to admission (``apiserver/admission/node``).
 """
-
-from kube_actors.apiserver.auth.node.authorizer import NodeAuthorizer
-
-__all__ = ["NodeAuthorizer"]

@@ -20,9 +20,9 @@ from kube_actors.apiserver.admission import (
     run_plugins,
     validate_limits,
 )
-from kube_actors.apiserver.admission.webhooks import ReinvocationContext
+from kube_actors.apiserver.admission.webhooks.reinvocation import ReinvocationContext
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.metrics import AdmissionTimer
+from kube_actors.apiserver.metrics.admission import AdmissionTimer
 from kube_actors.apiserver.verbs.admission import functions, pod_security, policies, webhooks
 
 _UNMANAGED = (

@@ -4,13 +4,13 @@ from functools import partial
 from typing import Any
 
 from kube_actors.api import Object, errors
-from kube_actors.apiserver.admission.pod_security import (
-    LevelVersion,
+from kube_actors.apiserver.admission.pod_security.evaluation import (
     evaluate_namespace,
     evaluate_pod,
     evaluate_template,
     violations,
 )
+from kube_actors.apiserver.admission.pod_security.policy import LevelVersion
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 

@@ -23,12 +23,12 @@ from kube_actors.apiserver.admission import (
     MatchConditionError,
     admission_values,
 )
-from kube_actors.apiserver.admission.webhooks import (
+from kube_actors.apiserver.admission.webhooks.registered import Webhook
+from kube_actors.apiserver.admission.webhooks.reinvocation import ReinvocationContext
+from kube_actors.apiserver.admission.webhooks.reviews import (
     JSON_PATCH,
     AdmissionResponse,
     InvalidWebhookResponse,
-    ReinvocationContext,
-    Webhook,
     parse_review_response,
     review,
 )

@@ -4,7 +4,3 @@ Chaos Mesh experiments become kube_actors faults, and a Schedule or Workflow is 
 Pods are selected only when a fault is injected. No field is ignored silently: an untranslatable
 field is an error.
 """
-
-from kube_actors.chaos.plan.chaos_mesh.files import read_faults
-
-__all__ = ["read_faults"]

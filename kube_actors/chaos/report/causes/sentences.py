@@ -5,7 +5,8 @@ from collections.abc import Collection
 from typing import Final, assert_never
 
 from kube_actors.api import Object
-from kube_actors.chaos.judge.causes import Blocker, kinds
+from kube_actors.chaos.judge.causes import kinds
+from kube_actors.chaos.judge.causes.obstacles import Blocker
 from kube_actors.chaos.plan import PodState, Workload, majority, short_name, why_together
 from kube_actors.chaos.record import Record
 from kube_actors.chaos.report import remedies

@@ -5,13 +5,8 @@ from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
 from kube_actors.api import Object
-from kube_actors.chaos.judge.causes import (
-    SCHEDULING,
-    Blocker,
-    Obstacle,
-    final_obstacles,
-    owner_by_name,
-)
+from kube_actors.chaos.judge.causes.obstacles import Blocker, Obstacle, final_obstacles
+from kube_actors.chaos.judge.causes.signals import SCHEDULING, owner_by_name
 from kube_actors.chaos.plan import Application, Workload, name_of, state_of
 from kube_actors.chaos.record import Record
 

@@ -4,10 +4,3 @@ Each workload is created for one run, and keeps only that run's observations. Wh
 run, such as a client's processes, belongs to the ``Installation``. A new kind of workload is a
 subclass of ``Workload``, and an entry in the list of ``FaultRun``.
 """
-
-from kube_actors.chaos.run.workloads.api_writes import ApiWrites
-from kube_actors.chaos.run.workloads.data_check import DataCheck
-from kube_actors.chaos.run.workloads.load import Load
-from kube_actors.chaos.run.workloads.workload import Workload
-
-__all__ = ["ApiWrites", "DataCheck", "Load", "Workload"]

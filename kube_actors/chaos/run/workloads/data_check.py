@@ -10,7 +10,7 @@ from attrs import evolve
 
 from kube_actors.chaos.plan import has_members
 from kube_actors.chaos.record import Record, RequestsFail
-from kube_actors.chaos.run.clients import DataClient, ReadsLeft
+from kube_actors.chaos.run.clients.data_client import DataClient, ReadsLeft
 from kube_actors.chaos.run.health import RunStopped
 from kube_actors.chaos.run.run_state import RunState
 from kube_actors.chaos.run.workloads.load import Load

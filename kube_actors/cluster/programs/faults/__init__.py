@@ -3,8 +3,3 @@
 Each class follows the injector's active faults, and counts what they affect on their handles. While
 none of its faults is active, the machine does not consult it.
 """
-
-from kube_actors.cluster.programs.faults.dns import DnsFaults
-from kube_actors.cluster.programs.faults.traffic import TrafficFaults
-
-__all__ = ["DnsFaults", "TrafficFaults"]

@@ -4,7 +4,3 @@ It sees only the clusters that it has created, and never writes to the user's ku
 command, flag and field of a configuration is honoured, harmless and ignored, or refused by name.
 Each cluster has its own image store, and ends when the stand-in is no longer served.
 """
-
-from kube_actors.cluster.stand_ins.kind.commands import Kind
-
-__all__ = ["Kind"]

@@ -15,7 +15,8 @@ from kube_actors.api.manifest import dump_yaml
 from kube_actors.api.openapi import documents
 from kube_actors.cluster.addresses import NoFreeBlock
 from kube_actors.cluster.cluster import Cluster
-from kube_actors.cluster.config import InvalidConfig, NodeSpec
+from kube_actors.cluster.config.nodes import NodeSpec
+from kube_actors.cluster.config.validators import InvalidConfig
 from kube_actors.cluster.directory import cluster_directory
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.cluster.stand_ins.kind.command_line import (

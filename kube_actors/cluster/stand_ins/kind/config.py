@@ -8,7 +8,8 @@ from typing import Any, Final, Literal
 import attrs
 
 from kube_actors._base.frozen import frozen
-from kube_actors.cluster.config import MASTER_COUNTS, IpFamily, NodeSpec
+from kube_actors.cluster.config.cluster import MASTER_COUNTS, IpFamily
+from kube_actors.cluster.config.nodes import NodeSpec
 from kube_actors.serialization import Document, Malformed, StrictConverter
 
 _OF_KUBEADM: Final = ("kubeadmConfigPatches", "kubeadmConfigPatchesJSON6902")

@@ -9,7 +9,7 @@ from typing import Any
 from kube_actors.apiserver.auth import kubeconfig
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.kind_replacement import write_temporary_kubeconfig
-from kube_actors.cluster.kubeconfig import check_kubeconfig, in_kubeconfig
+from kube_actors.cluster.kubeconfig.file import check_kubeconfig, in_kubeconfig
 from kube_actors.cluster.stand_ins.server import Invocation, Refused
 from kube_actors.host import kube_directories, user_kubeconfigs
 from kube_actors.serialization import InputError, read_document

@@ -2,7 +2,3 @@
 
 Node eligibility, pod changes and pod construction are separate steps.
 """
-
-from kube_actors.controllers.workloads.daemonset.daemonset import DAEMONSET
-
-__all__ = ["DAEMONSET"]

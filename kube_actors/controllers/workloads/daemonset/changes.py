@@ -10,7 +10,8 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.controllers.loop import Round
-from kube_actors.controllers.objects import PodRecord, scaled_value
+from kube_actors.controllers.objects.int_or_percent import scaled_value
+from kube_actors.controllers.objects.pods import PodRecord
 from kube_actors.controllers.workloads.controller_revisions import HASH_LABEL
 from kube_actors.controllers.workloads.daemonset.nodes import EligibleNodes
 

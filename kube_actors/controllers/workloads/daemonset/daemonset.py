@@ -24,23 +24,21 @@ from kube_actors.controllers.loop import (
     reference_to,
     split_key,
 )
-from kube_actors.controllers.objects import (
+from kube_actors.controllers.objects.claims import claim
+from kube_actors.controllers.objects.naming import safe_suffix, suffixed
+from kube_actors.controllers.objects.owners import (
     BY_CLAIMANT,
     BY_OWNER,
-    PodRecord,
-    availability_wait,
-    claim,
     claimant,
     claimant_keys,
     orphan_in,
     owner_keys,
-    pod_from,
-    safe_suffix,
-    suffixed,
     workload,
     workload_selector,
-    write_status,
 )
+from kube_actors.controllers.objects.pod_template import pod_from
+from kube_actors.controllers.objects.pods import PodRecord, availability_wait
+from kube_actors.controllers.objects.statuses import write_status
 from kube_actors.controllers.workloads.controller_revisions import (
     HASH_LABEL,
     TemplateRevision,

@@ -14,7 +14,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, Taint, repelled, taints_of, tolerations_of
 from kube_actors.api.selectors import allows, required_terms
 from kube_actors.controllers.loop import CachedObject, identity, labels_of
-from kube_actors.controllers.objects import PodRecord, pod_record
+from kube_actors.controllers.objects.pods import PodRecord, pod_record
 
 _TOLERATED = (
     ("node.kubernetes.io/not-ready", "NoExecute"),

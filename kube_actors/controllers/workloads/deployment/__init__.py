@@ -2,7 +2,3 @@
 
 ReplicaSet sizes, revisions and the status are computed separately.
 """
-
-from kube_actors.controllers.workloads.deployment.deployment import DEPLOYMENT
-
-__all__ = ["DEPLOYMENT"]

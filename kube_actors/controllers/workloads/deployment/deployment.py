@@ -24,16 +24,16 @@ from kube_actors.controllers.loop import (
     reference_to,
     split_key,
 )
-from kube_actors.controllers.objects import (
+from kube_actors.controllers.objects.claims import claim
+from kube_actors.controllers.objects.owners import (
     BY_CLAIMANT,
     BY_OWNER,
-    claim,
     claimant,
     claimant_keys,
     workload,
     workload_selector,
-    write_status,
 )
+from kube_actors.controllers.objects.statuses import write_status
 from kube_actors.controllers.workloads.deployment import rollout
 from kube_actors.controllers.workloads.deployment import status as statuses
 from kube_actors.controllers.workloads.deployment.new_replicaset import make_new, revision_effects

@@ -8,7 +8,7 @@ from typing import Any
 
 from kube_actors.api import find_condition
 from kube_actors.controllers.loop import Create, Effect, Emit, Patch, Round, reference_to
-from kube_actors.controllers.objects import write_status
+from kube_actors.controllers.objects.statuses import write_status
 from kube_actors.controllers.workloads.deployment import replicasets, rollout
 from kube_actors.controllers.workloads.deployment import status as statuses
 from kube_actors.controllers.workloads.deployment.rollout_state import RolloutState

@@ -18,7 +18,7 @@ from kube_actors.controllers.loop import (
     reference_to,
     seconds,
 )
-from kube_actors.controllers.objects import (
+from kube_actors.controllers.objects.pod_template import (
     POD_TEMPLATE_HASH,
     template_digest,
     template_hash,

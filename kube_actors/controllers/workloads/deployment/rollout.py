@@ -12,7 +12,7 @@ from typing import Any
 from attrs import evolve
 
 from kube_actors._base.frozen import frozen
-from kube_actors.controllers.objects import scaled_value
+from kube_actors.controllers.objects.int_or_percent import scaled_value
 
 
 @frozen

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
-from kube_actors.controllers.objects import template_digest
+from kube_actors.controllers.objects.pod_template import template_digest
 from kube_actors.controllers.workloads.deployment import rollout
 from kube_actors.controllers.workloads.deployment.replicasets import RevisionRecord
 from kube_actors.controllers.workloads.deployment.rollout import Strategy

@@ -21,15 +21,15 @@ from kube_actors.controllers.loop import (
     own_key,
     split_key,
 )
-from kube_actors.controllers.objects import (
+from kube_actors.controllers.objects.claims import claim
+from kube_actors.controllers.objects.owners import (
     BY_OWNER,
     BY_UID,
-    claim,
     owner_keys,
     workload,
     workload_selector,
-    write_status,
 )
+from kube_actors.controllers.objects.statuses import write_status
 from kube_actors.controllers.workloads.job.completion import (
     Ending,
     deadline_left_s,

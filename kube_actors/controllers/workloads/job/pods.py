@@ -11,7 +11,8 @@ from typing import Any
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.controllers.loop import Effect, Round
-from kube_actors.controllers.objects import pod_from, safe_suffix
+from kube_actors.controllers.objects.naming import safe_suffix
+from kube_actors.controllers.objects.pod_template import pod_from
 from kube_actors.controllers.workloads.job.backoff import index_backoff_s, job_backoff_s
 from kube_actors.controllers.workloads.job.counting import Count
 from kube_actors.controllers.workloads.job.failure_policy import match_failure_policy

@@ -21,7 +21,7 @@ from kube_actors.controllers.loop import (
     reference_to,
     seconds,
 )
-from kube_actors.controllers.objects import FINISHED_PHASES, ready_since_s
+from kube_actors.controllers.objects.pods import FINISHED_PHASES, ready_since_s
 
 TRACKING = "batch.kubernetes.io/job-tracking"
 INDEX = "batch.kubernetes.io/job-completion-index"

@@ -13,7 +13,7 @@ from kube_actors.controllers.loop import (
     seconds,
     whole,
 )
-from kube_actors.controllers.objects import workload
+from kube_actors.controllers.objects.owners import workload
 from kube_actors.controllers.workloads.job.completion import final_condition
 
 

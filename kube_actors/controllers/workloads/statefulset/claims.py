@@ -19,7 +19,7 @@ from kube_actors.controllers.loop import (
     Round,
     independent,
 )
-from kube_actors.controllers.objects import PodRecord
+from kube_actors.controllers.objects.pods import PodRecord
 from kube_actors.controllers.workloads.statefulset.plan import (
     DesiredState,
     StatefulState,

@@ -14,7 +14,8 @@ from kube_actors.controllers.loop import (
     identity,
     owners_of,
 )
-from kube_actors.controllers.objects import PodRecord, scaled_value
+from kube_actors.controllers.objects.int_or_percent import scaled_value
+from kube_actors.controllers.objects.pods import PodRecord
 from kube_actors.controllers.workloads.controller_revisions import (
     HASH_LABEL,
     TemplateRevision,

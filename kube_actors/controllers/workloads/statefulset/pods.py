@@ -4,7 +4,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from kube_actors.controllers.loop import Announce, Create, Delete, Effect
-from kube_actors.controllers.objects import PodRecord, pod_from
+from kube_actors.controllers.objects.pod_template import pod_from
+from kube_actors.controllers.objects.pods import PodRecord
 from kube_actors.controllers.workloads.controller_revisions import HASH_LABEL
 from kube_actors.controllers.workloads.statefulset.claims import claim_names, missing_claims
 from kube_actors.controllers.workloads.statefulset.plan import (

@@ -18,20 +18,19 @@ from kube_actors.controllers.loop import (
     reference_to,
     split_key,
 )
-from kube_actors.controllers.objects import (
+from kube_actors.controllers.objects.claims import claim
+from kube_actors.controllers.objects.owners import (
     BY_CLAIMANT,
     BY_OWNER,
-    availability_wait,
-    claim,
     claimant,
     claimant_keys,
     orphan_in,
     owner_keys,
-    pod_record,
     workload,
     workload_selector,
-    write_status,
 )
+from kube_actors.controllers.objects.pods import availability_wait, pod_record
+from kube_actors.controllers.objects.statuses import write_status
 from kube_actors.controllers.workloads.controller_revisions import (
     forget_old,
     record_template,

@@ -9,7 +9,7 @@ from the highest ordinal down to the partition, one at a time or up to ``maxUnav
 from collections.abc import Mapping
 
 from kube_actors.controllers.loop import Effect, independent
-from kube_actors.controllers.objects import PodRecord
+from kube_actors.controllers.objects.pods import PodRecord
 from kube_actors.controllers.workloads.statefulset.claims import missing_claims, must_wait
 from kube_actors.controllers.workloads.statefulset.plan import (
     DesiredState,

@@ -49,7 +49,7 @@ from kube_actors.simulation.files import FileFaults, Files, FileSystem, Mount
 from kube_actors.simulation.network import Host, Stream, connect
 
 if TYPE_CHECKING:
-    from kube_actors.node.runtimes.programs.python import PythonContainer
+    from kube_actors.node.runtimes.programs.python.container import PythonContainer
 
 logger = logging.getLogger(__name__)
 
@@ -332,7 +332,7 @@ class ProgramRuntime(SimulatedRuntime):
     def _python(
         self, actor: Actor, run: _Run, image: PythonImage, files: FileSystem
     ) -> "PythonContainer":
-        from kube_actors.node.runtimes.programs.python import PythonContainer
+        from kube_actors.node.runtimes.programs.python.container import PythonContainer
 
         config, pod, host = run.config, run.sandbox.pod, run.sandbox.host
         assert host is not None

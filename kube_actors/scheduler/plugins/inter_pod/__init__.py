@@ -5,11 +5,11 @@
 ``snapshot.topology_counts``.
 """
 
-from kube_actors.scheduler.cache import Snapshot
+from kube_actors.scheduler.cache.snapshot import Snapshot
 from kube_actors.scheduler.plugins.inter_pod import inter_pod_affinity, pod_topology_spread
 from kube_actors.scheduler.plugins.profile import Profile
 from kube_actors.scheduler.plugins.rule import Rule
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 __all__ = ["INTER_POD_PLUGINS", "inter_pod_rules", "inter_pod_scores"]
 

@@ -3,16 +3,13 @@
 from collections.abc import Iterator
 
 from kube_actors._base.frozen import frozen
-from kube_actors.scheduler.cache import (
-    CountQuery,
-    DomainCounter,
-    FilterFailure,
-    Snapshot,
-    TopologySpec,
-)
+from kube_actors.scheduler.cache.domains import DomainCounter, TopologySpec
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.cache.topology_counts import CountQuery
 from kube_actors.scheduler.plugins.profile import Profile
 from kube_actors.scheduler.plugins.rule import Rule
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 AFFINITY_MISMATCH = FilterFailure("InterPodAffinity", ("node(s) didn't match pod affinity rules",))
 ANTI_AFFINITY_MISMATCH = FilterFailure(

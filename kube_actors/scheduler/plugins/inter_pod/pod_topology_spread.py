@@ -10,15 +10,13 @@ from collections.abc import Iterator, Sequence
 from operator import add
 
 from kube_actors._base.frozen import frozen
-from kube_actors.scheduler.cache import (
-    CountQuery,
-    DomainCounter,
-    FilterFailure,
-    Snapshot,
-    TopologySpec,
-)
+from kube_actors.scheduler.cache.domains import DomainCounter, TopologySpec
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.cache.topology_counts import CountQuery
 from kube_actors.scheduler.plugins.profile import HOSTNAME, ZONE, Profile
-from kube_actors.scheduler.pods import PodInfo, PodSelector, SpreadConstraint
+from kube_actors.scheduler.pods.affinity import PodSelector, SpreadConstraint
+from kube_actors.scheduler.pods.pod import PodInfo
 
 _UNMATCHED = "node(s) didn't match pod topology spread constraints"
 SKEWED = FilterFailure("PodTopologySpread", (_UNMATCHED,), resolvable=True)

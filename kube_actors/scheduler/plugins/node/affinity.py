@@ -1,8 +1,9 @@
 """NodeAffinity plugin: filters by node selector and required terms, scores by preferred terms."""
 
 from kube_actors.api.selectors import allows
-from kube_actors.scheduler.cache import FilterFailure, NodeState
-from kube_actors.scheduler.pods import NodeRequirements
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 
 UNMATCHED = FilterFailure("NodeAffinity", ("node(s) didn't match Pod's node affinity/selector",))
 # kube-scheduler does not look at nodes that the terms do not name, and words it differently.

@@ -1,7 +1,7 @@
 """NodeResourcesBalancedAllocation: CPU and memory of a node should fill up evenly."""
 
-from kube_actors.scheduler.cache import NodeState
-from kube_actors.scheduler.pods import NodeRequirements
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 
 
 def score(requirements: NodeRequirements, node: NodeState) -> int:

@@ -6,8 +6,8 @@ would heap up on the first node that pulled it.
 
 from collections.abc import Mapping
 
-from kube_actors.scheduler.cache import NodeState
-from kube_actors.scheduler.pods import NodeRequirements
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 
 MEGABYTE = 1024 * 1024
 LEAST_BYTES = 23 * MEGABYTE

@@ -1,8 +1,9 @@
 """NodePorts plugin: a host port can be used once per node, address and protocol."""
 
 from kube_actors.api import ports_collide
-from kube_actors.scheduler.cache import FilterFailure, NodeState
-from kube_actors.scheduler.pods import NodeRequirements
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 
 PORT_CONFLICT = FilterFailure(
     "NodePorts", ("node(s) didn't have free ports for the requested pod ports",), resolvable=True

@@ -3,9 +3,10 @@
 from collections.abc import Callable
 from itertools import pairwise
 
-from kube_actors.scheduler.cache import FilterFailure, NodeState
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
 from kube_actors.scheduler.plugins.profile import Scoring, Strategy
-from kube_actors.scheduler.pods import NodeRequirements
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 
 TOO_MANY_PODS = "Too many pods"
 

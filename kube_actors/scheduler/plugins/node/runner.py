@@ -2,7 +2,9 @@
 
 from collections.abc import Callable
 
-from kube_actors.scheduler.cache import FilterFailure, NodeResult, NodeState, Snapshot
+from kube_actors.scheduler.cache.equivalence import FilterFailure, NodeResult
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.cache.snapshot import Snapshot
 from kube_actors.scheduler.plugins.node import (
     affinity,
     balanced_allocation,
@@ -13,7 +15,7 @@ from kube_actors.scheduler.plugins.node import (
     unschedulable,
 )
 from kube_actors.scheduler.plugins.profile import Profile
-from kube_actors.scheduler.pods import NodeRequirements
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 
 FILTERS: tuple[Callable[[NodeRequirements, NodeState], FilterFailure | None], ...] = (
     unschedulable.filter_node,

@@ -1,8 +1,9 @@
 """TaintToleration plugin: filters by NoSchedule and NoExecute, scores by PreferNoSchedule."""
 
 from kube_actors.api import repelled
-from kube_actors.scheduler.cache import FilterFailure, NodeState
-from kube_actors.scheduler.pods import NodeRequirements
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 
 TAINTED = FilterFailure("TaintToleration", ("node(s) had untolerated taint(s)",))
 

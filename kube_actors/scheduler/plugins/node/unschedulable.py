@@ -1,8 +1,9 @@
 """NodeUnschedulable plugin: a cordoned node accepts only pods that tolerate its taint."""
 
 from kube_actors.api import UNSCHEDULABLE, Taint, repelled
-from kube_actors.scheduler.cache import FilterFailure, NodeState
-from kube_actors.scheduler.pods import NodeRequirements
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 
 _TAINT = (Taint(UNSCHEDULABLE, "", "NoSchedule"),)
 CORDONED = FilterFailure("NodeUnschedulable", ("node(s) were unschedulable",))

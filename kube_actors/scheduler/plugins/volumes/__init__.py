@@ -5,7 +5,7 @@ per-node filters, and ``choose_volumes`` returns the volume bindings to write be
 bound. Pods without claims or disks skip these plugins.
 """
 
-from kube_actors.scheduler.cache import Snapshot
+from kube_actors.scheduler.cache.snapshot import Snapshot
 from kube_actors.scheduler.plugins.rule import Rule
 from kube_actors.scheduler.plugins.volumes import (
     binding,
@@ -18,7 +18,8 @@ from kube_actors.scheduler.plugins.volumes.binding import (
     choose_volumes,
     pre_filter_volumes,
 )
-from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
+from kube_actors.scheduler.pods.volumes import NO_VOLUMES
 
 VOLUME_PLUGINS = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone")
 

@@ -9,9 +9,12 @@ from collections.abc import Iterable
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api.storage import NO_PROVISIONER, Claim, smallest
-from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot, Storage
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.cache.storage import Storage
 from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 NODE_CONFLICT = FilterFailure("VolumeBinding", ("node(s) had volume node affinity conflict",))
 BIND_CONFLICT = FilterFailure(

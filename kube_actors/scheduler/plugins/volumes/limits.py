@@ -2,9 +2,12 @@
 
 from collections import Counter
 
-from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot, Storage
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.cache.storage import Storage
 from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 MAX_VOLUME_COUNT_EXCEEDED = FilterFailure(
     "NodeVolumeLimits", ("node(s) exceed max volume count",), resolvable=True

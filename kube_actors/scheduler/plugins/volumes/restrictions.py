@@ -1,8 +1,10 @@
 """VolumeRestrictions: some disks and claims are for one pod, or one node, at a time."""
 
-from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.cache.snapshot import Snapshot
 from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 DISK_CONFLICT = FilterFailure(
     "VolumeRestrictions", ("node(s) had no available disk",), resolvable=True

@@ -1,8 +1,10 @@
 """VolumeZone: a volume whose labels name zones or regions is mounted by nodes in them only."""
 
-from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
+from kube_actors.scheduler.cache.equivalence import FilterFailure
+from kube_actors.scheduler.cache.node import NodeState
+from kube_actors.scheduler.cache.snapshot import Snapshot
 from kube_actors.scheduler.plugins.rule import PerNodeFilter, Rule
-from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.pods.pod import PodInfo
 
 ZONE_CONFLICT = FilterFailure("VolumeZone", ("node(s) had no available volume zone",))
 # The old names of the labels, and those that nodes have today.

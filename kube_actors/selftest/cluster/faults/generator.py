@@ -13,13 +13,13 @@ from attrs import frozen
 
 from kube_actors import faults as kinds
 from kube_actors.faults import Entry, Schedule
-from kube_actors.selftest.harness import (
+from kube_actors.selftest.harness.commands import draw_commands
+from kube_actors.selftest.harness.patterns import (
     DISK_PATTERNS,
     NETWORK_PATTERNS,
     PERMANENT_PATTERNS,
     PROCESS_PATTERNS,
     Pattern,
-    draw_commands,
 )
 
 PATTERNS: Final = {

@@ -13,16 +13,15 @@ from kube_actors import faults
 from kube_actors.cluster import Cluster
 from kube_actors.cluster.faults import FaultHandle, machine_of
 from kube_actors.faults import Entry
-from kube_actors.selftest.harness import (
+from kube_actors.selftest.harness.administrator import Administrator
+from kube_actors.selftest.harness.disk import SimulatedDisk
+from kube_actors.selftest.harness.injector import (
     DAMAGING,
     ActiveFault,
-    Administrator,
-    LoggedNetwork,
     ScheduleInjector,
-    SimulatedDisk,
     damage_disk,
-    lane_of,
 )
+from kube_actors.selftest.harness.network_log import LoggedNetwork, lane_of
 
 _STOPPING: Final = (faults.Crash, faults.Shutdown, faults.ClockReset, faults.TornWrite)
 

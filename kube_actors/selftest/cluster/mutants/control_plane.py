@@ -15,7 +15,7 @@ import kube_actors.selftest.cluster.mutants.scenarios as runs
 from kube_actors.actor import ActorError
 from kube_actors.client import LeaderElector
 from kube_actors.selftest.cluster.mutants.scenarios import mutant
-from kube_actors.selftest.harness import (
+from kube_actors.selftest.harness.disk_bugs import (
     drops_synced_writes,
     opens_corrupt_log,
     rebuilds_with_old_member_id,

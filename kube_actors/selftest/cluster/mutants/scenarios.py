@@ -16,7 +16,7 @@ from kube_actors.selftest.cluster.scenarios import (
     ClusterScenario,
 )
 from kube_actors.selftest.cluster.simulator import SimulationPlan
-from kube_actors.selftest.cluster.workloads import write_and_delete_range
+from kube_actors.selftest.cluster.workloads.range_delete import write_and_delete_range
 from kube_actors.selftest.mutant import Mutant, defines
 
 SMALL = SimulationPlan(shape=Shape(nodes=3, faults_s=12.0), settle_s=40.0)

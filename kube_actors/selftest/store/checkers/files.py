@@ -11,7 +11,7 @@ from typing import Final
 
 import anyio
 
-from kube_actors.selftest.harness import DiskOperation
+from kube_actors.selftest.harness.disk import DiskOperation
 from kube_actors.store import CorruptLog, FileDisk
 from kube_actors.store.disk import Recovered, StateSnapshot
 

@@ -11,7 +11,7 @@ from operator import eq, gt, lt, ne
 from attrs import frozen
 
 from kube_actors._base.invariants import Violations
-from kube_actors.selftest.harness import describe_events
+from kube_actors.selftest.harness.history import describe_events
 from kube_actors.selftest.store.history import History
 from kube_actors.store import (
     Compare,

@@ -6,7 +6,7 @@ Pure. A watch may run ahead of the history, so items wait here until it has caug
 from collections import deque
 
 from kube_actors._base.invariants import Violations
-from kube_actors.selftest.harness import describe_events, same_events
+from kube_actors.selftest.harness.history import describe_events, same_events
 from kube_actors.selftest.store.history import History, covers
 from kube_actors.store import Event
 

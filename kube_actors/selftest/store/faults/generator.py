@@ -9,7 +9,7 @@ from typing import Final
 
 from kube_actors import faults as kinds
 from kube_actors.faults import Entry, Schedule
-from kube_actors.selftest.harness import (
+from kube_actors.selftest.harness.patterns import (
     DISK_PATTERNS,
     NETWORK_PATTERNS,
     PERMANENT_PATTERNS,

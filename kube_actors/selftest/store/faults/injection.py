@@ -13,15 +13,15 @@ import anyio
 from kube_actors import faults
 from kube_actors.actor import LinkQuality, Supervisor, covering
 from kube_actors.faults import Entry
-from kube_actors.selftest.harness import (
+from kube_actors.selftest.harness.administrator import Administrator
+from kube_actors.selftest.harness.injector import (
     DAMAGING,
     POWER_OFF_S,
     ActiveFault,
-    Administrator,
-    LoggedNetwork,
     ScheduleInjector,
     damage_disk,
 )
+from kube_actors.selftest.harness.network_log import LoggedNetwork
 from kube_actors.selftest.store.faults.budget import spares
 from kube_actors.selftest.store.group import MemberSlot, StoreGroup
 from kube_actors.selftest.store.operator import OPERATIONS, Operator

@@ -5,7 +5,7 @@ from typing import Any
 import attrs
 
 import kube_actors.selftest.store.mutants.scenarios as runs
-from kube_actors.selftest.harness import (
+from kube_actors.selftest.harness.disk_bugs import (
     drops_synced_writes,
     opens_corrupt_log,
     rebuilds_with_old_member_id,

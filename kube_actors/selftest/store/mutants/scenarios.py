@@ -6,7 +6,7 @@ from typing import Final
 from attrs import evolve
 
 from kube_actors.faults import Administer, DiskLoss, Entry, Kill, Partition, Pause, Schedule
-from kube_actors.selftest.harness import COMMAND_S
+from kube_actors.selftest.harness.administrator import COMMAND_S
 from kube_actors.selftest.mutant import Mutant, defines
 from kube_actors.selftest.store.scenarios import StoreScenario, of
 from kube_actors.selftest.store.swarm import SwarmConfig, draw

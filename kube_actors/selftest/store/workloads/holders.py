@@ -6,7 +6,7 @@ import anyio
 from attrs import define
 
 from kube_actors.actor import ActorError, Blob
-from kube_actors.selftest.store.checkers import LEASES, Held, LeaseChecker
+from kube_actors.selftest.store.checkers.leases import LEASES, Held, LeaseChecker
 from kube_actors.store import (
     LeaseGrant,
     LeaseKeepAlive,

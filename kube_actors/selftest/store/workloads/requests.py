@@ -2,8 +2,9 @@
 
 from kube_actors._base.invariants import Violations
 from kube_actors.actor import ActorError
-from kube_actors.selftest.harness import LoggedNetwork
-from kube_actors.selftest.store.checkers import ResponseChecker, WriteOnceChecker
+from kube_actors.selftest.harness.network_log import LoggedNetwork
+from kube_actors.selftest.store.checkers.responses import ResponseChecker
+from kube_actors.selftest.store.checkers.write_once import WriteOnceChecker
 from kube_actors.store import (
     Compacted,
     Corrupt,

@@ -7,7 +7,7 @@ import anyio
 from attrs import define
 
 from kube_actors.actor import ActorError
-from kube_actors.selftest.store.checkers import WatchChecker
+from kube_actors.selftest.store.checkers.watching import WatchChecker
 from kube_actors.store import Compacted, Event, SessionKind, StoreClient, Watch
 
 RETRY_S = 0.1

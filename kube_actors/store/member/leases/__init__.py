@@ -3,7 +3,3 @@
 A member uses ``Lessor``; the deadline heap ``Expiry`` is internal to it. The leases themselves
 are part of the replicated state.
 """
-
-from kube_actors.store.member.leases.lessor import Lessor
-
-__all__ = ["Lessor"]

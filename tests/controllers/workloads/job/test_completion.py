@@ -2,7 +2,7 @@
 
 import pytest
 
-from kube_actors.controllers.workloads import JOB
+from kube_actors.controllers.workloads.job.job import JOB
 from tests.controllers.objects import condition
 from tests.controllers.workloads.job.jobs import (
     active,

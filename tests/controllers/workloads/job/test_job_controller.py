@@ -1,6 +1,7 @@
 """Jobs: completions, parallelism, failures, deadlines, indexes, cleaning up."""
 
-from kube_actors.controllers.workloads import JOB, TTL_AFTER_FINISHED
+from kube_actors.controllers.workloads.job.job import JOB
+from kube_actors.controllers.workloads.job.ttl_after_finished import TTL_AFTER_FINISHED
 from tests.controllers.objects import condition
 from tests.controllers.workloads.job.jobs import active, end, indexed, job, of_index, status
 from tests.controllers.world import World

@@ -3,8 +3,9 @@
 import pytest
 
 from kube_actors.controllers.loop import Patch, Together
-from kube_actors.controllers.workloads import JOB, JOB_TRACKING
 from kube_actors.controllers.workloads.job.intervals import read_intervals
+from kube_actors.controllers.workloads.job.job import JOB
+from kube_actors.controllers.workloads.job.tracking import JOB_TRACKING
 from tests.controllers.workloads.job.jobs import TRACKING, active, end, ended, indexed, job, status
 from tests.controllers.world import World
 

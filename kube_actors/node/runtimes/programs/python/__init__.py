@@ -3,7 +3,3 @@
 Each Python command is a guest process of the simulated machine. The shell and a few utilities are
 interpreted here, so that they take virtual time too. Any other program is rejected by name.
 """
-
-from kube_actors.node.runtimes.programs.python.container import PythonContainer
-
-__all__ = ["PythonContainer"]
