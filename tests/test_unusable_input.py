@@ -93,6 +93,7 @@ def test_a_protocol_that_cannot_restart_gets_no_data_directory(tmp_path):
         ("--images shop.json", {f"{SIMULATE}ready-s": "5"}, "ready-s has no effect"),
         ("", {f"{SIMULATE}redy-s": "5"}, "did you mean 'ready-s'"),
         ("--rate 0.5 --max-outage 5s", {}, "could miss an outage"),
+        ("--rate 0.5 --max-errors 0", {}, "could miss an outage"),
         ("--jobs 300", {}, "--jobs takes at most 256"),
     ],
 )

@@ -80,7 +80,7 @@ else:
                 "keep_result",
                 "run_in_order",
             ],
-            "kube_actors.checkers.delta_debugging": ["Minimized", "minimize"],
+            "kube_actors.checkers": ["Minimized", "minimize"],
         },
     )
 

@@ -182,8 +182,11 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         raise ValueError(
             f"--rate: expected 0.1 to {_RATE_MAX:,} requests a second, got {options['rate']}"
         )
-    if (options["rate"] or 1) < 1 and options["max_outage"] is not None:
-        raise ValueError("a --rate below 1 could miss an outage: raise it, or omit --max-outage")
+    has_limit = options["max_outage"] is not None or options["max_errors"] is not None
+    if (options["rate"] or 1) < 1 and has_limit:
+        raise ValueError(
+            "a --rate below 1 could miss an outage: raise it, or omit --max-outage and --max-errors"
+        )
     map_user_ids(_runtimes(options, _read_cluster_file(options["config"])))
     files, namespace = options["schedule"], options["namespace"]
     warnings: list[str] = []

@@ -9,6 +9,7 @@ from attrs import evolve
 from kube_actors import chaos, faults
 from kube_actors.chaos.judge.reachability import find_dead_ends
 from kube_actors.chaos.plan import Application, Visit
+from kube_actors.chaos.plan.visits import Page, path_with_server_errors
 from kube_actors.chaos.record import Traffic
 from kube_actors.chaos.search import conclude
 from tests.chaos.judge.records import PLAN, WEB, down, ended, outcome, record
@@ -19,6 +20,7 @@ LIMITS = chaos.Limits(errors=0)
 LIMITED = evolve(PLAN, limits=LIMITS)
 PREFIX = "simulate.kube-actors.dev/"
 HTTP = {"name": "http", "port": 80, "targetPort": 8080, "protocol": "TCP"}
+MISSPELT = {"name": "grpc", "port": 90, "targetPort": "grcp", "protocol": "TCP"}
 
 
 def manifest(kind, spec, version="networking.k8s.io/v1"):
@@ -55,6 +57,8 @@ CALICO = manifest("NetworkPolicy", {}, "crd.projectcalico.org/v1")
         (ingress(("elsewhere", {"number": 80})), "fails"),
         (ingress(("web", {"number": 80}), ("web", {"number": 81})), "fails"),
         (ingress(("web", {"name": "https"})), "fails"),
+        (ingress(("web", {"number": 90})) | {"service": {"ports": [HTTP, MISSPELT]}}, "fails"),
+        (ingress(("web", {"number": 80})) | {"service": {"ports": [HTTP, MISSPELT]}}, "passes"),
         ({"networkpolicies": [policy()]}, "fails"),
         ({"networkpolicies": [policy({"ports": [{"port": 80}]})]}, "fails"),
         ({"networkpolicies": [policy(), policy(PROXY | {"ports": [{"port": 8080}]})]}, "passes"),
@@ -82,6 +86,20 @@ def test_a_site_without_a_working_page_fails_unless_writes_measure_its_pods():
     assert outcome(PLAN, run) == ["reachable"]
     assert outcome(PLAN, evolve(run, traffic=run.traffic | writes)) == []
     assert list(conclude(PLAN, run).unmeasured) == [WEB]
+
+
+@pytest.mark.parametrize(
+    ("statuses", "public", "expected"),
+    [
+        ({"/": {200, 500}}, [], "/"),
+        ({"/": {200}, "/api": {503}}, ["/", "/api"], "/api"),
+        ({"/": {500}, "/api": {200}}, ["/api"], ""),
+        ({"/": {501}, "/healthz": {200}}, [], ""),
+    ],
+)
+def test_a_server_error_counts_only_on_the_paths_of_visitors(statuses, public, expected):
+    pages = [Page(path, usual_statuses=frozenset(each)) for path, each in statuses.items()]
+    assert path_with_server_errors(pages, public) == expected
 
 
 def failed_job(second=0, **metadata):
@@ -191,7 +209,7 @@ def test_a_server_that_exits_without_a_fault_fails_until_that_is_accepted(tmp_pa
         (app("web", 2), "--sweep-only --fault pod-kill --probe web:80/cart", "pods are scripted"),
         (
             app("web", 2),
-            "--no-sweep --duration 20s --fault pod-kill --runs 3 --time 1ms --max-outage 1m",
+            "--no-sweep --duration 20s --fault pod-kill --runs 3 --time 1ms",
             "remaining seeds",
         ),
     ],

@@ -63,7 +63,7 @@ def test_a_violation_in_a_run_whose_timers_may_fire_late_must_recur_to_be_a_find
     record = JudgedRecord(0, happened={0}, has_coarse_jumps=is_coarse)
     violate(record, "always", "there are two primaries")
     attempt = confirmation.Attempt(OperatorTest(Command("true")), JudgedRecord(0), Mask())
-    plan = confirmation.Plan(0, (InjectionPoint("kill:operator", 1),), "")
+    plan = confirmation.PlannedRun(0, (InjectionPoint("kill:operator", 1),), "")
     outcome = attempt.confirm(plan, record, ())
     assert (len(outcome.confirmed), len(outcome.exempted)) == counts
 

@@ -251,6 +251,8 @@ class Lack(Enum):
     """An upgrade changed a workload whose strategy keeps its old pods."""
     PAGE = auto()
     """A Service gave only status 400 or 404."""
+    WORKING_PAGE = auto()
+    """A page of visitors gave server errors before any fault, while others or other pods worked."""
     PORT = auto()
     """The scripted pods of a Service listen on any port, but declare only others."""
     PROGRAM = auto()

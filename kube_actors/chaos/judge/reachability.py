@@ -44,6 +44,8 @@ def judge_reachability(record: Record) -> Observations:
         statuses = {status for page in pages for status in page.usual_statuses}
         if statuses and statuses <= _NO_PAGE and name not in unserved:
             found.append(Untested(Lack.PAGE, name))
+        if visit.error_path and name not in unserved:
+            found.append(Untested(Lack.WORKING_PAGE, f"the page {visit.error_path} of {name}"))
     loaded = (name for name in record.traffic if name in record.application.services)
     return [*found, *(Untested(Lack.PORT, n) for n in loaded if _has_undeclared_port(n, record))]
 
@@ -114,6 +116,21 @@ def _of_ingresses(record: Record) -> Iterator[DeadEnd]:
             reason = f"{path} go from {route.ingress} to port {route.port}, which the Service lacks"
             is_total = all(other.port not in ports for other in routes if other.service == name)
             yield DeadEnd(name, reason, "correct the backend's port", is_total and name in loaded)
+        elif target := _unknown_target_port(name, route.port, record):
+            reason = f"{path} go from {route.ingress} to the targetPort {target}, which no pod has"
+            yield DeadEnd(name, reason, "correct the targetPort, or name the container's port so")
+
+
+def _unknown_target_port(service: str, port: str | int | None, record: Record) -> str:
+    """Return the named targetPort of a Service's port if none of its pods has that name, or ""."""
+    app = record.application
+    pods = [pod for name in app.services.get(service, ()) for pod in app.workloads[name].pods]
+    names = {name for pod in pods for name, _, _ in peer_of(pod).ports}
+    for each in app.specs[service].get("ports", ()) if pods else ():
+        target = each.get("targetPort")
+        if port in (each.get("name"), each["port"]) and isinstance(target, str):
+            return "" if target in names else target
+    return ""
 
 
 def _ports(spec: Object) -> set[object]:

@@ -291,12 +291,13 @@ class Plan:
         """The number of requests that the load generator sends per second.
 
         Real pods get fewer requests by default, unless no request may fail: a gap of half a second
-        in a rollout must then show. With an outage limit the rate is at least 1, so that no outage
-        is missed.
+        in a rollout must then show. With a limit on outages or errors the rate is at least 1, so
+        that no outage is missed.
         """
         allows_no_error = 0 in (self.limits.errors, self.limits.error_share)
         rate = self.rate or (1 if self.real_time and not allows_no_error else _RATE)
-        return rate if self.limits.outage_s is None else max(rate, 1)
+        limits = (self.limits.outage_s, self.limits.errors, self.limits.error_share)
+        return rate if limits == (None, None, None) else max(rate, 1)
 
     @property
     def first_write_timeout_s(self) -> float:

@@ -91,13 +91,14 @@ class Visit:
 
     Without ``pages``, the request only opens a connection. ``unanswered`` has the paths that are
     skipped, because they got no response before the faults. ``failure`` is the result of
-    ``why_unusable``.
+    ``why_unusable``, and ``error_path`` that of ``path_with_server_errors``.
     """
 
     pages: tuple[Page, ...] = ()
     uses_tls: bool = False
     unanswered: tuple[str, ...] = ()
     failure: str = ""
+    error_path: str = ""
 
     @property
     def is_broken(self) -> bool:
@@ -131,6 +132,18 @@ def why_unusable(pages: Sequence[Page], failures: Mapping[str, str], public: Seq
             failures[page.path] = f"got status {status}"
     paths = public or ["/"]
     return f"{failures[paths[0]]} for {paths[0]}" if failures.keys() >= set(paths) else ""
+
+
+def path_with_server_errors(pages: Sequence[Page], public: Sequence[str]) -> str:
+    """Return a path of visitors on which some pod gave a server error before any fault, or "".
+
+    The load must accept that status as usual, so it cannot see what a fault does to the page.
+    """
+    for page in pages:
+        errors = {status for status in page.usual_statuses if status >= 500} - {_NOT_IMPLEMENTED}
+        if errors and page.path in (public or ["/"]):
+            return page.path
+    return ""
 
 
 class IngressRoute(NamedTuple):

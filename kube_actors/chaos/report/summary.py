@@ -364,7 +364,7 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         if visit.unanswered:
             paths = ", ".join(visit.unanswered)
             yield f"load: {service} gave no response for {paths} before any fault; skipped"
-        if visit.is_broken and not visit.failure:
+        if visit.is_broken and not (visit.failure or visit.error_path):
             yield (
                 f"warning: {service} gave only errors to visitors before any fault, so its row "
                 "proves little; correct it, or name a page that works with --probe"

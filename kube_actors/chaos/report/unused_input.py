@@ -29,7 +29,7 @@ _GAPS: Final = {
     Gap.ALL_PODS_LEFT_OUT: (
         "--max-outage checked nothing: all Services and pods are left out (see --exclude)"
     ),
-    Gap.NO_SERVICE: "--max-errors checked nothing: the manifests have no Service",
+    Gap.NO_SERVICE: "--max-errors checked nothing: the manifests have no Service that answers",
     Gap.ALL_SERVICES_LEFT_OUT: (
         "--max-errors checked nothing: all Services are left out, "
         "by --exclude or because they lead to no pod"
@@ -50,6 +50,8 @@ _LACKS: Final = {
     "holds its rollout",
     Lack.PAGE: "{}, which gave only status 400 or 404; name a page that works with --probe, or "
     "use --exclude",
+    Lack.WORKING_PAGE: "{}, which gave server errors before any fault; correct it, or name the "
+    "pages that matter with --probe",
     Lack.PORT: "{}, whose scripted pods declare only other ports than its targetPort; correct "
     "that, or declare the port in the container",
     Lack.PROGRAM: "{}, which failed, perhaps only because an image did not run; use --images or "

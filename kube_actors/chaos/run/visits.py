@@ -23,6 +23,7 @@ from kube_actors.chaos.plan import (
     request_headers,
     why_unusable,
 )
+from kube_actors.chaos.plan.visits import path_with_server_errors
 from kube_actors.chaos.record import TIMED_OUT
 from kube_actors.chaos.run.dialer import PROGRAM, REAL, Backend, Dialer
 from kube_actors.chaos.run.exchange import INCOMPLETE, Exchange
@@ -139,9 +140,10 @@ class Visitor:
         answered = {page.path for page in pages}
         unanswered = tuple(page.path for page in wanted if page.path not in answered)
         failure = why_unusable(pages, failures, paths)
+        error_path = path_with_server_errors(pages, paths)
         if backends[0].kind == PROGRAM:
-            return Visit(failure=failure)
-        return Visit(tuple(pages), uses_tls, unanswered, failure)
+            return Visit(failure=failure, error_path=error_path)
+        return Visit(tuple(pages), uses_tls, unanswered, failure, error_path)
 
     async def try_probe(
         self,

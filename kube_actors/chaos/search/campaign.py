@@ -304,12 +304,14 @@ class Search:
     def _cut_finite_stage(self) -> Stage | None:
         """Return the stage that ``--time`` ended, if the user asked for all of its runs.
 
-        A limit is a claim about every fault of the sweep, and about every seed that was named.
+        A limit is a claim about every fault of the sweep. Named seeds make the search finite.
         """
         plan, options, outcome = self._plan, self._options, self._outcome
         has_limit = plan.limits != Limits() or plan.always or plan.expect
         if outcome.cut_stage is Stage.SWEEP and (has_limit or options.sweep_only):
             return Stage.SWEEP
+        if options.are_seeds_endless or options.sweep_only:
+            return None
         done = sum(not run.group for run in self._results)
         is_cut = options.expired() and done < outcome.planned.get(Stage.SEEDS, 0)
-        return Stage.SEEDS if has_limit and is_cut else None
+        return Stage.SEEDS if is_cut or outcome.cut_stage else None

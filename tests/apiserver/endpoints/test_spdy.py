@@ -124,7 +124,7 @@ async def test_input_is_passed_on_after_a_disconnect_unless_the_program_stalls(
         )
         tasks.start_soon(channels.listen)
         async for data in channels.lanes[0]:
-            await channels.lanes[1].say(b"output")
+            await channels.lanes[1].send_messages(b"output")
             await anyio.sleep(read_s)
             read.append(data)
     assert read == [piece] * pieces

@@ -367,6 +367,12 @@ LACKS = [
         "reachable",
     ),
     (
+        Lack.WORKING_PAGE,
+        (PLAN, record(visits={WEB: Visit(error_path="/api")})),
+        (PLAN, record(visits={WEB: Visit(failure="got status 500 for /", error_path="/")})),
+        "reachable",
+    ),
+    (
         Lack.ROLLBACK,
         (LIMITED, record(rollback=record(stalls=((20, 39),)))),
         (LIMITED, record(rollback=record(stop=STUCK))),

@@ -6,6 +6,7 @@ import anyio
 import pytest
 
 from kube_actors.operators import OperatorTest, Program, read_deployment, run_once
+from kube_actors.operators.report import describe
 
 CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
 MOUNT = {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}
@@ -58,7 +59,7 @@ def obstacle(*objects: Any) -> str:
     test = OperatorTest(Program(operator), deployment=deployment, without=["idempotent", "alive"])
     violations = run_once(test, 0).symptoms
     assert violations.keys() <= {"goal"}
-    return violations["goal"].text if violations else ""
+    return describe(violations["goal"]) if violations else ""
 
 
 @pytest.mark.parametrize(
