@@ -19,7 +19,7 @@ class Stragglers(NamedTuple):
     duplicate: bool
 
 
-def either(first: float, second: float) -> float:
+def probability_of_either(first: float, second: float) -> float:
     """Return the probability that at least one of two independent events occurs."""
     return min(1.0, first + second - first * second)
 
@@ -59,7 +59,7 @@ class LinkQuality:
     @property
     def loss(self) -> float:
         """The probability that a message is dropped or corrupted."""
-        return either(self.drop, self.corrupt)
+        return probability_of_either(self.drop, self.corrupt)
 
     def combined(self, other: "LinkQuality") -> "LinkQuality":
         """Combine this link fault with another one that applies to the same link.
@@ -69,15 +69,15 @@ class LinkQuality:
         if self is HEALTHY:
             return other
         return LinkQuality(
-            either(self.drop, other.drop),
+            probability_of_either(self.drop, other.drop),
             (self.delay_s[0] + other.delay_s[0], self.delay_s[1] + other.delay_s[1]),
-            either(self.duplicate, other.duplicate),
-            either(self.reorder, other.reorder),
-            either(self.corrupt, other.corrupt),
+            probability_of_either(self.duplicate, other.duplicate),
+            probability_of_either(self.reorder, other.reorder),
+            probability_of_either(self.corrupt, other.corrupt),
             max(self.reorder_s, other.reorder_s),
             self.cut or other.cut,
             self.held or other.held,
-            either(self.snapshot_drop, other.snapshot_drop),
+            probability_of_either(self.snapshot_drop, other.snapshot_drop),
             self.stragglers + other.stragglers,
         )
 

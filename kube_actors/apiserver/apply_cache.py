@@ -33,17 +33,17 @@ class NoOpApplyCache:
         """Check whether this apply request was a no-op before, and so is known to be valid."""
         return intent in self._met
 
-    def is_met(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> bool:
+    def is_met(self, intent: bytes, revision: int, crd_guards: tuple[Compare, ...]) -> bool:
         """Check whether this apply is known to change nothing while the object is at ``revision``.
 
-        ``intent`` is the request's digest. For a custom resource, ``pins`` are the transaction
-        conditions on its CRD's revision; they must equal those recorded with the no-op.
+        ``intent`` is the request's digest. For a custom resource, ``crd_guards`` are the
+        transaction conditions on its CRD's revision; they must equal those recorded with the no-op.
         """
-        return self._met.get(intent) == (revision, pins)
+        return self._met.get(intent) == (revision, crd_guards)
 
-    def meet(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> None:
+    def meet(self, intent: bytes, revision: int, crd_guards: tuple[Compare, ...]) -> None:
         """Record that this apply changed nothing at ``revision``."""
-        self._met[intent] = revision, pins
+        self._met[intent] = revision, crd_guards
         self._met.move_to_end(intent)
         if len(self._met) > INTENTS_MAX:
             self._met.popitem(last=False)

@@ -37,7 +37,7 @@ class Call:
     """Everything that a verb handler needs to serve one request for a resource.
 
     ``kind`` is the kind in the path, and ``storage`` the same kind at its storage version. For
-    custom resources, ``conversion`` converts between versions, and ``pins`` are transaction
+    custom resources, ``conversion`` converts between versions, and ``crd_guards`` are transaction
     conditions that fail if the CRD has changed meanwhile.
 
     Some subresources have a kind of their own, such as Scale. For those, the function ``shown``
@@ -61,7 +61,7 @@ class Call:
     waited: WaitTimer = attrs.field(factory=WaitTimer)
     heavy: bool = False
     conversion: Conversion | None = None
-    pins: tuple[Compare, ...] = ()
+    crd_guards: tuple[Compare, ...] = ()
     annotate: Callable[[str, str], None] = discard_annotation
     shown: Callable[[Object], Object] | None = None
     taken: Kind | None = None
@@ -108,7 +108,7 @@ class Call:
 
     def confirm_kind(self) -> None:
         """Raise ``KindChanged`` if the cached CRD has changed since the request started."""
-        if self.kind.custom and unchanged(*self.server.served.pin(self.kind)) != self.pins[0]:
+        if self.kind.custom and unchanged(*self.server.served.pin(self.kind)) != self.crd_guards[0]:
             raise KindChanged(self.server.cache.revision)
 
     async def caught_up(self, checked_at: int) -> bool:

@@ -1,7 +1,7 @@
 """The request pipeline (handler chain), which serves both HTTP requests and calls from actors.
 
 It parses the target, authenticates, authorizes, and only then reads the body. The verb handler then
-admits, defaults, validates, runs the store transaction and responds. Every failure becomes a
+defaults, admits, validates, runs the store transaction and responds. Every failure becomes a
 ``Status``. A bug is logged and returns 500; it never crashes the apiserver.
 """
 
@@ -279,7 +279,7 @@ async def _dispatch(
         heavy=is_heavy_body(request),
         conversion=server.conversion(kind, warnings) if custom else None,
         waited=waited,
-        pins=(unchanged(*server.served.pin(kind)),) if custom else (),
+        crd_guards=(unchanged(*server.served.pin(kind)),) if custom else (),
         annotate=discard_annotation if audit is None else audit.annotate,
     )
     try:

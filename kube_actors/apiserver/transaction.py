@@ -32,7 +32,7 @@ from kube_actors.store.messages import (
     TxnDone,
 )
 
-_ATTEMPTS, _ATTEMPTS_IN_TURN = 3, 256
+_ATTEMPTS, _ATTEMPTS_UNDER_LOCK = 3, 256
 """Attempts without and with the per-object lock; a webhook may write the same object."""
 GUARDS_MAX = 8
 """The most guards of one type per transaction. Unlike operations, guards cannot be nested."""
@@ -70,17 +70,17 @@ class PlannedWrite:
     """A write to make to one object: store ``value``, or delete the object.
 
     ``also`` are further operations in the same transaction. ``guards`` are further conditions,
-    whose failure causes a retry. ``pins`` are conditions that the CRD is unchanged, whose failure
-    restarts the request. For a deletion, ``value`` is returned to the caller in place of the stored
-    one. ``applied`` marks a server-side apply, whose ``managedFields`` must not be dropped to save
-    space.
+    whose failure causes a retry. ``crd_guards`` are conditions that the CRD is unchanged, whose
+    failure restarts the request. For a deletion, ``value`` is returned to the caller in place of
+    the stored one. ``applied`` marks a server-side apply, whose ``managedFields`` must not be
+    dropped to save space.
     """
 
     value: bytes = attrs.field(default=b"", repr=False)
     delete: bool = False
     also: tuple[Put | DeleteRange, ...] = ()
     guards: tuple[Compare, ...] = ()
-    pins: tuple[Compare, ...] = ()
+    crd_guards: tuple[Compare, ...] = ()
     applied: bool = False
 
 
@@ -94,7 +94,7 @@ def absent(key: bytes) -> Compare:
     return Compare(key, CompareTarget.CREATE, CompareResult.EQUAL, 0)
 
 
-def none_since(first: bytes, end: bytes, revision: int) -> Compare:
+def range_unchanged_since(first: bytes, end: bytes, revision: int) -> Compare:
     """Return a txn condition that every key in [first, end) is unchanged since ``revision``.
 
     Deleted keys go unnoticed.
@@ -120,22 +120,24 @@ def without_managed_fields(value: bytes, error: InvalidRequest) -> bytes:
     raise error
 
 
-def pinned(pins: tuple[Compare, ...]) -> tuple[Range, ...]:
+def crd_revision_reads(crd_guards: tuple[Compare, ...]) -> tuple[Range, ...]:
     """Return the reads that show whether a transaction failed because a CRD had changed.
 
-    ``pins`` are the transaction's conditions on the CRD's revision. There is one read for the key
-    of each; put them last in the transaction's failure branch, for ``check_pins``.
+    ``crd_guards`` are the transaction's conditions on the CRD's revision. There is one read for the
+    key of each; put them last in the transaction's failure branch, for ``check_crd_unchanged``.
     """
-    return tuple(Range(pin.key, keys_only=True) for pin in pins)
+    return tuple(Range(pin.key, keys_only=True) for pin in crd_guards)
 
 
-def check_pins(pins: tuple[Compare, ...], done: TxnDone) -> None:
+def check_crd_unchanged(crd_guards: tuple[Compare, ...], done: TxnDone) -> None:
     """Raise ``KindChanged`` if a transaction failed because a CRD had changed.
 
-    ``pins`` are the conditions on the CRD. The last responses in ``done`` must be reads of their
-    keys.
+    ``crd_guards`` are the conditions on the CRD. The last responses in ``done`` must be reads of
+    their keys.
     """
-    for pin, found in zip(pins, done.responses[len(done.responses) - len(pins) :], strict=True):
+    for pin, found in zip(
+        crd_guards, done.responses[len(done.responses) - len(crd_guards) :], strict=True
+    ):
         assert isinstance(found, Ranged)
         if not found.kvs or unchanged(pin.key, found.kvs[0].mod_revision) != pin:
             raise KindChanged(done.revision)
@@ -209,7 +211,7 @@ async def change(
     if done is None:
         # Only one concurrent writer wins each round; serialized, each needs just one attempt.
         async with server.turns.of(f"{kind.plural}.{kind.group}/{namespace}/{name}"):
-            done = await attempt(None, _ATTEMPTS_IN_TURN)
+            done = await attempt(None, _ATTEMPTS_UNDER_LOCK)
     if done is None:
         raise errors.conflict(kind, name)
     return done
@@ -268,14 +270,14 @@ async def _commit(
     done = await transact(
         server,
         Txn(
-            compare=(unchanged(key, current.revision), *plan.guards, *plan.pins),
+            compare=(unchanged(key, current.revision), *plan.guards, *plan.crd_guards),
             success=(write, *plan.also),
-            failure=(Range(key), *pinned(plan.pins)),
+            failure=(Range(key), *crd_revision_reads(plan.crd_guards)),
         ),
     )
     if done.succeeded:
         return Stored(plan.value or current.value, done.revision), None, True
-    check_pins(plan.pins, done)
+    check_crd_unchanged(plan.crd_guards, done)
     if plan.guards:
         # The decision's other inputs came from the cache, so let it catch up before retrying.
         await server.wait_for_cache(done.revision)

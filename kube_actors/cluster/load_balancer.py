@@ -134,7 +134,7 @@ class ApiLoadBalancer:
         if pinned and pinned not in self._masters:
             raise ConnectionAbortedError("the master at the other end of this connection has died")
         for number in [pinned] if pinned else self.masters()[:1]:
-            if scope.get("asgi") is not ASGI and _is_endless(scope, path):
+            if scope.get("asgi") is not ASGI and _is_long_running(scope, path):
                 await self._forward_endless(self._masters[number], scope, receive, send)
             else:
                 await self._forward(self._masters[number], scope, receive, send)
@@ -234,7 +234,7 @@ class ApiLoadBalancer:
         return forbidden(None, "", detail)
 
 
-def _is_endless(scope: Scope, path: str) -> bool:
+def _is_long_running(scope: Scope, path: str) -> bool:
     return scope.get("method") == "GET" and is_endless(path, scope.get("query_string", b""))
 
 

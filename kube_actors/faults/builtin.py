@@ -33,7 +33,7 @@ _CLUSTERS: Final = ("cluster", "cluster-sim")
 _NOT_STORE: Final = (*_CLUSTERS, "raft-sim", "lab")
 _SECONDS_MAX: Final = 1e9
 _API_PREFIX: Final = "api-"
-_BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
+_CONVERTER: Final = StrictConverter(omit_defaults=True, units=True)
 
 Direction = Literal["both", "out", "in"]
 
@@ -368,12 +368,12 @@ class ApiRule(Fault):
         return _API_PREFIX + self.rule.fault
 
     def _fields_to_data(self) -> dict[str, Any]:
-        return {key: value for key, value in _BOUNDARY.write(self.rule).items() if key != "fault"}
+        return {key: value for key, value in _CONVERTER.write(self.rule).items() if key != "fault"}
 
     @classmethod
     def from_fields(cls, name: str, fields: dict[str, Any]) -> "ApiRule":
         """Decode the fields of a ``FaultRule``. Raises Malformed."""
-        return cls(_BOUNDARY.read(FaultRule, {**fields, "fault": name.removeprefix(_API_PREFIX)}))
+        return cls(_CONVERTER.read(FaultRule, {**fields, "fault": name.removeprefix(_API_PREFIX)}))
 
 
 _API_FIELDS: Final = {

@@ -18,7 +18,7 @@ from kube_actors.faults.effect import NO_EFFECT, PARTS, Effect
 from kube_actors.faults.selectors import parse_selectors
 from kube_actors.serialization import Malformed, StrictConverter, in_unit, shown, unit_of
 
-_BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
+_CONVERTER: Final = StrictConverter(omit_defaults=True, units=True)
 _TYPES: Final[Mapping[object, str]] = {float: "number", int: "integer", bool: "boolean"}
 _RUN_FILE: Final = "<run_path>"
 """The module of a class in a protocol's file, which pickle cannot import and may run again."""
@@ -103,12 +103,12 @@ class Fault:
         return {"fault": self.name, **fields, **lists}
 
     def _fields_to_data(self) -> dict[str, Any]:
-        return dict(_BOUNDARY.write(self))
+        return dict(_CONVERTER.write(self))
 
     @classmethod
     def from_fields(cls, name: str, fields: dict[str, Any]) -> "Fault":
         """Decode the fields of the fault called ``name`` from JSON data. Raises Malformed."""
-        return _BOUNDARY.read(cls, fields)
+        return _CONVERTER.read(cls, fields)
 
     def __reduce_ex__(self, protocol: Any) -> Any:
         if type(self).__module__ == _RUN_FILE:

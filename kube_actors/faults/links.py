@@ -37,7 +37,7 @@ class LinkEnd:
         """Test whether one of the target names covers this end."""
         return not self.names.isdisjoint(names)
 
-    def is_rest_for(self, other: "LinkEnd") -> bool:
+    def is_default_peer_of(self, other: "LinkEnd") -> bool:
         """Test whether a fault of ``other`` that names no peers reaches this end."""
         return not (self.is_client and other.on_machine)
 
@@ -61,24 +61,24 @@ def covers(active: Resolved, sender: LinkEnd, receiver: LinkEnd) -> bool:
             not fault.one_way and _cuts(active, receiver, sender)
         )
     return isinstance(fault, LinkFault) and (
-        (fault.direction != "in" and _leaves(active, sender, receiver))
-        or (fault.direction != "out" and _leaves(active, receiver, sender))
+        (fault.direction != "in" and _goes_from_target_to_peer(active, sender, receiver))
+        or (fault.direction != "out" and _goes_from_target_to_peer(active, receiver, sender))
     )
 
 
 def _cuts(partition: Resolved, near: LinkEnd, far: LinkEnd) -> bool:
     groups = partition.groups
     if len(groups) == 1:
-        return near.within(groups[0]) and not far.within(groups[0]) and far.is_rest_for(near)
+        return near.within(groups[0]) and not far.within(groups[0]) and far.is_default_peer_of(near)
     return any(
         near.within(group) and any(map(far.within, groups[index + 1 :]))
         for index, group in enumerate(groups)
     )
 
 
-def _leaves(fault: Resolved, near: LinkEnd, far: LinkEnd) -> bool:
+def _goes_from_target_to_peer(fault: Resolved, near: LinkEnd, far: LinkEnd) -> bool:
     """Test whether a link leads from one of the fault's targets to a peer outside that target."""
-    if not (far.within(fault.peers) if fault.peers else far.is_rest_for(near)):
+    if not (far.within(fault.peers) if fault.peers else far.is_default_peer_of(near)):
         return False
     targets = (name for group in fault.groups for name in group)
     return any(name in near.names and name not in far.names for name in targets)

@@ -16,7 +16,7 @@ from kube_actors.actor import Blob
 from kube_actors.api import Cause, Object, errors, ip_family, stacked
 from kube_actors.apiserver.bootstrap import ip_address_of
 from kube_actors.apiserver.objects import encode_value, object_key
-from kube_actors.apiserver.transaction import GUARDS_MAX, absent, none_since
+from kube_actors.apiserver.transaction import GUARDS_MAX, absent, range_unchanged_since
 from kube_actors.store.messages import Compare, DeleteRange, Put, Range
 
 if TYPE_CHECKING:
@@ -148,7 +148,7 @@ def port_guards(ports: list[int], revision: int) -> list[Compare]:
     by_gap = sorted(range(1, len(ports)), key=lambda at: -abs(ports[at] - ports[at - 1]))
     cuts = [0, *sorted(by_gap[: GUARDS_MAX - 1]), len(ports)]
     return [
-        none_since(port_key(ports[first]), port_key(ports[end - 1]) + b"\0", revision)
+        range_unchanged_since(port_key(ports[first]), port_key(ports[end - 1]) + b"\0", revision)
         for first, end in pairwise(cuts)
     ]
 

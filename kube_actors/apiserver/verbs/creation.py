@@ -21,8 +21,8 @@ from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.transaction import (
     Stored,
     absent,
-    check_pins,
-    pinned,
+    check_crd_unchanged,
+    crd_revision_reads,
     read,
     transact,
     unchanged,
@@ -46,7 +46,7 @@ async def create(call: Call) -> ApiServerResponse:
     return call.answer(stored, 201)
 
 
-async def create_instead(call: Call, given: Object, *, applied: bool = False) -> Stored:
+async def create_on_update(call: Call, given: Object, *, applied: bool = False) -> Stored:
     """Create the object that an update or apply names, because it does not exist yet.
 
     The user needs the ``create`` permission too. The object's resourceVersion is ignored. Raises
@@ -104,7 +104,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
                 done = await resource_quota.stored_within_quotas(call, obj, partial(put, value))
             if done.succeeded:
                 return Stored(value, done.revision)
-            check_pins(call.pins, done)
+            check_crd_unchanged(call.crd_guards, done)
             exists = _key_exists(done)
         if exists and not generated:
             raise errors.already_exists(call.kind, obj["metadata"]["name"])
@@ -193,9 +193,9 @@ async def _commit(
     return await transact(
         call.server,
         Txn(
-            (absent(key), *guards, *call.pins),
+            (absent(key), *guards, *call.crd_guards),
             (Put(key, Blob(value)), *placed.writes, *charge.writes),
-            (Range(key, keys_only=True), *charge.reads, *pinned(call.pins)),
+            (Range(key, keys_only=True), *charge.reads, *crd_revision_reads(call.crd_guards)),
         ),
     )
 

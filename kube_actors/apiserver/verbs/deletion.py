@@ -85,7 +85,7 @@ async def delete_object(
         unmarked = "deletionTimestamp" not in old["metadata"]
         marks_first = gone and unmarked and _is_pod(call.kind) and not call.dry_run
         if marks_first or not gone:
-            return PlannedWrite(value=await call.value(new), pins=call.pins)
+            return PlannedWrite(value=await call.value(new), crd_guards=call.crd_guards)
         return delete_now(call, old, await call.value(new) if _is_pod(call.kind) else b"")
 
     stored = await change(call.server, call.storage, namespace, name, decide, dry_run=call.dry_run)

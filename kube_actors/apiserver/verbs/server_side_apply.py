@@ -15,7 +15,7 @@ from kube_actors.apiserver.objects import check_versions, rules
 from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
 from kube_actors.apiserver.verbs import escalation
-from kube_actors.apiserver.verbs.creation import create_instead
+from kube_actors.apiserver.verbs.creation import create_on_update
 from kube_actors.apiserver.verbs.field_manager import run_with_conversion, writer
 from kube_actors.apiserver.verbs.updates import checked_name, plan_change
 
@@ -33,7 +33,7 @@ async def apply(call: Call) -> ApiServerResponse:
 
     async def decide(stored: Stored) -> PlannedWrite | None:
         nonlocal wanted
-        known = intents.is_met(intent, stored.revision, call.pins)
+        known = intents.is_met(intent, stored.revision, call.crd_guards)
         if not known and wanted is None:
             wanted = await read()
 
@@ -48,7 +48,7 @@ async def apply(call: Call) -> ApiServerResponse:
         await call.prepare(stored.value)
         old, new = await run_with_conversion(call, merged, stored.value)
         if new is old:
-            intents.meet(intent, stored.revision, call.pins)
+            intents.meet(intent, stored.revision, call.crd_guards)
         check_versions(call.kind, new, old, patched=True)
         plan = await plan_change(call, new, old, stored.value)
         return plan and attrs.evolve(plan, applied=True)
@@ -81,7 +81,7 @@ async def _create(call: Call, wanted: Object) -> Stored:
             "found"
         )
         raise errors.conflict(call.kind, call.name, detail)
-    return await create_instead(call, new, applied=True)
+    return await create_on_update(call, new, applied=True)
 
 
 def configuration(call: Call, kind: Kind) -> Object:

@@ -28,7 +28,7 @@ from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
 from kube_actors.apiserver.verbs import admission as admitting
 from kube_actors.apiserver.verbs import allocation, escalation, field_manager
 from kube_actors.apiserver.verbs.admission import resource_quota
-from kube_actors.apiserver.verbs.creation import check_namespace, create_instead
+from kube_actors.apiserver.verbs.creation import check_namespace, create_on_update
 from kube_actors.apiserver.verbs.deletion import delete_now, finished
 from kube_actors.apiserver.verbs.options import PATCH_TYPES
 
@@ -55,7 +55,7 @@ async def update(call: Call) -> ApiServerResponse:
         if error.code != 404 or not upserts:
             raise
         check_uid(call.kind, call.name, given, "")
-        return call.answer(await create_instead(call, given), 201)
+        return call.answer(await create_on_update(call, given), 201)
     return call.answer(stored)
 
 
@@ -128,7 +128,7 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
         value=await call.value(new, stored),
         also=(*placed.writes, *charge.writes),
         guards=(*placed.guards, *charge.guards),
-        pins=call.pins,
+        crd_guards=call.crd_guards,
     )
 
 

@@ -90,7 +90,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     crashes = find_crashes(record)
     diagnoses = tuple(diagnose(record, crashes))
     seen = [
-        *(() if lacks_room else _stop(plan, record)),
+        *(() if lacks_room else _judge_early_stop(plan, record)),
         *judge_refused_starts(record),
         *_violated_properties(record),
         *of_history,
@@ -235,7 +235,7 @@ def is_damaged(record: Record, verdict: RunVerdict) -> bool:
     return bool(has_lasting or verdict.trouble or record.lost_pods or record.unfinished)
 
 
-def _stop(plan: Plan, record: Record) -> Iterator[Observation]:
+def _judge_early_stop(plan: Plan, record: Record) -> Iterator[Observation]:
     if (stop := record.stop) is None:
         return
     if excuse := excuse_upgrade(plan, record):

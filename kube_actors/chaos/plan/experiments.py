@@ -42,7 +42,7 @@ _STORE_S: Final = 30.0
 _SCALED_S: Final = 60.0
 """The duration of a scale-down: longer than the removed pod's default grace period."""
 _PAST_LIMIT_S: Final = 10.0
-_SIMULATED: Final = ("partition", "pause")
+_SIMULATED_POD_FAULTS: Final = ("partition", "pause")
 _DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdown")
 
 
@@ -185,7 +185,7 @@ def sweep(
         for group, fault, for_s in candidates()
     ]
     found += _restarts(plan, app, jitter(0.5, random, 1))
-    possible = real_pod_faults if plan.real_time else _SIMULATED
+    possible = real_pod_faults if plan.real_time else _SIMULATED_POD_FAULTS
     found[:0] = group_experiments(plan, app, groups, possible, random)
     if plan.real_time:
         checks_data = plan.write_check is not None
@@ -232,7 +232,7 @@ def _replaceable(app: Application) -> tuple[list[str], list[str]]:
     return [workload.selector for workload in owned], hosts
 
 
-class _Aim:
+class _TargetPicker:
     """Picks targets among an application's pods and the nodes that run them."""
 
     def __init__(self, app: Application, scripted: Collection[str], random: Random) -> None:
@@ -321,7 +321,9 @@ def combination(
         UnsupportedFault: One of ``plan.faults`` cannot be generated for this application.
     """
     random, wanted, duration_s = Random(f"{seed}/application"), plan.faults, plan.duration_s
-    aimed = _Aim(app, scripted, random).generators(real_pod_faults if plan.real_time else None)
+    aimed = _TargetPicker(app, scripted, random).generators(
+        real_pod_faults if plan.real_time else None
+    )
     if scalable := _scalable(app, wanted):
         aimed = {**aimed, "scale-down": lambda: faults.ScaleDown(random.choice(scalable))}
     selectors, hosts = _replaceable(app)
@@ -349,7 +351,7 @@ def combination(
         fault, at_s = aimed[name](), round(random.uniform(0, 0.8 * duration_s), 2)
         for_s = min(random.uniform(1, random.choice((15, 120))), 0.9 * (duration_s - at_s))
         entries.append(Entry(at_s, fault, round(for_s, 2) if fault.spec.lasting else None))
-    possible = real_pod_faults if plan.real_time else _SIMULATED
+    possible = real_pod_faults if plan.real_time else _SIMULATED_POD_FAULTS
     return Schedule([*entries, *damage, *group_entries(plan, seed, app, groups, possible)])
 
 

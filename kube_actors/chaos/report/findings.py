@@ -31,7 +31,7 @@ from kube_actors.chaos.report.summary import (
     services_with_only_errors,
     unprovoked,
 )
-from kube_actors.chaos.report.wording import LOG_OF
+from kube_actors.chaos.report.wording import LOG_QUOTE_PREFIX
 
 _TEXT_CHARACTERS_MAX: Final = 190
 _OTHER_RUNS_MAX: Final = 2
@@ -97,7 +97,9 @@ def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
     of_singles = [check for check in checks if check.is_single_replica]
     last = _of_single_replicas(singles, of_singles) if singles else None
     dependencies = find_dependencies([run.record for run in results])
-    needy = _needy(singles) - _needy(row for finding in observed for row in finding.rows)
+    needy = _failed_by_dependency(singles) - _failed_by_dependency(
+        row for finding in observed for row in finding.rows
+    )
     if last:
         (last,) = _with_dependencies([last], [d for d in dependencies if d.subject in needy])
     ranked = [
@@ -144,12 +146,12 @@ def _of_check(check: FailedCheck) -> FindingText:
     # A row's cause adds information only to an exceeded limit. Otherwise it repeats the violation.
     if violation.invariant in LIMIT_CHECKS or not rows:
         text, *more = without_log_lines(with_names(violation.text, run), run).split("\n")
-        text = text.partition(f"; {LOG_OF}")[0] if run.waiting_lines else text
+        text = text.partition(f"; {LOG_QUOTE_PREFIX}")[0] if run.waiting_lines else text
         lines.append(textwrap.shorten(text, _TEXT_CHARACTERS_MAX, placeholder=" …"))
         if violation.invariant == INVALID_HISTORY and len(more) <= _ANOMALY_LINES_MAX:
             drawing = list(filter(None, more))
     for row in rows:
-        label = "cause" if row.result is run else f"cause under {_under(row)}"
+        label = "cause" if row.result is run else f"cause under {_fault_description(row)}"
         lines += [f"{label}: {_cause(row)}", *_remedy_lines(row)]
     is_stated = violation.invariant in ("max-outage", "outage") and rows and rows[0].result is run
     if outages := _outages_by_fault(rows, but=rows[0] if is_stated else None):
@@ -183,10 +185,10 @@ def _of_rows(group: Sequence[Row]) -> FindingText:
     names = ", ".join(dict.fromkeys(map(_subject, group)))
     if weakness.outage_s:
         verb = "was down for" if len(group) == 1 else "were down for up to"
-        title = f"{names} {verb} {row_outage(row)} under {_under(row)}"
+        title = f"{names} {verb} {row_outage(row)} under {_fault_description(row)}"
         lines = [f"cause: {_cause(row)}"]
     elif weakness.under:
-        title, lines = f"{names} under {_under(row)}: {_cause(row)}", []
+        title, lines = f"{names} under {_fault_description(row)}: {_cause(row)}", []
     else:
         title, lines = f"{names}: {_cause(row)}", []
     lines += _remedy_lines(row)
@@ -210,7 +212,7 @@ def _outages_by_fault(rows: Sequence[Row], but: Row | None) -> str:
     return ", ".join(f"{name} ({length})" for name, length in longest.items())
 
 
-def _needy(rows: Iterable[Row]) -> set[str]:
+def _failed_by_dependency(rows: Iterable[Row]) -> set[str]:
     """Return the subjects that the rows show to have failed with a Service that they need."""
     return {row.weakness.subject for row in rows if row.weakness.kind == "dependency"}
 
@@ -224,7 +226,7 @@ def _with_dependencies(
     """
     left = list(dependencies)
     for finding in findings:
-        needy = _needy(finding.rows)
+        needy = _failed_by_dependency(finding.rows)
         own = [describe_dependency(each) for each in left if each.subject in needy]
         left = [each for each in left if each.subject not in needy]
         yield finding._replace(lines=[*finding.lines, *own])
@@ -247,7 +249,7 @@ def _of_single_replicas(rows: Sequence[Row], checks: Sequence[FailedCheck]) -> F
     if needy := sorted({*map(_subject, rows)} - worst.keys()):
         title += f" (needed by {', '.join(needy)})"
     if first.weakness.outage_s:
-        title += f"; down for up to {row_outage(first)}, under {_under(first)}"
+        title += f"; down for up to {row_outage(first)}, under {_fault_description(first)}"
     if outages := _outages_by_fault(rows, but=first):
         title += f"; also under {outages}"
     if checks:
@@ -280,7 +282,7 @@ def _subject(row: Row) -> str:
     return short_object(row.weakness.subject, row.result)
 
 
-def _under(row: Row) -> str:
+def _fault_description(row: Row) -> str:
     return with_names(row.weakness.under, row.result)
 
 

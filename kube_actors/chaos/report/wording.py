@@ -77,7 +77,7 @@ _HOOK_LINES: Final = 10
 _TEST_CHARACTERS_MAX: Final = 300
 _WAIT_LINES: Final = 3
 _LINE_CHARACTERS_MAX: Final = 500
-LOG_OF: Final = "the log of "
+LOG_QUOTE_PREFIX: Final = "the log of "
 """The words that begin the quotation of ``waiting_lines``, which ends a violation's text."""
 
 
@@ -160,7 +160,7 @@ def violation_of(finding: RunFinding, record: Record, verdict: RunVerdict) -> Vi
 def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
     match detail := finding.detail:
         case Stop():
-            return _stop(detail, record, verdict)
+            return _describe_early_stop(detail, record, verdict)
         case Property():
             return str(detail)
         case WrongHistory(model, judgement):
@@ -247,7 +247,7 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             assert_never(detail)
 
 
-def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
+def _describe_early_stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
     match problem := stop.problem:
         case NoFirstResponse(request, rejection):
             what = "no write was acknowledged" if request == "write" else f"no {request} succeeded"
@@ -276,7 +276,7 @@ def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
         return text
     why = why_not_ready(stop.object, record)
     logs = (
-        f"{LOG_OF}{name} ends: {' | '.join(printable(line) for _, line in lines)}"
+        f"{LOG_QUOTE_PREFIX}{name} ends: {' | '.join(printable(line) for _, line in lines)}"
         for name, lines in groupby(waiting_lines(record), lambda pair: pair[0])
     )
     return _joined(f"{text} after {stop.waited_s:g} s", why, *_cannot_start(record, verdict), *logs)
@@ -399,10 +399,10 @@ def set_up_error(record: Record, verdict: RunVerdict) -> str:
             return ""
         case UnusableClient(stop):
             assert isinstance(stop.problem, NoFirstResponse)
-            text = f"the client does not work: {_stop(stop, record, verdict)}"
+            text = f"the client does not work: {_describe_early_stop(stop, record, verdict)}"
             return "\n".join(filter(None, (text, stop.problem.rejection.traceback)))
         case Limited(stop, lack):
-            failure = _stop(stop, record, verdict)
+            failure = _describe_early_stop(stop, record, verdict)
             return f"{stop.object} did not start, perhaps only for lack of {lack}\n{failure}"
     return describe_trouble(trouble)
 

@@ -93,11 +93,11 @@ class FaultRun:
         if self._archive:
             installation.cluster.faults.real_volumes.save_after_faults(self._archive.add)
         self._recovery: Recovery | None = None
-        self._withheld: list[Withheld] = []
+        self._uninjected_entries: list[Withheld] = []
         self._last_objects: Objects = {}
-        self._ranks_at_damage: tuple[Packets, tuple[str, ...]] | None = None
+        self._member_ranks_at_disk_damage: tuple[Packets, tuple[str, ...]] | None = None
         """The packets and the holders of Leases that ranked the members when a disk was damaged."""
-        self._is_at_point = False
+        self._is_at_disk_point = False
         """True between a ``DiskPoint`` and the next fault, which must not be delayed."""
 
     async def begin(self) -> float:
@@ -168,7 +168,7 @@ class FaultRun:
             points.note(point, self.state.now_s)
             if point in alternatives:
                 self.experiment, self.schedule = alternatives[point], alternatives[point].schedule
-        elif not self._is_at_point:
+        elif not self._is_at_disk_point:
             for workload in self._workloads:
                 await workload.before_fault(entry)
         return self.state.now_s - began_s
@@ -190,8 +190,11 @@ class FaultRun:
         """
         if self._is_done(entry):
             return None
-        was_at_point, self._is_at_point = self._is_at_point, isinstance(entry.fault, DiskPoint)
-        if self._is_at_point:
+        was_at_point, self._is_at_disk_point = (
+            self._is_at_disk_point,
+            isinstance(entry.fault, DiskPoint),
+        )
+        if self._is_at_disk_point:
             return None
         try:
             return self._inject(entry)
@@ -207,10 +210,12 @@ class FaultRun:
             if isinstance(fault, Upgrade | Rollback):
                 return self.upgrader.start(fault)
             if has_members(fault):
-                fault = self._with_members(fault)
+                fault = self._resolve_members(fault)
             handle = installation.cluster.faults.inject(fault, entry.for_s)
         except (UnknownTarget, UnsupportedFault) as error:
-            self._withheld.append(Withheld(entry, isinstance(error, UnsupportedFault), str(error)))
+            self._uninjected_entries.append(
+                Withheld(entry, isinstance(error, UnsupportedFault), str(error))
+            )
             raise
         if self._recovery and fault.name in DAMAGING and real_nodes(installation.cluster):
             self._recovery.damage.add(handle.targets, installation.objects())
@@ -218,21 +223,24 @@ class FaultRun:
             workload.after_fault(entry)
         return handle
 
-    def _with_members(self, fault: Fault) -> Fault:
+    def _resolve_members(self, fault: Fault) -> Fault:
         """Resolve a fault's member numbers. From the first damage to a disk on, they stay fixed.
 
         A damaged primary often steps down, and the faults that follow must still find it.
         """
         app = Application.of(self._installation.objects())
-        packets, leaders = self._ranks_at_damage or (self._installation.survey.lately, app.leaders)
+        packets, leaders = self._member_ranks_at_disk_damage or (
+            self._installation.survey.lately,
+            app.leaders,
+        )
         if fault.name in DAMAGING:
-            self._ranks_at_damage = packets, leaders
+            self._member_ranks_at_disk_damage = packets, leaders
         return with_members(fault, evolve(app, leaders=leaders), packets)
 
     async def recover(self) -> None:
         """After the faults, wait for the application to recover. Raises RunStopped."""
         assert self._recovery is not None
-        if self._is_at_point and self._installation.points:  # No fault has followed the point.
+        if self._is_at_disk_point and self._installation.points:  # No fault has followed the point.
             self._installation.points.watch("idle")
         await self.upgrader.wait()
         self.state.phase = "recovery"
@@ -264,7 +272,7 @@ class FaultRun:
             stop=state.stop,
             objects={**objects, "events": events},
             injections=self._injections(end_s),
-            withheld=tuple(self._withheld),
+            withheld=tuple(self._uninjected_entries),
             saved_volumes=self._archive.saved(origin_s) if self._archive else (),
             totals=state.log.evidence(),
             errors=tuple(state.log.errors),

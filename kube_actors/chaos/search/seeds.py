@@ -33,7 +33,7 @@ class Interrupted(KeyboardInterrupt):
 
 
 @contextmanager
-def _keeping(result: Result) -> Iterator[None]:
+def _keep_result_if_interrupted(result: Result) -> Iterator[None]:
     keep_result(result)
     try:
         yield
@@ -98,7 +98,7 @@ def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
         return evolve(entry, for_s=round(for_s / 2, 2)) if for_s > 2 else None
 
     entries = result.schedule.entries
-    with _keeping(result):
+    with _keep_result_if_interrupted(result):
         least = minimize(entries, result, reproduce, weaken=[shorter], runs_max=_SHRINK_RUNS_MAX)
     return least.failure
 
@@ -109,7 +109,7 @@ def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
         return result
     repeats = _REPEATS * plan.skip_idle if plan.repeats is None else plan.repeats
     reruns = ({each.invariant for each in run().verdict.findings} for _ in range(repeats))
-    with _keeping(result):
+    with _keep_result_if_interrupted(result):
         repetitions = repeat(reruns, lambda violated: invariant in violated, counts_all=True)
     return evolve(result, repeats=repeats, recurrences=len(repetitions.failures))
 

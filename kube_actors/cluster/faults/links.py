@@ -49,7 +49,9 @@ class Links:
 
     def _state(self, source: str, target: str) -> tuple[bool, LinkQuality]:
         cut, quality = link_state(self._active, source, target)
-        if self._powered_off and not (cut or self._refuses(source) or self._refuses(target)):
+        if self._powered_off and not (
+            cut or self._is_refusing(source) or self._is_refusing(target)
+        ):
             one, other = link_end(source), link_end(target)
             # The test's own client is refused at once, so that it fails over.
             cut = not (one.is_client or other.is_client) and (
@@ -57,7 +59,7 @@ class Links:
             )
         return cut, quality
 
-    def _refuses(self, address: str) -> bool:
+    def _is_refusing(self, address: str) -> bool:
         """Test whether an address is that of an API server that has failed its health checks."""
         return address in self._health_checks and not self._health_checks[address].live
 

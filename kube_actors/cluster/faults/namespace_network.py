@@ -24,7 +24,7 @@ from kube_actors.net.namespaces import (
 _Namespace = tuple[int, str]
 """A namespace's number, which is reused, and the links that lead to it, which are not."""
 _RULES_S_MAX = 30.0
-_THROUGH_PORT = 'iifname "eth0" ct status dnat ct direction original'
+_DNAT_INBOUND_MATCH = 'iifname "eth0" ct status dnat ct direction original'
 
 
 class RealNetworkFaults:
@@ -172,7 +172,7 @@ class RealNetworkFaults:
             remote = [endpoint for endpoint in everyone if not host.names <= endpoint.names]
             forwarder = host._replace(address="")
             rules += links.rules(forwarder, remote, 'iifname "eth0"')
-            rules += links.rules(forwarder, guests, _THROUGH_PORT)
+            rules += links.rules(forwarder, guests, _DNAT_INBOUND_MATCH)
             yield (node.number, node.link), rules
             for pod, sender in zip(pods[name], guests, strict=True):
                 yield (pod.number, node.link + pod.link), list(links.rules(sender, (host,)))

@@ -117,13 +117,13 @@ class PodWorker:
         self._shutdown_eviction = shutdown_eviction(grace_s)
         failing = [entry for entry in self._pods.values() if fails_at_reboot(entry.object())]
         self._queue.enqueue_all()
-        while any(map(self._runs_code, self._pods.values())):  # noqa: ASYNC110
+        while any(map(self._has_live_real_container, self._pods.values())):  # noqa: ASYNC110
             await anyio.sleep(_EXIT_POLL_S)
         with anyio.move_on_after(PUBLISH_EXIT_S):
             while any(entry.is_syncing or entry.pending_status for entry in failing):  # noqa: ASYNC110
                 await anyio.sleep(_EXIT_POLL_S)
 
-    def _runs_code(self, entry: PodEntry) -> bool:
+    def _has_live_real_container(self, entry: PodEntry) -> bool:
         return any(
             run.state is not ContainerState.EXITED and self._volumes.is_real({"image": run.image})
             for run in self._runtime.containers(entry.uid)

@@ -68,11 +68,11 @@ async def run_probe(
     """
     for _ in range(ATTEMPTS_MAX - 1):
         with suppress(ProbeErrored):
-            return await _attempt(probe, container, container_id, pod_ip, runtime, timeout_s)
-    return await _attempt(probe, container, container_id, pod_ip, runtime, timeout_s)
+            return await _run_handler(probe, container, container_id, pod_ip, runtime, timeout_s)
+    return await _run_handler(probe, container, container_id, pod_ip, runtime, timeout_s)
 
 
-async def _attempt(
+async def _run_handler(
     probe: dict[str, Any],
     container: dict[str, Any],
     container_id: str,

@@ -13,7 +13,7 @@ from typing import Final
 
 from attrs import evolve
 
-from kube_actors._base.links import HEALTHY, LinkQuality, either
+from kube_actors._base.links import HEALTHY, LinkQuality, probability_of_either
 from kube_actors.consensus import is_local, is_lost_in_crash
 from kube_actors.simulation.protocol.events import EventQueue
 from kube_actors.simulation.protocol.states import Link
@@ -91,7 +91,7 @@ class Network:
         link = self.links.get((source, target), self.baseline) if self.links else self.baseline
         loss = link.loss if link.corrupt else link.drop
         if link.snapshot_drop and "snapshot" in message_kind(packet.message).lower():
-            loss = either(loss, link.snapshot_drop)
+            loss = probability_of_either(loss, link.snapshot_drop)
         if link.cut or (loss and random.random() < loss):
             fate = "cut" if link.cut else "lost"
             self.fates[fate] += 1

@@ -378,7 +378,7 @@ class Member:
         elif isinstance(message, ReadRequest):
             self.requests.read(delivery, message)
         elif isinstance(message, OnBehalf):
-            self.requests.on_behalf(delivery, message)
+            self.requests.handle_user_request(delivery, message)
         elif isinstance(message, Forward):
             if self.handshakes.accepts_peer(delivery.source):
                 self.proposer.accept(message)

@@ -41,7 +41,7 @@ from kube_actors.store.messages import (
 )
 from kube_actors.store.state import check_grant, check_range, check_txn, check_watch, grows
 
-LOCAL_CHECKS = (MayRead, MayEnter, MayAdminister)
+LOCAL_PERMISSION_REQUESTS = (MayRead, MayEnter, MayAdminister)
 """Permission checks served locally, because a watch or status request must work without a quorum.
 """
 
@@ -69,7 +69,7 @@ class Requests:
         self._applier = applier
         self._tokens = Tokens()
 
-    def on_behalf(self, delivery: Delivery, message: OnBehalf) -> None:
+    def handle_user_request(self, delivery: Delivery, message: OnBehalf) -> None:
         """Handle a user's request. Writes are authorized when applied, reads when served."""
         if not isinstance(message.request, Request):
             self.read(delivery, message.request)
@@ -126,7 +126,7 @@ class Requests:
             if isinstance(request, Range):
                 check_range(request)
                 self._check_joined()
-            if isinstance(request, LOCAL_CHECKS) or (
+            if isinstance(request, LOCAL_PERMISSION_REQUESTS) or (
                 isinstance(request, Range | ListMembers) and request.serializable
             ):
                 self._serve(delivery)

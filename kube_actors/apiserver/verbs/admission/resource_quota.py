@@ -17,7 +17,7 @@ from kube_actors.api.quotas import charged, is_counted
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.objects import encode_value, namespace_prefix, prefix_end
-from kube_actors.apiserver.transaction import GUARDS_MAX, none_since, unchanged
+from kube_actors.apiserver.transaction import GUARDS_MAX, range_unchanged_since, unchanged
 from kube_actors.apiserver.verbs.allocation import NOTHING, TxnAdditions
 from kube_actors.store.messages import (
     Compare,
@@ -177,7 +177,7 @@ def _evaluate(
         guards += (unchanged(entry.key, entry.revision) for entry in before)
     else:
         prefix = namespace_prefix("", _QUOTAS, call.namespace)
-        guards.append(none_since(prefix, prefix_end(prefix), cache.revision))
+        guards.append(range_unchanged_since(prefix, prefix_end(prefix), cache.revision))
     reads = tuple(Range(entry.key) for entry in before)
     return _QuotaCheck(TxnAdditions(tuple(guards), tuple(writes), reads), before, after)
 

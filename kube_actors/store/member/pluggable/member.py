@@ -198,7 +198,7 @@ class ProtocolMember:
         elif isinstance(message, Watch):
             self._requests.watch(delivery, message)
         elif isinstance(message, OnBehalf):
-            self._requests.on_behalf(delivery, message)
+            self._requests.handle_user_request(delivery, message)
         elif isinstance(message, WatchSession | SessionOpen | SessionCancel | SessionProgress):
             self.applier.watches.sessions.accept(delivery, message)
         elif isinstance(message, GetHash):
