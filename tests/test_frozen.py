@@ -215,7 +215,7 @@ def test_attrs_accepts_every_class_of_a_cluster_and_agrees_on_its_parameters() -
     assert len(classes) > 300
     for cls in classes:
         fields = [field.alias for field in attrs.fields(cls) if field.init]
-        assert set(inspect.signature(cls).parameters) - {"old_keywords"} == set(fields), cls
+        assert set(inspect.signature(cls).parameters) == set(fields), cls
 
 
 FALLBACK = """
